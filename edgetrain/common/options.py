@@ -28,10 +28,19 @@ FOREIGN_KEYWORDS: Final = {
     "min_fit_clients": "min_clients",
     "min_train_nodes": "min_clients",
     "round_timeout": "round_timeout_seconds",
-    **dict.fromkeys(("initial_epoch", "validation_steps", "validation_batch_size", "validation_freq", "sample_weight")),
+    **dict.fromkeys(("initial_epoch", "validation_steps", "validation_batch_size", "validation_freq")),
     **dict.fromkeys(("fraction_evaluate", "min_evaluate_clients", "min_evaluate_nodes")),
     **dict.fromkeys(("min_available_clients", "min_available_nodes", "client_fn", "client_app", "client_resources")),
     **dict.fromkeys(("evaluate_fn", "initial_parameters", "initial_arrays")),
+}
+#: Keywords of `fit` and of `EarlyStopping` that need more than another name -> a keyword that has to be known, and the hint.
+FOREIGN_HINTS: Final = {
+    "sample_weight": (
+        "test_share",
+        "expected the weights in the data, as in data=(x, y, weights), or in a column sample_weight",
+    ),
+    "restore_best_weights": ("keep", 'did you mean keep="best"?'),
+    "monitor": ("keep", "the first score among the model's metrics chooses the best round"),
 }
 #: How alike two keywords have to be, from 0 to 1, so that one may be a misspelling of the other.
 MIN_LIKENESS: Final = 0.75
@@ -72,6 +81,9 @@ def list_texts(given: Sequence[str] | str | None) -> tuple[str, ...]:
 
 def suggest_keyword(name: str, known: Collection[str]) -> str | None:
     """Return a question with the known keyword that a program may have meant, such as `label_column` for `label`."""
+    if name in FOREIGN_HINTS:
+        needed, hint = FOREIGN_HINTS[name]
+        return hint if needed in known else None
     if name in FOREIGN_KEYWORDS:
         return f"did you mean {FOREIGN_KEYWORDS[name]}=?" if FOREIGN_KEYWORDS[name] in known else None
     near = get_close_matches(f"{name}_column" if f"{name}_column" in known else name, known, 1, MIN_LIKENESS)

@@ -23,7 +23,7 @@ from edgetrain.inputs.images.spec import is_like_image
 from edgetrain.inputs.tables.cells import is_number
 from edgetrain.inputs.tables.columns import TREND, Category, Column, Date, Text, describe_column
 from edgetrain.inputs.tables.dates import START
-from edgetrain.inputs.tables.survey import HAS_NO_NAME, Spread, explain_left_out
+from edgetrain.inputs.tables.survey import HAS_NO_NAME, Spread, describe_wide_column, explain_left_out
 
 if TYPE_CHECKING:
     from edgetrain.datasets.public.files import PublicFiles
@@ -96,6 +96,8 @@ CLASS_METRICS: Final = 'metrics = ("accuracy", "balanced_accuracy")  # the secon
 LABEL_RESCALING: Final = "layers.Rescaling(label_scale.deviation, label_scale.mean),"
 TREES_ARE_BETTER: Final = "The model is a network. Boosted trees often learn more from a table, in less time"
 KNOWN_COLUMNS: Final = "known_columns"
+#: The variable with the columns that have too many categories for a generated network.
+WIDE_COLUMNS: Final = "wide_columns"
 OF_CLIENTS: Final = TaskOrigin(kind="clients")
 #: How a linear layer on features of a fixed length is trained (ADR 52). `{examples}` is their noun.
 ONE_STEP_ROUNDS: Final = f"""\
@@ -160,7 +162,16 @@ from edgetrain.tables import {kinds}
 columns = Columns(
 {listed})
 {class_settings or format_class_settings(survey)}{model}
-{format_known_columns([*survey.columns.names, *survey.unused])}'''
+{format_known_columns([*survey.columns.names, *survey.unused])}{"" if has_trees else _format_wide_columns(survey)}'''
+
+
+def _format_wide_columns(survey: TableSurvey) -> str:
+    """Return the lines that name the columns with too many categories for a network, if there are any."""
+    names = [name for name in survey.unused if survey.left_out.get(name) == describe_wide_column()]
+    if not names:
+        return ""
+    remark = "# These have too many categories for the network. The advice on a weak model names them."
+    return f"{remark}\n{format_assignment(WIDE_COLUMNS, [*map(quote_text, names)], '[]')}\n"
 
 
 def _format_trees(survey: TableSurvey) -> tuple[str, str]:

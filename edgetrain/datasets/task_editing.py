@@ -36,9 +36,13 @@ class TaskFile(SourceFile):
 
     def list_known_columns(self) -> list[str]:
         """Return the columns that are not new: those of `known_columns`, and inputs that were made comments."""
-        entries = getattr(self.find_value(KNOWN_COLUMNS), "elts", ())
-        names = [str(entry.value) for entry in entries if isinstance(entry, ast.Constant)]
-        return names + [found[2] for line in self.lines if (found := COMMENTED_COLUMN.match(line))]
+        commented = [found[2] for line in self.lines if (found := COMMENTED_COLUMN.match(line))]
+        return self.list_names(KNOWN_COLUMNS) + commented
+
+    def list_names(self, variable: str) -> list[str]:
+        """Return the constants in a variable's list, as text. It is empty if the file has no such list."""
+        entries = getattr(self.find_value(variable), "elts", ())
+        return [str(entry.value) for entry in entries if isinstance(entry, ast.Constant)]
 
     def add_known_columns(self, names: Sequence[str]) -> None:
         """Add names to `known_columns`, which files of earlier versions lack."""

@@ -7,7 +7,7 @@ from typing import Final
 from edgetrain.common.text.static_values import AnyItem, Imported, ParsedModule, StaticValues
 
 #: A task's variables whose items or keys are data, and the one that is itself a column's name.
-LISTS_OF_DATA: Final = ("labels", "class_weight", "class_thresholds", "known_columns")
+LISTS_OF_DATA: Final = ("labels", "class_weight", "class_thresholds", "known_columns", "wide_columns")
 LABEL_COLUMN: Final = "label_column"
 #: Edgetrain's classes whose arguments describe data. None of them opens a file.
 DESCRIPTIONS: Final = ("Columns", "Category", "Date", "Number", "Text", "Windows")

@@ -4,7 +4,7 @@ from math import floor, isfinite, log10
 from typing import Final
 
 from edgetrain.contracts import metric_of
-from edgetrain.contracts.metrics import OVERLAPS
+from edgetrain.contracts.metrics import METRICS, OVERLAPS
 
 #: Numbers outside of this range get an exponent, so that none is wider than ten characters.
 MIN_PLAIN: Final = 1e-4
@@ -75,3 +75,10 @@ def name_metric(name: str) -> str:
     if name.endswith(("_positives", "_negatives")):
         title = f"Number of {title.lower()}"
     return title[0].lower() + title[1:] if title[1:2].islower() and name not in OVERLAPS else title
+
+
+def spell_metric(name: str) -> str:
+    """Return a metric's name with spaces, and without an ending that only tells its direction: `churn accuracy`."""
+    if name not in METRICS and name.endswith(("_share", "_score")):
+        return name_metric(name)
+    return name.replace("_", " ")

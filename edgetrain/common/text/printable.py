@@ -29,12 +29,21 @@ def printable_json(document: str) -> str:
 
 def shortened(note: str) -> str:
     """Cut a note about data that lists too much for a terminal."""
-    note = MANY_LINES.sub(lambda found: f"{found[1]} and {count_lines(found[2]):,} more", note)
+    note = _count_later_lines(note)
     return (
         note
         if len(note) <= MAX_NOTE_LENGTH
         else f"{note[:MAX_NOTE_LENGTH]} ... (--json, or `notes` in Python, has the rest)"
     )
+
+
+def cut_long_lists(note: str) -> str:
+    """Return a note that counts the later entries of its lists of lines, if it would otherwise be very long."""
+    return note if len(note) <= MAX_NOTE_LENGTH else _count_later_lines(note)
+
+
+def _count_later_lines(note: str) -> str:
+    return MANY_LINES.sub(lambda found: f"{found[1]} and {count_lines(found[2]):,} more", note)
 
 
 def count_lines(entries: str) -> int:

@@ -12,7 +12,7 @@ from edgetrain.datasets.holdout.train_test_split import HoldOut
 #: The most clients, pairs of rows and columns that are compared, and the fewest pairs that show anything.
 MAX_CLIENTS: Final = 100
 MAX_PAIRS: Final = 500
-MAX_COLUMNS: Final = 64
+MAX_COLUMNS: Final = 1024
 MIN_PAIRS: Final = 40
 #: A distant row is up to this share of its class's rows away, or up to this many. Sorting alone makes it nearly as close as a neighbour.
 DISTANT_SHARE: Final = 0.1
@@ -22,8 +22,13 @@ ALIKE: Final = 0.7
 MIN_ERRORS: Final = 3
 #: A column counts only if this share of its changes goes each way. Otherwise it follows that by which the rows are sorted.
 BOTH_WAYS: Final = 0.25
+#: Columns that differ in fewer than this share of the distant pairs count as one together. They are mostly one-hot inputs, each of
+#: which changes too seldom to show anything, and which would outvote all others.
+RARE: Final = 0.1
 #: The share of the columns, and of the examples, that makes data a log.
 ENOUGH: Final = 0.25
+#: The share of the columns that is enough however many rare ones there are, which count as one here.
+ALWAYS_ENOUGH: Final = 0.5
 #: Windows that are compared, and the fewest different numbers that two of them have to share.
 WINDOWS: Final = 8
 SHARED: Final = 4
@@ -89,9 +94,20 @@ def is_log(rows: Array, labels: Array) -> bool:
     near, apart = np.abs(following - here), np.abs(far - here)
     rises, falls = (far > here).sum(0), (far < here).sum(0)
     is_unsorted = np.minimum(rises, falls) > BOTH_WAYS * (rises + falls)
+    is_rare = rises + falls < RARE * len(firsts)
+    is_alone = is_unsorted & ~is_rare
+    are_alike = [*_compare_distances(near[:, is_alone], apart[:, is_alone])]
+    if (is_joined := is_unsorted & is_rare).any():
+        are_alike += [*_compare_distances(*(np.count_nonzero(one[:, is_joined], 1)[:, None] for one in (near, apart)))]
+    needed = min(ENOUGH * is_unsorted.sum(), ALWAYS_ENOUGH * len(are_alike))
+    return bool(sum(are_alike) >= max(1, needed))
+
+
+def _compare_distances(near: Array, apart: Array) -> Array:
+    """Return for each column whether neighbours are clearly closer than distant rows. Both distances are [pairs, columns]."""
     gain = apart - near
-    is_alike = (near.mean(0) < ALIKE * apart.mean(0)) & (gain.mean(0) * len(firsts) ** 0.5 > MIN_ERRORS * gain.std(0))
-    return bool((is_alike & is_unsorted).sum() >= max(1, ENOUGH * is_unsorted.sum()))
+    is_clear = gain.mean(0) * len(gain) ** 0.5 > MIN_ERRORS * gain.std(0)
+    return np.asarray((near.mean(0) < ALIKE * apart.mean(0)) & is_clear)
 
 
 def _are_windows(rows: Array) -> bool:

@@ -26,7 +26,7 @@ from edgetrain.inputs.encoders import (
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.refusals import as_input_invalid, describe_expected_instance, name_request_option
 from edgetrain.inputs.tables.columns import Columns
-from edgetrain.inputs.tables.examples import Form, note_unused
+from edgetrain.inputs.tables.examples import Form, describe_skipped, note_unused
 from edgetrain.inputs.tables.line_limits import read_piped_text
 from edgetrain.inputs.tables.pieces import PieceNotes, read_pieces
 from edgetrain.inputs.tables.reading import Reading, read_table
@@ -148,9 +148,7 @@ def build_table(
             cells[place, at] = _convert_cell(instance[key], row, names[place])
     missing = {text.strip().lower() for text in interface.missing}
     table = Table(where, where, names, [*cells], np.arange(first, first + len(instances)), missing=missing)
-    return replace(
-        table, notes=[(f"Skipped the column {shortened(name)}", where) for name in [*others][:MAX_NOTED_COLUMNS]]
-    )
+    return replace(table, notes=[(describe_skipped(shortened(name)), where) for name in [*others][:MAX_NOTED_COLUMNS]])
 
 
 def _match_column_keys(instance: Mapping[Any, Any], names: Sequence[str], row: str) -> tuple[Any, ...]:

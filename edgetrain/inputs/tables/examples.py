@@ -118,8 +118,13 @@ class Form:
         return replace(table, names=others) if len(table.names) == len(others) else table
 
 
+def describe_skipped(column: str) -> str:
+    """Return the remark on a column that is neither an input nor a label."""
+    return f"{SKIPPED_COLUMN} {column}, which the task does not use"
+
+
 def note_unused(table: Table, used: Sequence[int | None]) -> None:
     """Add the table's other columns to its notes, unless they have neither a name nor a value."""
     for place in sorted(set(range(len(table.names))) - set(used)):
         if table.names[place] or not np.all(table.numbers(place).gaps):
-            table.notes.append((f"{SKIPPED_COLUMN} {table.describe_column(place).removeprefix('column ')}", table.name))
+            table.notes.append((describe_skipped(table.describe_column(place).removeprefix("column ")), table.name))

@@ -75,6 +75,11 @@ HAS_NO_NAME: Final = "it has no name"
 TOO_MANY_VALUES: Final = f"it has more than {REMEMBERED:,} different values"
 
 
+def describe_wide_column(max_categories: int = MAX_CATEGORIES) -> str:
+    """Return why a column with more categories is no input. The default is the limit of a network."""
+    return f"it has more than {max_categories:,} categories"
+
+
 def explain_left_out(name: str, reason: str) -> str:
     """Return why a column is no input, with the option that makes it one, if there is any."""
     if reason in (IS_TEXT, TOO_MANY_VALUES):
@@ -292,7 +297,7 @@ class ColumnSurvey:
         if not self.is_kept and (is_free or (count > FEW and ID.fullmatch(self.name))):
             return MOSTLY_DIFFERENT if self.is_sample and is_free else "it has ids or free text"
         if count > max_categories and not self.is_kept:
-            return f"it has more than {max_categories:,} categories"
+            return describe_wide_column(max_categories)
         are_numbers = self.numbers.count == self.values
         return Category(self.name, sorted(self.words, key=float if are_numbers else plain), self.gaps > 0)
 

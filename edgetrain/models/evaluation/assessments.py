@@ -177,7 +177,7 @@ def _describe_weakest(found: AnswerResults) -> str:
     if len(found.numbers) > 1:
         name, errors = next(iter(found.numbers.items()))
         rmse, deviation = (format_metric("rmse", one) for one in (errors.rmse, errors.deviation))
-        return f" The weakest number is {name}: its RMSE is {rmse}, and that of its mean {deviation}."
+        return f' The weakest of its outputs is "{name}": the RMSE there is {rmse}, and always answering the mean gives {deviation}.'
     name, counts = next(iter(found.classes.items()), ("", None))
     if counts is None or counts.right == counts.examples:
         return ""

@@ -29,7 +29,9 @@ class LocalDetector:
     def __init__(self, folder: str | Path) -> None:
         """Load the folder that `Deployment.models.download` wrote."""
         from edgetrain.models.inference.predictor import Predictor
+        from edgetrain.sdk.models.folder_checks import FOR_PREDICTIONS, check_model_files
 
+        check_model_files(from_home(folder), FOR_PREDICTIONS)
         is_described = any((from_home(folder) / name).is_file() for name in (keys.DETECTOR_FILE, keys.ONNX_SPEC_FILE))
         if not is_described or (predictor := Predictor(from_home(folder))).detector is None:
             raise UsageError(

@@ -61,6 +61,7 @@ from edgetrain.sdk.arguments.arrays import name_parts
 from edgetrain.sdk.arguments.data_options import attach_options, check_frame_options, merge_options
 from edgetrain.sdk.arguments.keywords import EvaluateOptions
 from edgetrain.sdk.models.exports import Exporter, NoExport
+from edgetrain.sdk.models.folder_checks import FOR_EVALUATIONS, check_model_files
 from edgetrain.sdk.models.onnx_examples import Examples
 from edgetrain.sdk.models.onnx_measuring import measure_onnx
 from edgetrain.sdk.models.saved_files import BUCKET, EXPORT_FOLDER, ONNX_FILES, find_version_folder
@@ -101,6 +102,7 @@ def evaluate(
     """
     folder = from_home(model)
     version = find_version_folder(folder)
+    check_model_files(version, FOR_EVALUATIONS)
     buckets = folder / "data", folder / BUCKET
     trained = TrainingData(*map(FolderStore, buckets)) if all(map(Path.is_dir, buckets)) else None
     labelled = attach_options(data, options)

@@ -18,9 +18,10 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.decisions import decide_classes
 from edgetrain.common.quiet import quiet
 from edgetrain.common.text.chosen_thresholds import choose_thresholds
+from edgetrain.common.text.figures import counted
 from edgetrain.common.text.option_words import as_flag
 from edgetrain.common.text.paths import from_home
-from edgetrain.common.text.printable import FORMULA, UNFIT
+from edgetrain.common.text.printable import FORMULA, UNFIT, cut_long_lists, shortened
 from edgetrain.contracts import Kind, Manifest
 from edgetrain.contracts.heads import Head
 from edgetrain.contracts.predictions import ModelInterface
@@ -36,6 +37,8 @@ from edgetrain.models.inference.answers import Answers
 from edgetrain.models.inference.outliers import Outliers, describe_outliers, join_outliers
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.sdk.arguments.data_options import attach_options
+from edgetrain.sdk.models.array_operations import ArrayOperations
+from edgetrain.sdk.models.folder_checks import FOR_PREDICTIONS, check_model_files
 from edgetrain.sdk.models.head_predictions import list_head_columns, split_predictions
 from edgetrain.sdk.models.inputs import read_parts
 from edgetrain.sdk.models.prediction_arrays import make_array, make_frame
@@ -52,11 +55,12 @@ CONTROL: Final = re.compile(rf"[\t\n]|{UNFIT.pattern}")
 BOX: Final = ("xmin", "ymin", "xmax", "ymax")
 
 
-@dataclass(frozen=True, eq=False)
-class Predictions:
+@dataclass(frozen=True, eq=False, repr=False)
+class Predictions(ArrayOperations):
     """A model's answers for rows, arrays, images, or the windows of logs and sounds, in their order.
 
     They behave like an array with one answer for each row: `len`, `np.asarray`, `frame["p"] = ...` and scikit-learn's metrics take them.
+    Operators, and methods such as `mean` and `astype`, work as in NumPy. Only pandas' `groupby` needs `to_numpy()`.
     Classes whose names are all integers, numbers or booleans have that type there. Several labels are 0 or 1, and silence is None.
 
     Attributes:
@@ -95,9 +99,6 @@ class Predictions:
     row_index: Any = field(default=None, repr=False)
     outputs: tuple[Head, ...] = field(default=(), repr=False)
 
-    # Like an array, it has no hash.
-    __hash__ = None  # type: ignore[assignment]
-
     def __len__(self) -> int:
         return len(self.values)
 
@@ -111,18 +112,10 @@ class Predictions:
             raise KeyError(f"the model has no head {rows!r}: expected {', '.join(self.heads) or 'positions of rows'}")
         return self.heads[rows]
 
-    def __array__(self, dtype: Any = None, copy: bool | None = None) -> Array:
-        # Without a demand from NumPy it is a copy, so that a change of the user's column changes no answer.
-        return np.array(self._answers, dtype, copy=copy is not False)
-
-    def __eq__(self, other: object) -> Any:
-        """Compare each answer. Text is compared with the classes' names, also if these are numbers."""
-        given = np.asarray(other)
-        is_text = given.size > 0 and isinstance(given.flat[0], str)
-        return (make_array(self, as_text=True) if is_text else self._answers) == given
-
-    def __ne__(self, other: object) -> Any:
-        return ~(self == other)
+    def __repr__(self) -> str:
+        shown = np.array2string(self._answers, threshold=20, separator=", ")
+        notes = f"; {counted(len(self.notes), 'note')}" if self.notes else ""
+        return f"<Predictions for {counted(len(self), 'row')}: {shortened(shown)}{notes}>"
 
     @property
     def shape(self) -> tuple[int, ...]:
@@ -144,6 +137,9 @@ class Predictions:
         answers = make_array(self).view()
         answers.flags.writeable = False
         return answers
+
+    def _name_answers(self) -> Array:
+        return make_array(self, as_text=True)
 
     def tolist(self) -> list[Any]:
         """Return the answers as Python's own values."""
@@ -240,7 +236,12 @@ def predict_in_batches(
     model: str | Path, rows: "RowsLike", thresholds: "ThresholdsLike | None" = None
 ) -> Iterator[Predictions]:
     """Yield the result of `predict` in pieces, so that a long table or recording needs bounded memory."""
-    predictor, folder, version = open_predictor(model)
+    return _predict_opened(*open_predictor(model), rows, thresholds)
+
+
+def _predict_opened(
+    predictor: Predictor, folder: Path, version: int | None, rows: "RowsLike", thresholds: "ThresholdsLike | None"
+) -> Iterator[Predictions]:
     rare = None
     if thresholds is not None and (manifest := folder / keys.MANIFEST_FILE).is_file():
         rare = find_rare_class(parse_record(manifest.read_bytes(), keys.MANIFEST_FILE, Manifest))
@@ -256,9 +257,15 @@ def open_predictor(model: str | Path) -> tuple[Predictor, Path, int | None]:
         UsageError: there is no model, or it is damaged.
     """
     folder, version = _find_device_version(model) or (_find_model_folder(model), None)
+    if version is None:  # a device has checked its own
+        check_model_files(folder, FOR_PREDICTIONS)
+    return _load_predictor(folder), folder, version
+
+
+def _load_predictor(folder: Path) -> Predictor:
     try:
         with quiet():  # LiteRT prints a greeting
-            return Predictor(folder, in_batches=True), folder, version
+            return Predictor(folder, in_batches=True)
     except ProgramInvalid as error:
         raise UsageError(str(error)) from error
 
@@ -330,7 +337,8 @@ def predict_batches_from_files(
     with tempfile.TemporaryDirectory(prefix="edgetrain-") as folder:
         for name, body in files.items():
             Path(folder, name).write_bytes(body)
-        yield from predict_in_batches(folder, rows, thresholds)
+        found = _find_model_folder(folder)
+        yield from _predict_opened(_load_predictor(found), found, None, rows, thresholds)
 
 
 def answer_in_batches(
@@ -364,7 +372,7 @@ def answer_in_batches(
                 answers.values,
                 tuple(name or "" for name in answers.choose_classes()) if has_class else None,
                 np.arange(done, done + len(batch)) if batch.table is None else batch.table.lines,
-                (*parts.notes, *batch.notes, *_explain_outweighed_classes(answers)),
+                (*parts.notes, *map(cut_long_lists, batch.notes), *_explain_outweighed_classes(answers)),
                 files * len(batch) if len(files) == 1 else files or None,
                 answers.detections,
                 starts=times.get("start"),

@@ -28,6 +28,14 @@ if TYPE_CHECKING:
 
 FormatName = Literal["files", "keras", "onnx", "int8"]
 FORMATS: Final[tuple[str, ...]] = get_args(FormatName)
+#: The ending of a model's file -> the format that a folder needs for it, and the file there.
+FILE_ENDINGS: Final[Mapping[str, tuple[str | None, str]]] = {
+    ".keras": ("keras", keys.KERAS_FILE),
+    ".h5": ("keras", keys.KERAS_FILE),
+    ".onnx": ("onnx", keys.ONNX_FILE),
+    ".tflite": (None, keys.MODEL_FILE),
+    ".safetensors": (None, keys.WEIGHTS_FILE),
+}
 
 
 @dataclass(frozen=True)
@@ -91,11 +99,30 @@ def save_model(source: ModelSource, folder: Path, wanted: Format) -> Saved:
         UsageError: the model has no such format, the folder cannot be written, or a file of the user's is in the way.
         TaskInvalid: a trainer's `export` fails. The other files are saved.
     """
+    check_folder_name(folder)
     with update_model_folder(folder) as update:
         saved = stage_model(source, update.staged, folder, wanted)
     if saved.failure is not None:
         raise saved.failure
     return saved
+
+
+def check_folder_name(folder: Path) -> None:
+    """Refuse a new folder with the name of a model's file, whose user expects that file.
+
+    Raises:
+        UsageError: it has such a name. The message has the right call.
+    """
+    ending = folder.suffix.lower()
+    if ending not in FILE_ENDINGS or folder.is_dir():
+        return
+    name, file = FILE_ENDINGS[ending]
+    right = folder.with_suffix("")
+    call = f'save("{right.as_posix()}")' if name is None else f'save("{right.as_posix()}", format="{name}")'
+    raise UsageError(
+        f"{folder} is the name of a file, and a model is saved as a folder: use one without {folder.suffix}, "
+        f"as in `result.{call}`, which writes {right / file}"
+    )
 
 
 def stage_model(source: ModelSource, staged: Path, folder: Path, wanted: Format) -> Saved:

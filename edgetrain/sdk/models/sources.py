@@ -18,7 +18,8 @@ from edgetrain.errors import TaskChanged, UsageError
 from edgetrain.federated.templates import replace_weights
 from edgetrain.federated.weights import encode
 from edgetrain.sdk.models.exports import Weights, open_exporter, open_saved_exporter
-from edgetrain.sdk.models.registry import stage_version
+from edgetrain.sdk.models.folder_checks import make_changed_error
+from edgetrain.sdk.models.registry import find_model, stage_version  # noqa: F401 (for `edgetrain.client.models`)
 from edgetrain.sdk.models.saved_files import (
     BUCKET,
     EXPORT_FOLDER,
@@ -57,9 +58,10 @@ def open_version(session: "Session", manifest: Manifest, typed: str) -> ModelSou
     return ModelSource(stage, session.reporter.note, task, trainer, fetch_images, shared_manifest=manifest)
 
 
-def download_model(federation: "Federation", manifest: Manifest, folder: Path) -> None:
-    """Write a version's own files into a user's folder, for a caller without a session. Raises as `save_model` does."""
+def download_model(federation: "Federation", manifest: Manifest, folder: Path) -> Path:
+    """Write a version's own files into a user's folder, and return it, for a caller without a session. Raises as `save_model` does."""
     save_model(ModelSource(partial(_stage_published, federation, manifest), lambda _note: None), folder, Format())
+    return folder
 
 
 def _stage_published(federation: "Federation", manifest: Manifest, folder: Path) -> None:
@@ -141,7 +143,7 @@ def open_saved_folder(session: "Session", folder: Path, typed: str | None) -> Mo
                 shutil.copyfile(file, staged / name)
             # The copy is checked, because another process may be saving into the folder.
             if not file.is_file() or sha256 not in (None, sha256_of_file(staged / name)):
-                raise UsageError(f"{file} is missing, or has changed since it was saved: save the model again")
+                raise make_changed_error(file)
 
     return ModelSource(stage, session.reporter.note, task, trainer)
 

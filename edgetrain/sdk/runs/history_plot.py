@@ -9,6 +9,7 @@ import numpy.typing as npt
 from matplotlib.figure import Figure
 from matplotlib.ticker import MaxNLocator
 
+from edgetrain.common.text.figures import spell_metric
 from edgetrain.contracts.metrics import main_metric, means_words
 
 #: Rounds up to which each is marked with a dot.
@@ -49,7 +50,7 @@ def history_figure(
                 marker="o" if np.isfinite(line).sum() <= MARKED else "",
                 label=label,
             )
-        axes.set(xlabel="round", ylabel=name.replace("_", " ") + means_words([name], means))
+        axes.set(xlabel="round", ylabel=spell_metric(name) + means_words([name], means))
         axes.xaxis.set_major_locator(MaxNLocator(integer=True, min_n_ticks=1))
         axes.grid(color="#e6e6e6")
         axes.spines[["top", "right"]].set_visible(False)

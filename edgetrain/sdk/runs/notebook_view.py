@@ -1,7 +1,7 @@
 """A finished run as a short piece of HTML, for notebooks."""
 
 from edgetrain.common.text.brevity import is_round_shown
-from edgetrain.common.text.figures import counted, format_metric
+from edgetrain.common.text.figures import counted, format_metric, spell_metric
 from edgetrain.contracts.metrics import means_words
 from edgetrain.federated.privacy.conditions import list_caveats
 from edgetrain.sdk.runs.documents import RunDocument
@@ -24,7 +24,7 @@ def format_result(run: RunDocument) -> str:
         "div",
         element("h2", f"Run {run.run_id}: {counted(len(run.rounds), 'round')}"),
         [element("p", sentence) for sentence in sentences],
-        table(caption, ["round", *(name.replace("_", " ") for name in names)], rows) if names else None,
+        table(caption, ["round", *map(spell_metric, names)], rows) if names else None,
         build_section(run.baselines),
         class_="tex2jax_ignore mathjax_ignore",
     )

@@ -75,15 +75,17 @@ class Result:
         self._spec, self._task, self._report, self._frozen, self._shared = spec, task, report, frozen, weights
 
     def __repr__(self) -> str:
-        last = self.run.rounds[-1].metrics
-        metrics = ", ".join(f"{name} {value:.4g}" for name, value in last.items()) + means_words(
-            last, self.client_means
-        )
+        kept = last = self.run.rounds[-1]
+        if self.run.model is not None:
+            kept = next((one for one in self.run.rounds if one.round == self.run.model.round), last)
+        metrics = ", ".join(f"{name} {value:.4g}" for name, value in kept.metrics.items())
+        metrics += means_words(kept.metrics, self.client_means)
         verdict = None if self.run.model is None else self.run.model.verdict
         if verdict is not None and (new := verdict.new_clients) is not None:
             name = name_main_score(new)
             metrics = f"{name} {new.scores[name]:.4g} for new clients; for known ones {metrics}"
-        return f"<Result of {self.run.run_id} after {len(self.run.rounds)} rounds: {metrics}>"
+        which = "" if kept is last else f", with the model of round {kept.round}"
+        return f"<Result of {self.run.run_id} after {len(self.run.rounds)} rounds{which}: {metrics}>"
 
     def _repr_html_(self) -> str:
         """Show it in a notebook."""

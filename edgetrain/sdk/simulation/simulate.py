@@ -14,11 +14,10 @@ from edgetrain.common.cores import check_cores, limited_to
 from edgetrain.common.p256 import new_key
 from edgetrain.common.phases import showing_progress
 from edgetrain.common.random_state import random_state_kept
-from edgetrain.common.reporter import Notes, Reporter, choose_reporter, note_verdict
+from edgetrain.common.reporter import Notes, Reporter, choose_reporter
 from edgetrain.common.text.paths import from_home
-from edgetrain.contracts import DataIndex, EvaluatedRound, Manifest, TaskSpec
+from edgetrain.contracts import EvaluatedRound, Manifest
 from edgetrain.contracts.learners import Linear
-from edgetrain.contracts.metrics import metric_of
 from edgetrain.contracts.results import add_caveats
 from edgetrain.datasets.options import DATA_OPTIONS
 from edgetrain.errors import UsageError
@@ -40,6 +39,7 @@ from edgetrain.sdk.data.client_tests import hold_out_for_own_models
 from edgetrain.sdk.data.importing import build_first_program, import_task
 from edgetrain.sdk.models.exports import Exporter, Weights
 from edgetrain.sdk.models.registry import version_file
+from edgetrain.sdk.models.saving import check_folder_name
 from edgetrain.sdk.runs.documents import RoundDocument
 from edgetrain.sdk.runs.inputs import compose
 from edgetrain.sdk.runs.personal_models import own_models
@@ -56,6 +56,7 @@ from edgetrain.sdk.simulation.kept_files import (
     open_simulation,
     save_results,
 )
+from edgetrain.sdk.simulation.notes import describe_skew, list_closing_notes
 from edgetrain.sdk.simulation.tidying import KeptStates, TidyFolder
 from edgetrain.sdk.tasks.growth_advice import TaskData
 from edgetrain.sdk.wording.boundary import word_for_python
@@ -201,6 +202,8 @@ def simulate(
         raise UsageError("save= cannot be combined with folder=, which keeps the same and more: expected one of them")
     named = save if folder is None else folder
     kept = None if named is None else from_home(named)
+    if kept is not None:
+        check_folder_name(kept)
     whole = None if folder is None else kept
     if processes is not None and (not isinstance(processes, int) or processes < 1):
         raise UsageError(f"processes is {processes!r}: expected a whole number from 1, such as processes=2")
@@ -242,15 +245,17 @@ def simulate(
         if all(member.is_counted for member in index.clients):
             held = sum(member.num_examples for member in index.client_tests)
             sample = f" (a sample of {held:,})" if held > index.test_examples and index.test_row_owners else ""
-            reporter.note(f"Read {imported.describe_sizes()}{sample}.")
+            reporter.note(f"Read {imported.describe_sizes()}{sample}.{describe_skew(given, index)}")
         for note in TaskData(chosen).condense_notes(index.notes, is_new=is_new):  # the verdict has the caveats
             reporter.note(note)
         run_input = complete_input(federation, wanted, lambda: chosen)
         if not chosen.reads_own_data and (held_out := hold_out_for_own_models(federation, run_input)) is not None:
             reporter.note(held_out)
+        first_notes: Sequence[str] = ()
         if may_have_notes(stores.models, wanted.parsed) or find_settings(chosen) is not None:
-            for note in check_run(StoredContext(stores, None, is_simulated=True), run_input).notes:
-                reporter.note(note)
+            first_notes = check_run(StoredContext(stores, None, is_simulated=True), run_input).notes
+        for note in first_notes:
+            reporter.note(note)
         if whole is not None:
             _warn_of_size(whole, check_run(StoredContext(stores, None, is_simulated=True), run_input), reporter)
         building.close()
@@ -328,7 +333,9 @@ def simulate(
             stores, chosen, facts, weights, own, rounds, run_options, has_owners, bool(baselines), has_refusals
         )
         try:
-            _note_result(result, spec, index, reporter)
+            for note in list_closing_notes(result, chosen, spec, index):
+                if note not in first_notes:
+                    reporter.note(note)
             if unsaved is None and (baselines or (baselines is None and is_default(finished, reporter))):
                 result.run = document.model_copy(update={"baselines": measure_baselines(finished, reporter)})
                 page = report(facts, images, worth=result.baselines, notes=index.notes)
@@ -353,23 +360,6 @@ def _save_baselines(result: Result, folder: Path, reporter: Reporter) -> None:
         result.save(folder)  # not only the report, because another model may have been saved there meanwhile
     except UsageError as error:
         reporter.note(f"The report has no baselines, because {error}. The run's model is complete.")
-
-
-def _note_result(result: Result, spec: TaskSpec, index: DataIndex, reporter: Reporter) -> None:
-    """Show the verdict, the data's caveats that it lacks, and whether more trees would help."""
-    verdict, rounds = result.verdict, result.run.rounds
-    note_verdict(reporter, verdict)
-    has_folds = verdict is not None and verdict.new_clients is not None
-    for caveat in index.caveats if has_folds else index.list_caveats(None):
-        if verdict is None or caveat not in verdict.summary:
-            reporter.note(caveat)
-    if not spec.is_standalone or verdict is None or verdict.assessment is None or result.run.model.stopped_because:
-        return
-    metric = spec.score
-    earlier = rounds[len(rounds) * 4 // 5 - 1].metrics.get(metric)
-    interval = verdict.assessment.intervals.get(metric)
-    if interval and earlier is not None and all(metric_of(metric).worsening(earlier, end) > 0 for end in interval):
-        reporter.note("The last rounds still improved the model clearly, so more --rounds may help.")
 
 
 def _warn_of_size(folder: Path, run: CheckedRun, reporter: Reporter) -> None:

@@ -16,10 +16,11 @@ from edgetrain.datasets.from_options import has_public_values, open_named_data
 from edgetrain.datasets.growth import Growth, find_array_growth
 from edgetrain.datasets.kinds import load_source_module
 from edgetrain.datasets.options import MEASURING, DataOptions, detect_format, format_options
+from edgetrain.datasets.proposals import WIDE_COLUMNS
 from edgetrain.datasets.task_editing import TaskFile
 from edgetrain.errors import DataFileInvalid, TaskInvalid, UsageError
 from edgetrain.inputs.registry import list_formats
-from edgetrain.inputs.tables.examples import SKIPPED_COLUMN
+from edgetrain.inputs.tables.examples import SKIPPED_COLUMN, describe_skipped
 from edgetrain.inputs.tables.values import UNKNOWN_CATEGORIES
 from edgetrain.tasks.base import Task, advise_generating, columns_of
 from edgetrain.tasks.files.loading import file_of_task
@@ -72,13 +73,13 @@ class TaskData:
 
     def condense_notes(self, notes: Sequence[str], *, is_new: bool) -> list[str]:
         """Return the lines for an import's notes. If the task `is_new`, its left-out columns have just been named."""
-        named = tuple(f"{SKIPPED_COLUMN} {name}:" for name in self._list_known_columns()) if is_new else ()
+        named = tuple(f"{describe_skipped(name)}:" for name in self._list_known_columns()) if is_new else ()
         return condense(note for note in notes if not note.startswith(named))
 
     def note_growth(self, notes: Sequence[str], note: Callable[[str], None]) -> None:
         """Say what is new in accepted data. They are read again only if their reader's `notes` show that something may be."""
         known = (*self._list_known_columns(), *list_texts(self.options.ignore_column)) if notes else ()
-        expected = tuple(f"{SKIPPED_COLUMN} {name}:" for name in known)
+        expected = tuple(f"{describe_skipped(name)}:" for name in known)
         skipped = any(one.startswith(SKIPPED_COLUMN) and not one.startswith(expected) for one in notes)
         unknown = any(UNKNOWN_CATEGORIES in one or OTHER_CLASSES in one for one in notes)
         if unknown or (skipped and columns_of(self.task)):
@@ -129,6 +130,13 @@ class TaskData:
         further = DataOptions(classes=named, ignore_column=[*growth.incomplete])
         words = [*format_options(self.options, with_paths=True), *format_options(further)]
         return shlex.join(["edgetrain", "tasks", "update", name, *words])
+
+    def list_wide_columns(self) -> list[str]:
+        """Return the columns that the generated task has left out for their many categories, and that are still no inputs."""
+        columns, file = columns_of(self.task), self.file
+        if columns is None or file is None or not file.is_file():
+            return []
+        return [name for name in TaskFile(file.read_bytes()).list_names(WIDE_COLUMNS) if name not in columns.names]
 
     def _list_known_columns(self) -> list[str]:
         file = self.file if columns_of(self.task) else None

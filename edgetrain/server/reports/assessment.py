@@ -166,8 +166,8 @@ def _tabulate_naive(found: AnswerResults) -> Markup:
 def _tabulate_errors(found: AnswerResults) -> Markup:
     columns = [
         "number",
-        "mean",
-        "standard deviation",
+        "mean of the labels",
+        "their standard deviation",
         "RMSE",
         "mean error",
         "mean absolute error",
@@ -177,7 +177,7 @@ def _tabulate_errors(found: AnswerResults) -> Markup:
         [name, *map(numbers.plain, (one.mean, one.deviation, one.rmse, one.bias, one.mae, one.p90))]
         for name, one in [*found.numbers.items()][:MAX_ROWS]
     ]
-    caption = "Errors of each number" + shown_of(len(found.numbers), MAX_ROWS)
+    caption = "Labels and errors of each number" + shown_of(len(found.numbers), MAX_ROWS)
     if len(rows) == 1:  # as a column, it fits on a phone
         columns, *rows = ([*pair] for pair in zip(columns, rows[0], strict=True))
     return table(caption, columns, rows, numbers=range(1, len(columns)))

@@ -1,5 +1,6 @@
 """Format numbers for readers."""
 
+import math
 import re
 from collections.abc import Iterable, Mapping
 from math import floor, log10
@@ -9,6 +10,7 @@ from edgetrain.common.text.figures import counted as counted
 from edgetrain.common.text.figures import format_metric
 from edgetrain.common.text.figures import plain as plain
 from edgetrain.contracts import metric_of
+from edgetrain.contracts.heads import TOTAL_LOSS
 from edgetrain.contracts.metrics import noise_words
 
 UNITS: Final = ("kB", "MB", "GB", "TB")
@@ -32,9 +34,20 @@ def metric(name: str, value: float | None, deviation: float | None = None) -> st
 
 
 def metrics_in(scored: Iterable[Mapping[str, object]]) -> list[str]:
-    """Return the names of all metrics that occur: the task's own first and in its order, the loss last."""
+    """Return the names of all metrics that occur: the task's own first and in its order, the loss last.
+
+    Where the total loss of several heads only repeats the loss, that takes its place.
+    """
+    scored = [*scored]
     names = dict.fromkeys(name for metrics in scored for name in metrics)
+    if TOTAL_LOSS in names and all(_repeats_loss(metrics) for metrics in scored if TOTAL_LOSS in metrics):
+        return [*dict.fromkeys("loss" if name == TOTAL_LOSS else name for name in names)]
     return sorted(names, key=lambda name: name == "loss")
+
+
+def _repeats_loss(metrics: Mapping[str, object]) -> bool:
+    total, loss = metrics[TOTAL_LOSS], metrics.get("loss")
+    return isinstance(total, float) and isinstance(loss, float) and math.isclose(total, loss, rel_tol=1e-4)
 
 
 def difference(name: str, new: float, old: float) -> str:

@@ -4,10 +4,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 from edgetrain import __version__
+from edgetrain.common.text.figures import spell_metric
 from edgetrain.common.text.printable import shortened
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.baselines import Baselines
-from edgetrain.contracts.metrics import heading_of, noise_words
+from edgetrain.contracts.metrics import heading_of, means_words, noise_words
 from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.federated.privacy.conditions import AS_DECLARED
 from edgetrain.federated.privacy.example_origins import compute_run_example_epsilon
@@ -258,7 +259,7 @@ def _figures(facts: RunFacts, dollars: float) -> list[tuple[str, str, str]]:
         shown.append((heading_of(score, ()), numbers.metric(score, new.scores[score]), "for new clients"))
         rounds = "for known clients"
     shown += [
-        (heading_of(name, facts.client_means), numbers.metric(name, metrics[name]), rounds)
+        (spell_metric(name) + means_words([name], facts.client_means), numbers.metric(name, metrics[name]), rounds)
         for name in numbers.metrics_in([metrics])
     ]
     taken = sum(round_.accepted for round_ in facts.rounds)

@@ -55,7 +55,7 @@ def test_one_file_is_enough_and_the_result_names_what_was_left_out(place):
     copies = PATIENTS.duplicated(["age", "smokes", "seen"]).sum()
     assert result.run.notes == (
         "Rows are ordered by seen, and the latest are tested",
-        "Skipped the column patient_id: all.csv",
+        "Skipped the column patient_id, which the task does not use: all.csv",
         f"Copies of other examples, each kept with its original in training or test: {copies}",
     )
 
@@ -70,7 +70,10 @@ def test_a_device_makes_the_examples_of_the_import(place, tmp_path):
     x, y = read.x, read.y
     np.testing.assert_array_equal(x, stored["x"])
     np.testing.assert_array_equal(y["y"], stored["y"])
-    assert said == ["Skipped the column ward: mine.csv", "Skipped the column patient_id: mine.csv"]
+    assert said == [
+        "Skipped the column ward, which the task does not use: mine.csv",
+        "Skipped the column patient_id, which the task does not use: mine.csv",
+    ]
 
 
 def test_new_rows_need_no_labels_and_may_have_a_new_category(place, tmp_path):

@@ -217,6 +217,10 @@ def test_a_long_table_is_streamed_with_the_answers_of_single_rows(monkeypatch):
 
     simulate(save="other", rounds=2)
     Path("other/weights.safetensors").replace("trial/weights.safetensors")
+    with pytest.raises(UsageError, match=r"weights\.safetensors is missing, or has changed"):
+        edgetrain.predict("trial", "new.csv")
+    for checksums in (".edgetrain-saved.json", "manifest.json"):
+        Path("trial", checksums).unlink()
     assert edgetrain.predict("trial", "new.csv").values.tolist() == expected.values.tolist()
 
 

@@ -115,3 +115,32 @@ def test_only_a_frame_needs_pandas(monkeypatch):
     assert np.asarray(classify(("0", "1"))).tolist() == [0, 1, 0]
     with pytest.raises(ExtraMissing, match="needs pandas"):
         classify(("0", "1")).to_frame()
+
+
+@pytest.mark.parametrize("dtype", [object, "str", "category"])
+def test_a_column_can_be_compared_from_either_side(dtype):
+    predictions, column = classify(("0", "1")), pd.Series([None, "1", "0"], index=[7, 5, 3], dtype=dtype)
+    for same in (column == predictions, predictions == column, ~(column != predictions)):
+        assert same.to_dict() == {7: False, 5: True, 3: True}
+    assert (np.array(["1", "1", "0"]) == predictions).tolist() == [False, True, True]
+    assert predictions.astype(str).tolist() == ["0", "1", "0"]
+    assert column.groupby(predictions.to_numpy()).size().to_dict() == {0: 2, 1: 1}
+
+
+def test_numbers_compute_as_an_array():
+    numbers, column = VALUES[:, 0], pd.Series([1.0, 0.0, 1.0], index=[7, 5, 3])
+    predictions = replace(classify(("a", "b")), labels=("a",), values=VALUES[:, :1], classes=None, kind="regression")
+    for compute in (lambda p: p > 0.5, lambda p: 100 * p, lambda p: abs(p - numbers[::-1]), np.log, np.mean):
+        assert np.array_equal(compute(predictions), compute(numbers))
+    assert (predictions.mean(), predictions.round().tolist()) == (numbers.mean(), [1, 0, 1])
+    pd.testing.assert_series_equal(column - predictions, column - numbers)
+    with pytest.raises(ValueError, match="read-only"):
+        predictions *= 2
+
+
+def test_many_rows_give_a_short_text_and_short_notes(result):
+    predictions = result.predict(pd.DataFrame({"heat": 0.0, "line": np.resize(["a", "new"], 4000)}))
+    assert repr(predictions).startswith("<Predictions for 4,000 rows: [")
+    assert len(repr(predictions)) < 120
+    (note,) = predictions.notes
+    assert note.endswith("rows 1, 3, 5, 7, 9, 11, 13, 15, 17, 19 and 1,990 more")

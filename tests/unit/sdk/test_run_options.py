@@ -54,6 +54,8 @@ def test_the_command_simulate_overrides_a_file_as_federate_does():
         ({"local_epochs": 2}, "did you mean epochs="),
         ({"validation_split": 0.2}, "did you mean test_share="),
         ({"validation_data": ()}, "did you mean test= of `simulate`"),
+        ({"sample_weight": [1]}, r"as in data=\(x, y, weights\)"),
+        ({"restore_best_weights": True}, 'did you mean keep="best"'),
         ({"fraction_fit": 0.5}, "did you mean clients_per_round="),
         ({"initial_epoch": 1}, "not an option of a run: expected options such as"),
         ({"local_rate": 1}, "not an option of a run: expected options such as"),

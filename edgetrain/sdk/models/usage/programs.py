@@ -69,15 +69,30 @@ def encode_category(cell, column):
     return [code == position for position in range(1, gap + 1)]
 """
 
-DATE: Final = """
+MOMENT: Final = """
+import re
 from datetime import datetime, time
 
+def read_moment(text):
+    iso = f"2000-01-01 {text}" if re.match(r"\\d\\d?:", text) else text
+    if date := re.fullmatch(r"(\\d{4})\\D(\\d\\d?)\\D(\\d\\d?)(?:,?[ Tt](.*))?", iso):
+        clock = re.sub(r"^(?=\\d:)", "0", date[4] or "00:00")
+        iso = f"{date[1]}-{date[2]:0>2}-{date[3]:0>2} {clock}"
+    try:
+        return datetime.fromisoformat(iso)
+    except ValueError:
+        raise ValueError(
+            f"{text!r} is not a date such as 2024-01-31 23:59: convert its column first, as with pandas.to_datetime"
+        ) from None
+"""
+
+DATE: Final = (
+    MOMENT
+    + """
 def encode_date(cell, column):
     seconds = None
     if not is_gap(cell):
-        text = read_text(cell)
-        is_time = re.match(r"\\d\\d:", text)
-        moment = datetime.fromisoformat(f"2000-01-01 {text}" if is_time else text)
+        moment = read_moment(read_text(cell))
         if moment.tzinfo and column["zone"] not in (None, "local"):
             moment = moment.astimezone(time.fromisoformat("00:00" + column["zone"]).tzinfo)
         seconds = (moment.replace(tzinfo=None) - datetime(2000, 1, 1)).total_seconds()
@@ -93,6 +108,7 @@ def encode_date(cell, column):
             numbers += [np.sin(angle), np.cos(angle)]
     return [*numbers, seconds is None]
 """
+)
 
 TEXT: Final = f"""
 import zlib
@@ -144,21 +160,22 @@ def encode(rows):
 rows = usage["example"]  # or csv.DictReader's rows, or frame.to_dict("records")
 """
 
-WINDOWS: Final = """
-from datetime import datetime
-
+WINDOWS: Final = (
+    MOMENT
+    + """
 def encode(rows):
     windows = usage["windows"]
     samples = [[float(row[name]) for name in windows["channels"]] for row in rows]
     if windows["has_calendar"]:
         for sample, row in zip(samples, rows):
-            moment = datetime.fromisoformat(str(row[windows["time_column"]]))
+            moment = read_moment(str(row[windows["time_column"]]))
             sample.append(24 * moment.weekday() + moment.hour + moment.minute / 60 + moment.second / 3600)
     starts = range(0, len(samples) - windows["length"] + 1, windows["hop"])
     return np.array([samples[start : start + windows["length"]] for start in starts], np.float32)
 
 rows = usage["example"] * usage["windows"]["length"]  # or csv.DictReader's rows
 """
+)
 
 ARRAYS: Final = """
 def encode(rows):

@@ -54,7 +54,7 @@ cell's code, which is 1 for the first category, and the number of categories + 1
 **Dates.** Let s be the seconds since 2000-01-01 00:00 on the date's own clock. If the table names a zone, a time that has another is
 first converted to it. A time without a date is on 2000-01-01. Sine and cosine are those of 2 * pi * s / p, in float64, and both are 0
 for a gap. The period p is 86400 for the hour, 7 * 86400 for the weekday, and 365.2425 * 86400 for the season. The years are s divided
-by the season's period. The code reads ISO 8601, so convert other notations first.
+by the season's period. The code reads dates that begin with the year, with any separator. Convert other notations first.
 """,
     "text": """
 **Free text** is brought to lower case, and split into tokens: each word, the first four letters of a word with at least four followed

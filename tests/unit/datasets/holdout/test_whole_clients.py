@@ -172,3 +172,15 @@ def test_lacking_classes_are_named_and_more_rounds_are_not_advised(labels, untra
     assert caveat in verdict.summary
     assert advice in verdict.advice
     assert "rounds" not in verdict.advice
+
+
+@pytest.mark.parametrize("categories", [5, 400])
+@pytest.mark.parametrize("is_shuffled", [False, True])
+def test_repeated_events_are_noticed_among_any_number_of_one_hot_inputs(categories, is_shuffled):
+    draws = np.random.default_rng(0)
+    events = np.arange(1000).repeat(3)
+    if is_shuffled:
+        draws.shuffle(events)
+    x = np.hstack([np.eye(categories)[draws.integers(categories, size=1000)] for _ in range(2)])
+    (neighbours := Neighbours(HoldOut())).add_examples(x[events], draws.integers(2, size=1000)[events])
+    assert len(neighbours.list_caveats()) == (not is_shuffled)

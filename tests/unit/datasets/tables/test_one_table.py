@@ -30,7 +30,7 @@ def test_a_column_names_the_clients(tmp_path):
     assert numbers(source) == {("007", False): [1.5, 4.5], ("St-Anna", False): [2.5]}
     assert source.notes == [
         "Skipped rows without a client: all.csv, line 4",
-        "Skipped the column b: all.csv",
+        "Skipped the column b, which the task does not use: all.csv",
         "Input columns: a",
         "Client ids, which reports and `data erase` use: St. Anna is St-Anna",
     ]

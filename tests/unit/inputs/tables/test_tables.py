@@ -335,7 +335,7 @@ def later(tmp_path, names=("temp", "wind", "pressure"), units=""):
 def test_columns_that_the_first_table_does_not_have_are_left_out(tmp_path):
     table = read(tmp_path, "hum,pressure,label,wind,temp\n4,3,low,2,1\n", later(tmp_path))
     np.testing.assert_array_equal(table.x, [[1, 2, 3]])
-    assert "Skipped the column hum: a.csv" in table.notes
+    assert "Skipped the column hum, which the task does not use: a.csv" in table.notes
 
 
 @pytest.mark.parametrize(

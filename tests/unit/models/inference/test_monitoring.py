@@ -288,4 +288,6 @@ def test_a_download_leaves_no_reference_of_another_version(tmp_path):
 
 def test_a_column_that_is_ignored_on_purpose_gets_no_note(load):
     predictor = load(describe_table(Columns(Number("lat"), ignored=["Owner"])))
-    assert ask(predictor, "lat,owner,lot\n1,Ann,2\n").notes == ("Skipped the column lot: the body",)
+    assert ask(predictor, "lat,owner,lot\n1,Ann,2\n").notes == (
+        "Skipped the column lot, which the task does not use: the body",
+    )

@@ -95,7 +95,7 @@ def test_a_row_is_encoded_as_in_training_however_it_is_written(pumps, body, medi
 def test_unknown_categories_and_columns_are_noted_and_a_file_has_its_lines(pumps):
     answers = ask(pumps, [ROW, {**ROW, "Line": "Z", "Id": 4}])
     assert answers.values[1].tolist() == [81.5, 0, 0, 7, 1]
-    assert answers.notes[0] == "Skipped the column Id: instances"
+    assert answers.notes[0] == "Skipped the column Id, which the task does not use: instances"
     assert answers.notes[1].endswith("(Z): instances, row 1")
     assert ask(pumps, b"Heat,Line,Age\n1,A,2\n\n3,B,4\n", "text/csv").reply()["lines"] == [2, 4]
 

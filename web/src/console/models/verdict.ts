@@ -134,12 +134,12 @@ function tabulate({ classes, confusion, numbers, naive }: AnswerResults, ending:
       names.map((name) => [name, (answers, truth) => countCell(answers.get(name) ?? 0, name === truth)]),
     ),
     ...titledTable(
-      `Errors of each number${ending}`,
+      `Labels and errors of each number${ending}`,
       "Number",
       [...numbers],
       [
-        ["Mean", ({ mean }) => plain(mean)],
-        ["Standard deviation", ({ deviation }) => plain(deviation)],
+        ["Mean of the labels", ({ mean }) => plain(mean)],
+        ["Their standard deviation", ({ deviation }) => plain(deviation)],
         ["RMSE", ({ rmse }) => plain(rmse)],
         ["Mean error", ({ bias }) => plain(bias)],
         ["Mean absolute error", ({ mae }) => orNull(mae)],

@@ -1,0 +1,68 @@
+"""NumPy's operators and methods for `Predictions`."""
+
+from typing import TYPE_CHECKING, Any, Final
+
+import numpy as np
+from numpy.lib.mixins import NDArrayOperatorsMixin
+
+from edgetrain.common.array_types import Array
+
+#: What is passed on to the array. `argmax` is not, because its user expects probabilities, which are in `values`.
+ARRAY_ATTRIBUTES: Final = frozenset(
+    {"dtype", "size", "T", "astype", "copy", "flatten", "ravel", "reshape", "squeeze", "clip", "round"}
+    | {"all", "any", "max", "mean", "min", "std", "sum", "var"}
+)
+
+
+class ArrayOperations(NDArrayOperatorsMixin):
+    """Lets an object compute as its read-only array of answers does."""
+
+    #: Above that of a DataFrame, so that pandas leaves `column == answers` to this class, and does not take it for one cell.
+    __pandas_priority__ = 5000
+    # Like an array, it has no hash.
+    __hash__ = None  # type: ignore[assignment]
+
+    if TYPE_CHECKING:
+
+        @property
+        def _answers(self) -> Array: ...
+
+        def _name_answers(self) -> Array: ...
+
+    def __array__(self, dtype: Any = None, copy: bool | None = None) -> Array:
+        # Without a demand from NumPy it is a copy, so that a change of the user's column changes no answer.
+        return np.array(self._answers, dtype, copy=copy is not False)
+
+    def __array_ufunc__(self, ufunc: np.ufunc, method: str, *inputs: Any, **options: Any) -> Any:
+        if ufunc in (np.equal, np.not_equal) and method == "__call__" and not options:
+            other = inputs[1] if inputs[0] is self else inputs[0]
+            return self == other if ufunc is np.equal else self != other
+        for name in options.keys() & {"out", "where"}:
+            options[name] = _unwrap(options[name])
+        return getattr(ufunc, method)(*_unwrap(inputs), **options)
+
+    def __eq__(self, other: object) -> Any:
+        """Compare each answer. Text is compared with the classes' names, also if these are numbers."""
+        given = np.asarray(other)
+        is_text = given.dtype.kind in "OUT" and any(isinstance(one, str) for one in given.flat)
+        answers = self._name_answers() if is_text else self._answers
+        return answers == (other if hasattr(other, "iloc") else given)  # pandas' result has the user's index
+
+    def __ne__(self, other: object) -> Any:
+        return ~(self == other)
+
+    def __getattr__(self, name: str) -> Any:
+        if name not in ARRAY_ATTRIBUTES:
+            raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}", name=name, obj=self)
+        return getattr(self._answers, name)
+
+    def to_numpy(self) -> Array:
+        """Return the answers as an array of your own, as for `frame.groupby(predictions.to_numpy())`."""
+        return np.array(self._answers)
+
+
+def _unwrap(given: Any) -> Any:
+    """Return an argument, or a tuple of them, with arrays in place of the objects that stand for them."""
+    if type(given) is tuple:
+        return tuple(map(_unwrap, given))
+    return given._answers if isinstance(given, ArrayOperations) else given

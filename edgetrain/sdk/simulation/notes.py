@@ -1,0 +1,64 @@
+"""What a simulation says about its data when it has read them, and about its model at the end."""
+
+import shlex
+from collections.abc import Iterator
+from typing import Final
+
+from edgetrain.common.text.names import listed
+from edgetrain.contracts import DataIndex, TaskSpec
+from edgetrain.contracts.metrics import metric_of
+from edgetrain.contracts.verdicts import Verdict
+from edgetrain.datasets.arrays.in_memory import ArraySource
+from edgetrain.models.evaluation.stronger_model import GOOD_ACCURACY
+from edgetrain.sdk.arguments.arrays import is_pooled
+from edgetrain.sdk.arguments.given import Given
+from edgetrain.sdk.runs.results import Result
+from edgetrain.sdk.tasks.growth_advice import TaskData
+from edgetrain.tasks.base import Task
+from edgetrain.tasks.partition import ALPHA
+
+#: The scores that reach 1. A model is weak if one of them is below `GOOD_ACCURACY`.
+BOUNDED_SCORES: Final = ("accuracy", "balanced_accuracy", "r2_score")
+
+
+def describe_skew(given: Given, index: DataIndex) -> str:
+    """Return that arrays were divided unevenly without being asked, after a space; otherwise an empty text."""
+    is_divided = is_pooled(given) and index.source.get("kind") == ArraySource.kind and len(index.clients) > 1
+    if not is_divided or given.options.alpha is not None:
+        return ""
+    return f" Each client has its own mix of labels (alpha={ALPHA}); alpha=1000 divides them evenly."
+
+
+def list_closing_notes(result: Result, task: Task, spec: TaskSpec, index: DataIndex) -> Iterator[str]:
+    """Yield the verdict, the data's caveats that it lacks, and whether further columns or more trees would help."""
+    verdict, rounds = result.verdict, result.run.rounds
+    if verdict is not None:
+        yield from verdict.sentences()
+    has_folds = verdict is not None and verdict.new_clients is not None
+    for caveat in index.caveats if has_folds else index.list_caveats(None):
+        if verdict is None or caveat not in verdict.summary:
+            yield caveat
+    if verdict is not None and not spec.is_standalone and _is_weak(verdict):
+        yield from _advise_wide_columns(task)
+    if not spec.is_standalone or verdict is None or verdict.assessment is None or result.run.model.stopped_because:
+        return
+    metric = spec.score
+    earlier = rounds[len(rounds) * 4 // 5 - 1].metrics.get(metric)
+    interval = verdict.assessment.intervals.get(metric)
+    if interval and earlier is not None and all(metric_of(metric).worsening(earlier, end) > 0 for end in interval):
+        yield "The last rounds still improved the model clearly, so more --rounds may help."
+
+
+def _is_weak(verdict: Verdict) -> bool:
+    scores = {} if verdict.assessment is None else verdict.assessment.scores
+    return verdict.is_poor or any(scores.get(name, 1) < GOOD_ACCURACY for name in BOUNDED_SCORES)
+
+
+def _advise_wide_columns(task: Task) -> Iterator[str]:
+    """Yield how to use the columns that a generated network has left out for their many categories."""
+    if names := TaskData(task).list_wide_columns():
+        kept = " ".join(f"--keep-column {shlex.quote(name)}" for name in names)
+        yield (
+            f"The network does not see {listed(names)}, because of too many categories. "
+            f"A task with a new name may do better with `{kept}`, or with `--model trees`."
+        )
