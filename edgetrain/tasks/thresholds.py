@@ -14,7 +14,7 @@ def thresholds_of(task: Task) -> tuple[float, ...] | None:
     if task.class_thresholds is None:
         return None
     if task.output_heads:
-        raise TaskInvalid("thresholds is set, and the model has several outputs: expected a classifier with one")
+        raise TaskInvalid("class_thresholds is set, and the model has several outputs: expected a classifier with one")
     if task.kind != "classification":
         raise TaskInvalid(f"class_thresholds is set, and the task's kind is {task.kind}: expected classification")
     if not task.labels:

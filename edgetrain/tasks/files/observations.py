@@ -81,14 +81,11 @@ def _software() -> object:
     return sys.version, sys.prefix, _times(packages), _times(_list_sources(OURS.absolute()))
 
 
-def _list_sources(folder: Path | str) -> Iterator[str]:
+def _list_sources(folder: Path) -> Iterator[str]:
     """Yield the paths of the Python files below a folder. `Path.rglob` takes several times as long."""
-    with os.scandir(folder) as entries:
-        for entry in entries:
-            if entry.name.endswith(".py"):
-                yield entry.path
-            elif entry.name != "__pycache__" and entry.is_dir(follow_symlinks=False):
-                yield from _list_sources(entry.path)
+    for parent, subfolders, names in os.walk(folder):
+        subfolders[:] = [name for name in subfolders if name != "__pycache__"]
+        yield from (f"{parent}{os.sep}{name}" for name in names if name.endswith(".py"))
 
 
 def _times(paths: Iterable[str]) -> object:

@@ -181,7 +181,7 @@ def test_a_head_without_a_loss_needs_no_labels():
     ("settings", "message"),
     [
         ({"class_weight": {0: 2}}, "class_weight is set, and the model has several outputs"),
-        ({"thresholds": {0: 0.2}}, "thresholds is set, and the model has several outputs"),
+        ({"class_thresholds": {0: 0.2}}, "class_thresholds is set, and the model has several outputs"),
         ({"labels": {"teams": ["a"]}}, "labels has teams: expected some of the model's outputs: hours, team"),
         ({"labels": {"team": ["a", "b"]}}, "head team has the labels .*: expected 3 different names"),
     ],
