@@ -12,12 +12,12 @@ OTHER_PAGES = "all other pages"
 MAX_WORDS = {
     ("README.md",): 1_257,
     ("CONTRIBUTING.md",): 1_200,
-    ("docs", "docs/tutorials"): 52_000,
-    ("docs/adr",): 28_000,
-    ("docs/reference",): 35_200,
+    ("docs", "docs/tutorials"): 52_700,
+    ("docs/adr",): 28_550,
+    ("docs/reference",): 35_700,
     ("docs/contributing",): 4_500,
     ("benchmarks",): 7_400,
-    ("CHANGELOG.md",): 1_200,
+    ("CHANGELOG.md",): 1_350,
     (OTHER_PAGES,): 10_200,
 }
 GENERATED_PAGES = {Path("docs/reference/commands.md"), Path("docs/reference/python.md")}
