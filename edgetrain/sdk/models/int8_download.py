@@ -15,8 +15,8 @@ from edgetrain.models.inference.made_up_inputs import make_self_test
 from edgetrain.models.runtime.frozen import measure
 from edgetrain.sdk.models.documents import Int8Document
 from edgetrain.sdk.models.int8_images import REMEDY, Images, own_images
+from edgetrain.sdk.models.model_source import ModelSource
 from edgetrain.sdk.models.registry import describe_local_files, stage_files
-from edgetrain.sdk.models.saving import ModelSource
 from edgetrain.sdk.models.staged_models import StagedModel
 from edgetrain.tasks.export.int8.conversion import convertible, to_int8
 from edgetrain.tasks.pretrained.detr import description as detr

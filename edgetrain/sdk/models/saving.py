@@ -3,28 +3,27 @@
 A `ModelSource` stages its files. Each format is then made from the `StagedModel`, whatever its source was.
 """
 
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Literal, get_args
 
 from edgetrain import keys
 from edgetrain.common.quiet import quiet
 from edgetrain.common.random_state import random_state_kept
-from edgetrain.contracts import FileEntry, Manifest, TaskSpec
+from edgetrain.contracts import FileEntry, TaskSpec
 from edgetrain.contracts.learners import describe_missing_network
 from edgetrain.contracts.trainers import without_keras, without_onnx
 from edgetrain.errors import DataInvalid, TaskInvalid, UsageError
 from edgetrain.sdk.models.documents import Int8Document
+from edgetrain.sdk.models.model_source import ModelSource
 from edgetrain.sdk.models.saved_files import update_model_folder
 from edgetrain.sdk.models.staged_models import StagedModel
 from edgetrain.sdk.models.stated_thresholds import state_thresholds
 from edgetrain.storage.base import parse_record
-from edgetrain.tasks.base import Task
 
 if TYPE_CHECKING:
     from edgetrain.sdk.models.exports import Exporter
-    from edgetrain.sdk.models.int8_images import Images
 
 FormatName = Literal["files", "keras", "onnx", "int8"]
 FORMATS: Final[tuple[str, ...]] = get_args(FormatName)
@@ -59,25 +58,6 @@ class Format:
             )
         if self.columns and self.name != "onnx":
             raise UsageError(f"--columns is for the format onnx, and the format is {self.name}: choose onnx")
-
-
-@dataclass(frozen=True)
-class ModelSource:
-    """A model that can be saved. `stage` writes its files into an empty folder.
-
-    `task` returns the task with the Keras model, if this machine may know it. `trainer` converts the weights of an own trainer.
-    `images` returns the task's images for int8. A personal model has its `client`, and the `shared_manifest` of its version.
-    `clients` are the personal models that are saved with it, in the subfolder `clients`.
-    """
-
-    stage: Callable[[Path], object]
-    note: Callable[[str], None]
-    task: Callable[[], Task] | None = None
-    trainer: "Exporter | None" = None
-    images: "Callable[[TaskSpec], Images] | None" = None
-    client: str | None = None
-    shared_manifest: Manifest | None = None
-    clients: Mapping[str, "ModelSource"] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)

@@ -19,6 +19,7 @@ from edgetrain.federated.templates import replace_weights
 from edgetrain.federated.weights import encode
 from edgetrain.sdk.models.exports import Weights, open_exporter, open_saved_exporter
 from edgetrain.sdk.models.folder_checks import make_changed_error
+from edgetrain.sdk.models.model_source import ModelSource
 from edgetrain.sdk.models.registry import find_model, stage_version  # noqa: F401 (for `edgetrain.client.models`)
 from edgetrain.sdk.models.saved_files import (
     BUCKET,
@@ -30,7 +31,7 @@ from edgetrain.sdk.models.saved_files import (
     read_checksums,
     read_task_name,
 )
-from edgetrain.sdk.models.saving import Format, ModelSource, save_model
+from edgetrain.sdk.models.saving import Format, save_model
 from edgetrain.sdk.models.staged_models import StagedModel
 from edgetrain.storage.base import ObjectStore, parse_record
 from edgetrain.tasks.registry import task_names

@@ -8,7 +8,7 @@ from edgetrain.federated.strategies.client import Tensors
 from edgetrain.federated.strategies.client_sides import create_client_side
 from edgetrain.models.runtime.client_side import own_weights
 from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.sdk.models.saving import ModelSource
+from edgetrain.sdk.models.model_source import ModelSource
 from edgetrain.sdk.models.sources import personalize
 from edgetrain.server.state.run_history import last_updates, read_index_of, read_run_record
 from edgetrain.server.state.strategy_code import read_client_code

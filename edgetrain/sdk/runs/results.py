@@ -39,8 +39,9 @@ if TYPE_CHECKING:
     from edgetrain.sdk.argument_types import RowsLike, ThresholdsLike
     from edgetrain.sdk.arguments.keywords import PredictOptions
     from edgetrain.sdk.models.exports import Exporter
+    from edgetrain.sdk.models.model_source import ModelSource
     from edgetrain.sdk.models.predictions import Predictions
-    from edgetrain.sdk.models.saving import FormatName, ModelSource
+    from edgetrain.sdk.models.saving import FormatName
     from edgetrain.sdk.runs.personal_models import PersonalModels
 
 

@@ -17,6 +17,7 @@ from edgetrain.common.whole_folders import list_files, make_folder, recover_fold
 from edgetrain.contracts import Manifest, TaskSpec
 from edgetrain.errors import UsageError
 from edgetrain.sdk.models.exports import Exporter, Weights
+from edgetrain.sdk.models.model_source import ModelSource
 from edgetrain.sdk.models.registry import stage_files
 from edgetrain.sdk.models.saved_files import (
     HISTORY_FILE,
@@ -26,7 +27,7 @@ from edgetrain.sdk.models.saved_files import (
     find_own_files,
     update_model_folder,
 )
-from edgetrain.sdk.models.saving import Format, ModelSource, stage_model
+from edgetrain.sdk.models.saving import Format, stage_model
 from edgetrain.sdk.models.sources import find_architecture, personalize, stage_named_files
 from edgetrain.sdk.models.staged_models import StagedModel
 from edgetrain.sdk.runs.personal_models import PersonalModels

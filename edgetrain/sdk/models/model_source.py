@@ -1,0 +1,32 @@
+"""What the exporter needs to know of a model, wherever it comes from."""
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from edgetrain.contracts import Manifest, TaskSpec
+from edgetrain.tasks.base import Task
+
+if TYPE_CHECKING:
+    from edgetrain.sdk.models.exports import Exporter
+    from edgetrain.sdk.models.int8_images import Images
+
+
+@dataclass(frozen=True)
+class ModelSource:
+    """A model that can be saved. `stage` writes its files into an empty folder.
+
+    `task` returns the task with the Keras model, if this machine may know it. `trainer` converts the weights of an own trainer.
+    `images` returns the task's images for int8. A personal model has its `client`, and the `shared_manifest` of its version.
+    `clients` are the personal models that are saved with it, in the subfolder `clients`.
+    """
+
+    stage: Callable[[Path], object]
+    note: Callable[[str], None]
+    task: Callable[[], Task] | None = None
+    trainer: "Exporter | None" = None
+    images: "Callable[[TaskSpec], Images] | None" = None
+    client: str | None = None
+    shared_manifest: Manifest | None = None
+    clients: Mapping[str, "ModelSource"] = field(default_factory=dict)
