@@ -212,7 +212,7 @@ def download(
             raise UsageError(
                 f"--version and --client are for a task, and {model} is a folder: leave them out, or name its subfolder clients/CLIENT"
             )
-        done = export(model, out, format=format_.value, columns=columns, pictures=pictures, task=task, progress=console)
+        done = export(model, out, format=format_.value, columns=columns, images=pictures, task=task, progress=console)
     elif task is not None:
         raise UsageError(f"--task is for a saved folder, and {model} is a task: give the task's file in its place")
     else:

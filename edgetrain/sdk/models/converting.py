@@ -20,7 +20,7 @@ def export(
     *,
     format: FormatName | None = None,  # noqa: A002 (as the command's option)
     columns: bool | None = None,
-    pictures: str | Path | None = None,
+    images: str | Path | None = None,
     task: str | Path | None = None,
     progress: bool | Reporter = True,
 ) -> DownloadDocument:
@@ -31,14 +31,14 @@ def export(
         folder: The folder to write. Default: `model` itself; for int8, one next to it whose name ends in `-int8`.
         format: As in `Result.save`.
         columns: As in `Result.save`.
-        pictures: As in `Result.save`.
+        images: As in `Result.save`.
         task: The task's file. Only own layers, a trainer's `export`, and the folders of releases before 0.8 need it.
         progress: Whether notes are shown on standard error.
 
     Raises:
         UsageError: The folder has no model, the model has no such format, or a file of yours is in the way.
     """
-    wanted = Format(format or "files", columns, None if pictures is None else from_home(pictures))
+    wanted = Format(format or "files", columns, None if images is None else from_home(images))
     session, saved = Session(_refuse_cloud, choose_reporter(progress)), from_home(model)
     source = open_saved_folder(session, saved, None if task is None else format_task_argument(task))
     if folder is not None:

@@ -42,17 +42,17 @@ class Format:
     """What a folder gets besides the model's own files.
 
     `columns`: whether `model.onnx` has one input for each column of a table; None: if the model allows that.
-    `pictures` is a folder of images on which int8 is calibrated.
+    `images` is a folder of images on which int8 is calibrated.
     """
 
     name: str = "files"
     columns: bool | None = None
-    pictures: Path | None = None
+    images: Path | None = None
 
     def __post_init__(self) -> None:
         if self.name not in FORMATS:
             raise UsageError(f'format is {self.name!r}: expected files, keras, onnx or int8, as in format="onnx"')
-        if self.pictures is not None and self.name != "int8":
+        if self.images is not None and self.name != "int8":
             raise UsageError(
                 f"images are for calibrating the format int8, and the format is {self.name}: leave them out, or choose int8"
             )
@@ -114,7 +114,7 @@ def stage_model(source: ModelSource, staged: Path, folder: Path, wanted: Format)
     if wanted.name == "int8":
         from edgetrain.sdk.models.int8_download import convert_to_int8
 
-        files, int8 = convert_to_int8(model, source, wanted.pictures)
+        files, int8 = convert_to_int8(model, source, wanted.images)
         return Saved(files, int8)
     if source.trainer is not None or (staged / keys.TRAINER_FILE).is_file():
         failure = _export_with_trainer(model, source.trainer, folder, wanted)

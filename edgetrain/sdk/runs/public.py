@@ -179,7 +179,7 @@ class Training:
         format: "FormatName | None" = None,  # noqa: A002 (as in `Result.save`)
         *,
         columns: bool | None = None,
-        pictures: str | Path | None = None,
+        images: str | Path | None = None,
     ) -> Path:
         """Write the training's version into a folder, as `Result.save` does, and return the folder.
 
@@ -190,7 +190,7 @@ class Training:
         from edgetrain.sdk.models.saving import Format, save_model
         from edgetrain.sdk.models.sources import open_version
 
-        wanted = Format(format or "files", columns, None if pictures is None else from_home(pictures))
+        wanted = Format(format or "files", columns, None if images is None else from_home(images))
         training = self.read()
         if training.version is None:
             raise UsageError(f"training {self.training_id} is {training.status}, and has published no model to save")

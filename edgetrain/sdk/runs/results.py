@@ -207,7 +207,7 @@ class Result:
         format: "FormatName | None" = None,  # noqa: A002 (as the option of `models download`)
         *,
         columns: bool | None = None,
-        pictures: str | Path | None = None,
+        images: str | Path | None = None,
     ) -> Path:
         """Write the model, `history.csv` and `report.html` into a folder, and return it. `edgetrain.predict` takes the folder.
 
@@ -218,7 +218,7 @@ class Result:
             folder: It is created if it is missing.
             format: `keras` adds `model.keras`, and `onnx` adds `model.onnx`. `int8` writes a detector that computes only with integers.
             columns: Whether `model.onnx` has one input for each column of a table. Default: if the model allows that.
-            pictures: For `int8`: a folder of typical images. Default for a deployment's run: the task's.
+            images: For `int8`: a folder of typical images. Default for a deployment's run: the task's.
 
         Raises:
             UsageError: The model has no such format, the folder cannot be written, or a file of yours is in the way.
@@ -226,7 +226,7 @@ class Result:
         """
         from edgetrain.sdk.models.saving import Format, save_model
 
-        wanted = Format(format or "files", columns, None if pictures is None else from_home(pictures))
+        wanted = Format(format or "files", columns, None if images is None else from_home(images))
         source = open_result(self)
         save_model(source, from_home(folder), wanted)
         if self._client is None and not source.clients and self.run.rounds[-1].personal_metrics:

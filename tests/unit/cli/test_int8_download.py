@@ -149,7 +149,7 @@ def test_a_saved_detector_gets_a_folder_next_to_it(edgetrain_, federation, tmp_p
     edgetrain_("models", "download", "squares", "--out", "kept")
     before = (tmp_path / "kept" / keys.MODEL_FILE).read_bytes()
     assert "a saved model has no images" in edgetrain_("models", "download", "kept", "--format", "int8").sentence
-    done = edgetrain.export("kept", format="int8", pictures=with_splits(tmp_path / "own"), progress=False)
+    done = edgetrain.export("kept", format="int8", images=with_splits(tmp_path / "own"), progress=False)
     assert (done.folder, done.int8.metrics["ap50"]) == (str(tmp_path / "kept-int8"), 1)
     assert [one.label for one in edgetrain.LocalDetector("kept-int8").detect("own/test/21.png")] == ["green"]
     assert (tmp_path / "kept" / keys.MODEL_FILE).read_bytes() == before

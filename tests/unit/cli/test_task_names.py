@@ -14,7 +14,8 @@ from tests.helpers.cli.outcome import Outcome
 #: Commands that use the API or run on devices or at sites, without permissions in the account.
 WITHOUT_RIGHTS = {"detect", "device run", "device train", "site approve", "site withdraw"}
 #: Sites may be invited for a task that is then generated from their description.
-FOR_NEW_TASKS = {"sites invite", "sites describe"}
+#: A saved simulation brings its task along.
+FOR_NEW_TASKS = {"sites invite", "sites describe", "models import-pretrained"}
 #: Options of commands that need one of several.
 CHOSEN = {"privacy budget": ("--lift",), "prune": ("--keep", "1")}
 
