@@ -23,7 +23,9 @@ STOPPED = "The run stopped early, because its loss on the validation examples ha
 def build():
     import keras
 
-    model = keras.Sequential([keras.Input((INPUTS,)), keras.layers.Dense(1, "sigmoid", kernel_initializer="zeros")])
+    # The checksum covers the names, and an automatic one depends on the layers that this process has made before.
+    layer = keras.layers.Dense(1, "sigmoid", kernel_initializer="zeros", name="answer")
+    model = keras.Sequential([keras.Input((INPUTS,)), layer])
     model.compile(keras.optimizers.SGD(RATE), "binary_crossentropy", metrics=[keras.metrics.Recall()])
     return model
 
