@@ -150,7 +150,7 @@ def test_a_damaged_record_is_refused(first, record):
         ({"format": "keras"}, "has trees"),
         ({"format": "int8"}, "int8 is for detectors"),
         ({"columns": True}, "is for the format onnx"),
-        ({"pictures": "."}, "for calibrating the format int8"),
+        ({"images": "."}, "for calibrating the format int8"),
     ],
 )
 def test_a_format_that_the_model_lacks_writes_nothing(first, options, message):
