@@ -27,7 +27,7 @@ from edgetrain.server.central.instances import has_gpus
 from edgetrain.server.rounds.shared import Clock, RoundStores
 from edgetrain.server.state.current_task import find_job_archive, read_index, read_program
 from edgetrain.server.state.deleted_versions import refuse_deleted_version
-from edgetrain.server.state.live_version import find_live_version, resolve_base_version
+from edgetrain.server.state.live_version import find_released_version, resolve_base_version
 from edgetrain.server.validation.data_and_program import import_command, other_model
 from edgetrain.server.validation.inputs import parse_as
 from edgetrain.server.validation.learners import refuse_central_training
@@ -98,7 +98,8 @@ def start_training(
         defaults=program.defaults,
         archive_key=program.archive_key,
         model=program.model,
-        live_version=find_live_version(stores.models, stores.devices, run_input.task),
+        # This function may not ask whether the pretrained detector exists, and that has no thresholds to keep.
+        live_version=find_released_version(stores.models, stores.devices, run_input.task),
         dataset_id=index.dataset_id,
         job_name=training_id.replace("_", "-")[:NAME_CHARACTERS].rstrip("-"),
         execution_arn=request.execution_arn,

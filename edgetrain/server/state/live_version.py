@@ -18,19 +18,24 @@ def read_served_pointer(models: ObjectStore, task: str) -> ServedPointer | None:
     return find_record(models, keys.served_pointer(task), ServedPointer)
 
 
-def find_live_version(models: ObjectStore, devices: DeviceStore | None, task: str) -> int | None:
+def find_released_version(models: ObjectStore, devices: DeviceStore | None, task: str) -> int | None:
     """Return the version that was promoted last, or else the last one whose roll-out has reached all devices."""
     if (pointer := read_served_pointer(models, task)) is not None:
         return pointer.version
     rollout = None if devices is None else devices.rollout(task)
-    if rollout is not None and rollout.settled_version is not None:
-        return rollout.settled_version
+    return None if rollout is None else rollout.settled_version
+
+
+def find_live_version(models: ObjectStore, devices: DeviceStore | None, task: str) -> int | None:
+    """Return the released version, or else the pretrained detector, which is live without a promotion."""
+    if (version := find_released_version(models, devices, task)) is not None:
+        return version
     return 1 if task == PRETRAINED_TASK and models.find(keys.model_file(task, 1, keys.MANIFEST_FILE)) else None
 
 
 def find_live_manifest(models: ObjectStore, devices: DeviceStore | None, task: str) -> Manifest | None:
-    """Return the manifest of the version that `live` stands for, if there is one."""
-    version = find_live_version(models, devices, task)
+    """Return the manifest of the version that was promoted or rolled out last, if there is one."""
+    version = find_released_version(models, devices, task)
     return (
         None if version is None else find_record(models, keys.model_file(task, version, keys.MANIFEST_FILE), Manifest)
     )

@@ -79,7 +79,7 @@ def test_a_training_without_a_base_keeps_an_operators_live_thresholds(central, m
     if is_promoted:
         make_live(central, 2)
     else:
-        monkeypatch.setattr("edgetrain.server.central.start_training.find_live_version", lambda *_: 2)
+        monkeypatch.setattr("edgetrain.server.central.start_training.find_released_version", lambda *_: 2)
     found = trained(central, models["trained"], "second")
     assert "keeps the thresholds that an operator has chosen for version 2" in found.remarks[0]
     assert ("Both have the thresholds that an operator has chosen" in found.why) == is_promoted
