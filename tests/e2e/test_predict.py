@@ -154,7 +154,7 @@ def test_trees_answer_as_their_learner_by_every_entrance(site, phone, tmp_path):
     file.write_text("\n".join(["heat,line,label", *rows]))
     options = {"model": "trees", "clients": 1, "rounds": 5, "processes": 1, "folder": tmp_path / "out"}
     forest = edgetrain.simulate(tmp_path / "forest.py", data=file, baselines=False, **options).weights
-    (folder,) = (one.parent for one in tmp_path.rglob(keys.SELF_TEST_FILE))
+    (folder,) = (one.parent for one in (tmp_path / "out" / "models").rglob(keys.SELF_TEST_FILE))
     edges = np.unique(forest["threshold"])[:-1]
     heats = ["", *(f"{one:.12f}" for one in (*edges, *np.nextafter(edges, np.inf)))]
     file.write_text("\n".join(["heat,line,id", *(f"{heat},{line},1" for heat in heats for line in ["", *"ABZ"])]))
@@ -223,7 +223,7 @@ def test_a_generated_classifier_on_a_pretrained_network(site, phone, image_files
         edgetrain.simulate("things", data="images", clients=1, rounds=2, model="efficientnet", folder="out")
     except HubUnavailable as error:
         pytest.skip(str(error))
-    version = next(tmp_path.glob(f"out/**/{keys.MANIFEST_FILE}")).parent
+    version = next(tmp_path.glob(f"out/models/**/{keys.MANIFEST_FILE}")).parent
     Image.open(image_files["chelsea"]).save(cat := tmp_path / "cat.png")
     wanted = Predictor(version).predict([cat]).values
     assert 0.6 < wanted[0, 0] < 0.999
