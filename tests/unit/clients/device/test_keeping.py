@@ -22,6 +22,7 @@ from edgetrain.datasets.opening import FolderOptions, open_folder
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.images.decoding import read_image
 from edgetrain.models.detection.detections import Detection
+from edgetrain.models.inference.answers import Answers
 from tests.helpers.fakes.disks import StumblingDisk, full, killed, killed_while
 from tests.helpers.fakes.images import exif, file_of
 from tests.helpers.fakes.predictors import spec_for
@@ -305,7 +306,7 @@ def test_the_limit_counts_the_folders_of_classes_and_a_class_without_any_name_is
     [((0.26, 0.74), [1]), ((0.24, 0.76), []), ((0.2, 0.55, 0.15, 0.1), [1]), ((0.55, *[0.15] * 3), [])],
 )
 def test_a_class_is_doubtful_if_the_next_one_is_close(probabilities, doubtful):
-    answers = SimpleNamespace(values=np.array([probabilities]), interface=SimpleNamespace(thresholds=None))
+    answers = Answers(SimpleNamespace(thresholds=None), np.array([probabilities]))
     assert [one.label for one in find_doubtful_class(answers)] == doubtful
 
 
