@@ -65,6 +65,7 @@ LEAF_TASK = SimpleNamespace(
     labels=LABELS,
     x=SimpleNamespace(shape=(3,), size=3, dtype="float32"),
     x_range=None,
+    output_heads=(),
     y=[SimpleNamespace(shape=())],
 )
 
