@@ -29,7 +29,7 @@ class ColumnInput:
 
     @property
     def is_encoded(self) -> bool:
-        """Whether the caller has to encode the column, because a graph cannot read dates and text."""
+        """Return whether the caller has to encode the column, because a graph cannot read dates and text."""
         return not isinstance(self.column, Number | Category)
 
     @property
@@ -70,7 +70,8 @@ def split_by_column(columns: Columns, x: Array) -> dict[str, Array]:
     """Return the graph's inputs that stand for the encoded examples `x`: numbers, the known spellings of categories, and the rest."""
     inputs = {}
     for one in list_inputs(columns):
-        column, own = one.column, x[:, one.begin : one.begin + one.width]
+        column = one.column
+        own = x[:, one.begin : one.begin + one.width]
         if isinstance(column, Number):
             is_gap = own[:, -1] != 0 if column.gaps else False
             inputs[one.name] = np.where(is_gap, np.nan, own[:, 0].astype(np.float64))

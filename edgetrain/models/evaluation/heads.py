@@ -11,7 +11,8 @@ def combine_head_verdicts(summary: str, verdicts: Mapping[str, Verdict], remedy:
 
     `summary` has the result of the whole model, and `remedy` names the settings that may train it better.
     """
-    heads, faults = {}, {}
+    heads = {}
+    faults = {}
     for name, verdict in verdicts.items():
         result = verdict.summary[0].lower() + verdict.summary[1:]
         heads[name] = HeadVerdict(is_poor=verdict.is_poor, summary=f'Head "{name}": {result}')

@@ -95,7 +95,8 @@ class InputMeter:
 def measure_answers(answers: Answers) -> tuple[list[Quantity], Array]:
     """Return the quantities of answers, and their values [examples, quantities]. With a class for each step, these are percentages."""
     values, labels, kind = answers.values, answers.labels, answers.interface.kind
-    first, best = labels[: limits.MAX_COUNTED_LABELS], answers.decide()
+    first = labels[: limits.MAX_COUNTED_LABELS]
+    best = answers.decide()
     if kind == "regression":
         means = values.reshape(len(values), -1, len(labels)).mean(1)  # over the steps
         return [Quantity("answer", label) for label in first], means[:, : len(first)]

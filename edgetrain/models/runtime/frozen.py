@@ -140,7 +140,8 @@ def measure_answers(
             spec = spec.model_copy(update={"labels": (*spec.labels, *further)})
             spec = spec.with_thresholds(move_thresholds(spec.thresholds, places, len(spec.labels)))
         answers = answers[..., : len(spec.labels)]
-    scored_spec, scored = spec, answers
+    scored_spec = spec
+    scored = answers
     if is_binary and further:
         scored_spec = spec.with_thresholds(spec.thresholds and spec.thresholds[:2])
         scored = reduce_to_two(answers, y, spec.thresholds)

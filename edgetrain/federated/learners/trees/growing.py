@@ -205,7 +205,8 @@ class Grower:
 
     def _order_bins(self, by_bin: Int64, whole: Int64, histogram: Array, categories: Array) -> Array:
         """Return the bins' order. Those of `categories` go by their mean gradient of the first score, drawn towards that of the leaf."""
-        own, whole = by_bin[categories], whole[categories]
+        own = by_bin[categories]
+        whole = whole[categories]
         smoothing = CATEGORY_SMOOTHING if self.evidence is None else CATEGORY_SMOOTHING_2
         prior = smoothing * whole[:, 1:3] / np.maximum(whole[:, :1], 1)
         means = (own[:, 1] + prior[:, 0]) / np.maximum(own[:, 2] + prior[:, 1], 1)

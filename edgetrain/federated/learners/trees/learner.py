@@ -317,7 +317,8 @@ class TreesLearner(StandaloneLearner):
 
     def _compute_scores(self, walker: Walker, trees: int, cache: dict[str, Array] | None = None) -> Float64:
         """Return the scores of the forest's first `trees` trees. With a cache, only those are walked that are new to it."""
-        forest, values = walker.kernels.forest, walker.values
+        forest = walker.kernels.forest
+        values = walker.values
         done = int(cache["trees"]) if cache else 0
         if cache and done <= trees and cache["digest"].tobytes() == forest.hash_trees(done):
             scores: Float64 = cache["scores"].copy()
