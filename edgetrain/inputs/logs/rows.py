@@ -16,8 +16,10 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.logs.calendar import read_week_hours, sort_dated_rows
 from edgetrain.inputs.logs.ordering import MAX_DELAY
 from edgetrain.inputs.logs.sensors import OTHER_SENSOR, Sensors
+from edgetrain.inputs.logs.short_dates import expand_short_dates
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.split_clocks import join_clock, list_clock_columns
+from edgetrain.inputs.logs.strays import STRAYS, drop_strays, find_misplaced
 from edgetrain.inputs.logs.times import FIRST_STEPS, Notation, choose_unit, list_named_clocks, measure_steps
 from edgetrain.inputs.logs.units import find_named_unit
 from edgetrain.inputs.tables.dates import parse_zone
@@ -82,21 +84,23 @@ class RowParser:
         """
         self._find_channels(table)
         times = self._read_times(table, alone=False)
-        if by_sensor := [own[order_rows(times[own])] for own in self.sensors.group_rows(table).values()]:
-            rows = _interleave_sensors(times, by_sensor)
-        else:
-            rows = order_rows(times)
-        self._choose_unit(times[max(by_sensor, key=len, default=rows)[:PIECE_CELLS]])
-        self.is_dated = (self._notation or Notation()).has_dates(times)
+        by_sensor = [own[order_rows(times[own])] for own in self.sensors.group_rows(table).values()]
+        ordered = by_sensor or [order_rows(times)]
+        self._choose_unit(times[max(ordered, key=len)[:PIECE_CELLS]])
+        seconds = times * SECONDS[self.unit]
+        kept = [drop_strays(self.settings, seconds, own) for own in ordered]
+        rows = _interleave_sensors(times, kept) if by_sensor else kept[0]
+        self.is_dated = (self._notation or Notation()).has_dates(times[rows])
+        step = 1 / self.settings.rate
+        if self.settings.is_forecast and self.is_dated:
+            misplaced = [find_misplaced(seconds, own, every, step) for own, every in zip(kept, ordered, strict=True)]
+            rows = sort_dated_rows(seconds, np.concatenate([rows, *misplaced]), step)
+        self.counts[STRAYS] += sum(map(len, ordered)) - len(rows)
         if self.settings.is_forecast:
-            if self.is_dated:
-                rows = sort_dated_rows(times * SECONDS[self.unit], rows, 1 / self.settings.rate)
             self._require_one_series(table, times, rows)
         if not by_sensor and (rows[1:] < rows[:-1]).any():
             self.counts[SORTED] += len(rows)
-        seconds = times[rows]
-        seconds *= SECONDS[self.unit]
-        return seconds, rows
+        return seconds[rows], rows
 
     def _require_one_series(self, table: Table, times: Array, rows: Array) -> None:
         """Refuse a forecast's log if many of its ordered rows have the same time and different readings."""
@@ -117,6 +121,9 @@ class RowParser:
     def read_values(self, table: Table, rows: Array) -> Iterator[tuple[slice, Array]]:
         """Yield the values of these rows in pieces, each after its place among them. Raises `DataFileInvalid` for an invalid cell."""
         size = PIECE_CELLS // len(self.settings.channels)
+        if len(table) <= size and self.counts[STRAYS]:  # the time of a stray may be no date, which has no weekday
+            yield slice(None), self._read_values(table.rows(rows), alone=False)
+            return
         if len(table) <= size:
             yield slice(None), self._read_values(table, alone=False)[rows]
             return
@@ -164,14 +171,24 @@ class RowParser:
 
     def find_clock_columns(self, table: Table) -> list[int | None]:
         """Return the positions of the columns with the times; none if the rows are evenly spaced. Raises as `_find_clock` does."""
-        if parts := list_clock_columns(table, self._name_split_clock()):
+        if parts := list_clock_columns(table, self._clock_name):
             return [*map(table.find, parts)]
         place = self._find_clock(table)
         return [] if place is None else [place]
 
-    def _name_split_clock(self) -> str | None:
-        """Return the clock's name if it may stand for several columns, which only the clients of forecasts can read."""
-        return (self._time_column or self.settings.time_column) if self.settings.is_forecast else None
+    @property
+    def _clock_name(self) -> str | None:
+        """The name of the clock, which may stand for several columns."""
+        return self._time_column or self.settings.time_column
+
+    def _prepare_clock(self, table: Table) -> tuple[Table, int | None]:
+        """Return the table with its times in one column and without short dates, and the result of `_find_clock` for it."""
+        table = join_clock(table, self._clock_name)
+        if (place := self._find_clock(table)) is None:
+            return table, None
+        # A log that has begun with other numbers, such as a saved window's seconds, may reach 2021 by counting.
+        reads_digits = self.settings.has_short_dates and self._notation != Notation()
+        return expand_short_dates(table, place, reads_digits=reads_digits), place
 
     def _find_clock(self, table: Table) -> int | None:
         """Return the position of the times; None if the rows are evenly spaced.
@@ -206,15 +223,15 @@ class RowParser:
         for row, channel in np.argwhere(np.abs(values) > MAX_VALUE)[:1]:
             raise DataFileInvalid(f"{table.cell(row, places[channel])}: expected at most {MAX_VALUE:g}{for_gaps()}")
         if self.settings.has_calendar:
-            table = join_clock(table, self._name_split_clock())
-            clock = cast("int", self._find_clock(table))
-            return np.column_stack([values, read_week_hours(table, clock, self.settings.day_first, alone=alone)])
+            table, clock = self._prepare_clock(table)
+            hours = read_week_hours(table, cast("int", clock), self.settings.day_first, alone=alone)
+            return np.column_stack([values, hours])
         return values
 
     def _read_times(self, table: Table, *, alone: bool) -> Array:
         settings = self.settings
-        table = join_clock(table, self._name_split_clock())
-        if (place := self._find_clock(table)) is None:
+        table, place = self._prepare_clock(table)
+        if place is None:
             self._unit = "s"
             return self._number_rows(table) / (self._rate or settings.rate)
         notation = self._notation or Notation.detect(table, place)

@@ -10,6 +10,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.text.names import listed, plain
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.logs.spec import SENSOR_COLUMN, Windows
+from edgetrain.inputs.logs.split_clocks import list_clock_columns
 from edgetrain.inputs.logs.times import TEMPERATURE, list_named_clocks
 from edgetrain.inputs.tables.cells import distinct, read_cell_text
 from edgetrain.inputs.tables.stacking import set_column, stack_tables
@@ -80,6 +81,7 @@ class Sensors:
 
     def _name_channels(self, sensor: str, table: Table) -> Table:
         shared = {*list_named_clocks(table, [TEMPERATURE]), *map(table.find, (self.column, *self.shared))}
+        shared |= {table.find(part) for name in self.shared for part in list_clock_columns(table, name)}
         names = [name if at in shared or not name else f"{sensor}.{name}" for at, name in enumerate(table.names)]
         return set_column(replace(table, names=tuple(names)), self.column, sensor)
 

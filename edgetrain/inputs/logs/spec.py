@@ -1,6 +1,7 @@
 """The description of logs."""
 
 import math
+import re
 from dataclasses import replace
 from itertools import accumulate, pairwise
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Self
@@ -27,6 +28,11 @@ SEVERAL_SENSORS: Final = "several_sensors"
 #: The features for `ahead`, and for `label_at="end"`.
 FORECASTS: Final = "forecasts"
 LABEL_AT_END: Final = "label_at_end"
+#: The features for a clock in several columns in a task without `ahead`, and for `has_short_dates`.
+SPLIT_CLOCKS: Final = "split_clocks"
+SHORT_DATES: Final = "short_dates"
+#: The plus sign between the columns of a clock. That in `Time (UTC+1)` belongs to one column's name.
+BETWEEN_COLUMNS: Final = re.compile(r"(?<!utc)(?<!gmt)\+", re.IGNORECASE)
 WEEK: Final = 7 * SECONDS["d"]
 
 
@@ -38,7 +44,7 @@ class Windows(InputSettings):
         rate: samples in a second. A log with another rate is resampled.
         length: the samples of a window.
         hop: the samples from the start of one window to that of the next. A forecast uses it only to train and test.
-        time_column: the name of the clock, for a forecast also as in `Date+Time`. With None, the rows count as evenly spaced.
+        time_column: the name of the clock, or of its columns as in `Date+Time`. With None, the rows count as evenly spaced.
         time_unit: the usual unit of times that are numbers.
         max_gap: the longest step between two readings, in samples, that is filled. No window spans a longer one.
         missing: further texts that stand for a missing value.
@@ -50,6 +56,7 @@ class Windows(InputSettings):
         label_at: which of a window's numbers is its label: their mean, or the one at its end.
         ahead: for a forecast, the samples from a window's last one to the reading of the first channel that is its label.
         has_calendar: whether a forecast's windows have a further, last channel with the hours since Monday began.
+        has_short_dates: whether the clock has periods such as `1949-01`, or digits such as `20210101`, which otherwise are numbers.
     """
 
     kind: ClassVar[str] = "logs"
@@ -73,6 +80,7 @@ class Windows(InputSettings):
     label_at: Literal["mean", "end"] = Field(default="mean", exclude_if=lambda place: place == "mean")
     ahead: int = Field(default=0, ge=0, le=limits.MAX_WINDOW_SAMPLES, exclude_if=lambda ahead: not ahead)
     has_calendar: bool = Field(default=False, exclude_if=lambda has_calendar: not has_calendar)
+    has_short_dates: bool = Field(default=False, exclude_if=lambda has_short_dates: not has_short_dates)
 
     @model_validator(mode="after")
     def _check_fields(self) -> Self:
@@ -147,6 +155,8 @@ class Windows(InputSettings):
             SEVERAL_SENSORS: self.joins_sensors,
             FORECASTS: self.is_forecast,
             LABEL_AT_END: self.label_at == "end",
+            SPLIT_CLOCKS: not self.is_forecast and BETWEEN_COLUMNS.search(self.time_column or "") is not None,
+            SHORT_DATES: self.has_short_dates,
         }
         return tuple(name for name, is_needed in needed.items() if is_needed)
 
@@ -239,6 +249,7 @@ class Windows(InputSettings):
             and (old.time_column or old.rate != self.rate),
             f"needs readings at most {self.max_gap / self.rate:g} s apart": self.rate > self.max_gap * old.rate,
             "needs times that are dates": self.has_calendar and not old.has_calendar,
+            "no longer reads digits such as 20210101 as dates": old.has_short_dates and not self.has_short_dates,
             f"no longer reads {listed(lost)} as a gap": lost,
         }
         return [phrase for phrase, applies in needs.items() if applies]
@@ -272,7 +283,7 @@ LOGS: Final = InputKind(
     media_types=("text/csv",),
     can_be_followed=True,
     has_summaries=True,
-    features=(SEVERAL_SENSORS, FORECASTS, LABEL_AT_END),
+    features=(SEVERAL_SENSORS, FORECASTS, LABEL_AT_END, SPLIT_CLOCKS, SHORT_DATES),
     noun="logs",
     reading_options=(*READING, "rate", "time_column"),
 )

@@ -1,13 +1,14 @@
 """Clocks in several columns, which are named as in `Date+Time` or `year+month+day+hour`."""
 
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from itertools import takewhile
 from typing import Final
 
 import numpy as np
 
+from edgetrain.common.text.names import plain
 from edgetrain.inputs.logs.times import Notation
 from edgetrain.inputs.tables.cells import distinct, is_gap, read_cell_text
 from edgetrain.inputs.tables.table import Table
@@ -15,6 +16,9 @@ from edgetrain.inputs.tables.table import Table
 PLUS: Final = "+"
 PARTS: Final = ("year", "month", "day", "hour", "minute", "second")
 DATE_PARTS: Final = 3
+#: The names of columns that divide a year -> the letter before their numbers in a short date, as in `1990 Q1`.
+PERIODS: Final = {"month": "M", "monat": "M", "quarter": "Q", "qtr": "Q", "quartal": "Q", "week": "W"}
+YEAR: Final = re.compile(r"[0-9]{1,4}")
 #: Under these names, `18` and `18.00.00` are times of day, too.
 TIME_NAMES: Final = ("time", "hour", "hr")
 SHORT_TIME: Final = re.compile(r"[012]?\d(\.\d\d\.\d\d)?")
@@ -30,7 +34,7 @@ def find_split_clock(table: Table, taken: Collection[str] = ()) -> str | None:
     top = table.rows(slice(FIRST_ROWS))
     forms = {at: found.form for at in free if (found := Notation.detect(top, at))}
     dates = [at for at, form in forms.items() if form == "date"]
-    if any(":" in _drop_midnight(read_cell_text(cell)) for at in dates for cell in top.columns[at]):
+    if any(":" in drop_midnight(read_cell_text(cell)) for at in dates for cell in top.columns[at]):
         return None
     if len(parts) > DATE_PARTS or (len(parts) == DATE_PARTS and not dates):
         return PLUS.join(parts)
@@ -55,24 +59,35 @@ def join_clock(table: Table, name: str | None) -> Table:
     """Return the table with a further column for its clock, if that is in several columns. A missing part leaves it empty."""
     if name is None or not (parts := list_clock_columns(table, name)):
         return table
+    return join_columns(table, name, [table.place(part, "a part of the clock") for part in parts])
+
+
+def join_columns(table: Table, name: str, places: Sequence[int]) -> Table:
+    """Return the table with a further column of this name, which has the times that these columns have together."""
     columns = []
-    for part in parts:
-        cells, codes = distinct(table.columns[table.place(part, "a part of the clock")])
+    for place in places:
+        cells, codes = distinct(table.columns[place])
         columns.append(np.array(["" if is_gap(cell, ()) else read_cell_text(cell) for cell in cells], object)[codes])
-    times = np.array(
-        [_write_time(row) if all(row) else "" for row in zip(*columns, strict=True)], np.dtypes.StringDType()
-    )
-    return replace(table, names=(*table.names, name), columns=[*table.columns, times], units=())
+    letter = PERIODS.get(plain(table.names[places[1]]), "M")
+    rows = zip(*columns, strict=True)
+    times = np.array([_write_time(row, letter) if all(row) else "" for row in rows], np.dtypes.StringDType())
+    return replace(table, names=(*table.names, name), columns=[*table.columns, times], units=(), _read={})
 
 
-def _write_time(parts: tuple[str, ...]) -> str:
-    """Return one text from a date or its three numbers, which a time or its numbers may follow."""
-    if parts[0].isdigit() and len(parts) >= DATE_PARTS:
+def _write_time(parts: tuple[str, ...], letter: str) -> str:
+    """Return one text from a year and its period, or from a date or its three parts, which a time or its numbers may follow.
+
+    `letter` says which period a number after a year is.
+    """
+    if not YEAR.fullmatch(parts[0]):
+        date = drop_midnight(parts[0])
+        rest = parts[1:]
+    elif len(parts) < DATE_PARTS:
+        year, period = parts
+        return f"{year} {letter if period.isdigit() else ''}{period}"
+    else:
         date = "-".join(part.zfill(2) for part in parts[:DATE_PARTS])
         rest = parts[DATE_PARTS:]
-    else:
-        date = _drop_midnight(parts[0])
-        rest = parts[1:]
     time = ":".join(part.zfill(2) for part in rest)
     if time.isdigit():
         time += ":00"
@@ -81,6 +96,6 @@ def _write_time(parts: tuple[str, ...]) -> str:
     return f"{date} {time}".strip()
 
 
-def _drop_midnight(date: str) -> str:
+def drop_midnight(date: str) -> str:
     """Return a date without the time that a workbook or a DataFrame gives it."""
     return date.removesuffix(" 00:00:00").removesuffix("T00:00:00")

@@ -1,0 +1,259 @@
+"""Find the columns that say when a table's rows were recorded: for the test set of a table, for windows and for forecasts.
+
+All three have the same candidates. A table takes the first that is certain, and a log the finest, because that shows its rate.
+"""
+
+import re
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+from itertools import takewhile
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.names import plain
+from edgetrain.common.text.option_words import option
+from edgetrain.inputs.logs.short_dates import expand_short_date, expand_short_dates, starts_with_short_date
+from edgetrain.inputs.logs.split_clocks import (
+    PARTS,
+    PERIODS,
+    PLUS,
+    drop_midnight,
+    join_columns,
+    list_clock_columns,
+)
+from edgetrain.inputs.logs.times import TEMPERATURE, Notation
+from edgetrain.inputs.logs.units import find_named_unit
+from edgetrain.inputs.tables.cells import FIRST_ROWS, clip_to_float32, distinct, is_gap, read_cell_text
+from edgetrain.inputs.tables.clocks import NAME, are_compact_dates, are_unix_times, is_clock, is_in_order
+from edgetrain.inputs.tables.dates import parse_moment
+from edgetrain.inputs.tables.table import Table
+
+#: Dates that do not say when a row was recorded.
+BIRTHDAY: Final = re.compile(r"birth|\b(born|dob)\b")
+YEAR_NAME: Final = re.compile(r"years?|yr|yyyy|jahr")
+#: Further names under which digits may be dates.
+DATE_NAME: Final = re.compile(
+    r"(.*[ ._-])?(date|datum|ds|period|day|month|monat|quarter|week|year[ ._-]?month|yyyymm(dd(hh(mm)?)?)?)"
+)
+#: Under these names, `18` and `18.00.00` are times of day, too.
+HOUR_NAMES: Final = ("time", "hour", "hr", "hh")
+SHORT_TIME: Final = re.compile(r"([01]?\d|2[0-4])(\.\d\d\.\d\d)?")
+#: The years that digits can stand for. Other numbers count something else.
+YEARS: Final = range(1600, 2101)
+#: The different values that show whether digits are dates, and the share of them that has to be valid.
+MAX_CHECKED_VALUES: Final = 200
+MIN_VALID_SHARE: Final = 0.9
+#: The fewest different values of a clock of years, and of digits without a date's name.
+MIN_DIFFERENT: Final = 8
+#: The rows that show whether dates have a time of their own.
+DATED_ROWS: Final = 100
+
+
+@dataclass(frozen=True)
+class ClockColumns:
+    """The columns that have a table's times together.
+
+    Attributes:
+        places: their positions, from the coarsest to the finest.
+        names: their names.
+        has_short_dates: whether they have periods without a day, or dates in digits (`edgetrain.inputs.logs.short_dates`).
+    """
+
+    places: tuple[int, ...]
+    names: tuple[str, ...]
+    has_short_dates: bool = False
+
+    @property
+    def name(self) -> str:
+        """The clock's name in a task, such as `Date+Time`."""
+        return PLUS.join(self.names)
+
+    def join(self, table: Table) -> tuple[Table, int]:
+        """Return the table with the times in one column, in which short dates are in ISO 8601, and that column's position."""
+        place = self.places[0]
+        if len(self.places) > 1:
+            place = len(table.names)
+            table = join_columns(table, self.name, self.places)
+        return expand_short_dates(table, place, reads_digits=self.has_short_dates), place
+
+
+def find_log_clock(log: Table, taken: Collection[str] = (), given: str | None = None) -> ClockColumns | None:
+    """Return the clock of a log, if it has one. `taken` are the columns with other roles, and `given` is the user's choice.
+
+    Raises:
+        DataFileInvalid: the log lacks the `given` column.
+    """
+    search = _Search(log, taken, is_log=True)
+    if given is not None:
+        names = list_clock_columns(log, given) or [given]
+        return search.describe(*(log.place(name, f"one for {option('time_column')}") for name in names))
+
+    def rank(clock: ClockColumns) -> tuple[bool, bool, int]:
+        top, place = clock.join(search.top)
+        is_recognised = bool(NAME.fullmatch(plain(clock.name))) or Notation.detect(top, place) != Notation()
+        different = len(distinct(top.columns[place])[0])
+        return different > 1, is_recognised, different
+
+    return max(filter(search.can_read, search.list_candidates()), key=rank, default=None)
+
+
+def find_table_clock(table: Table, taken: Collection[str], clients: Array | None = None) -> ClockColumns | None:
+    """Return the clock of a table of examples, if it has one. `clients` has a number for each row, if it is that of several."""
+    return next(_Search(table, taken, is_log=False, clients=clients).list_candidates(), None)
+
+
+class _Search:
+    """Lists the possible clocks of a table. A log is known to have times, so weaker signs count in it."""
+
+    def __init__(self, table: Table, taken: Collection[str], *, is_log: bool, clients: Array | None = None) -> None:
+        self.top = table.rows(slice(FIRST_ROWS))
+        # A table may be sorted by anything, so only all of its rows show the order of a column.
+        self._table = self.top if is_log else table
+        self._is_log = is_log
+        self._clients = clients
+        others = {*map(plain, taken)}
+        #: The plain names of the columns without another role. A task cannot name a clock that has no name.
+        self._names = {
+            at: name for at, name in enumerate(map(plain, table.names)) if name not in others and (name or not is_log)
+        }
+        self._forms = {at: found.form for at in self._names if (found := Notation.detect(self.top, at))}
+
+    def list_candidates(self) -> Iterator[ClockColumns]:
+        """Yield the possible clocks, the most certain one first."""
+        dates = self._sort_dates([at for at, form in self._forms.items() if form == "date"])
+        yield from self._add_times_of_day(dates)
+        if len(parts := self._list_parts()) > 1:
+            yield self.describe(*parts)
+        short = self._sort_dates([at for at in self._names if self._has_short_dates(at)])
+        for place, form in self._forms.items():
+            if self._is_log and place in short:
+                continue
+            if (form == "number" and self._counts_time(place)) or (self._is_log and form in ("time", "minutes")):
+                yield self.describe(place)
+        yield from self._pair_years()
+        yield from self._add_times_of_day(short)
+
+    def describe(self, *places: int) -> ClockColumns:
+        """Return the clock in these columns."""
+        names = tuple(self.top.names[at] for at in places)
+        if len(places) > 1:
+            joined = join_columns(self.top, PLUS.join(names), places)
+            return ClockColumns(places, names, starts_with_short_date(joined, len(self.top.names), reads_digits=False))
+        is_short = starts_with_short_date(self.top, places[0], reads_digits=False)
+        return ClockColumns(places, names, is_short or self._has_dates_in_digits(places[0], is_named=True))
+
+    def can_read(self, clock: ClockColumns) -> bool:
+        """Return whether a clock's first time is valid."""
+        return Notation.detect(*clock.join(self.top)) is not None
+
+    def _sort_dates(self, places: list[int]) -> list[int]:
+        """Return columns of dates without those of birthdays. Those with a clock's name come first."""
+        recorded = [at for at in places if not BIRTHDAY.search(self._names[at])]
+        return sorted(recorded, key=lambda at: not NAME.fullmatch(self._names[at]))
+
+    def _add_times_of_day(self, dates: list[int]) -> Iterator[ClockColumns]:
+        """Yield each column of dates, first with a column that has their time of day, if there is one."""
+        times = [at for at in self._names if self._has_times_of_day(at)][:1] if dates else []
+        for place in dates:
+            if times and not (self._is_log and self._has_own_times(place)):
+                yield self.describe(place, *times)
+            yield self.describe(place)
+
+    def _has_times_of_day(self, place: int) -> bool:
+        """Return whether a column has times of day. In a table, only a clock's name tells them from durations."""
+        name = self._names[place]
+        if self._forms.get(place) == "time":
+            return self._is_log or bool(NAME.fullmatch(name))
+        if not self._is_log or name not in HOUR_NAMES:
+            return False
+        texts = self._list_values(place)
+        return bool(texts) and all(map(SHORT_TIME.fullmatch, texts))
+
+    def _has_own_times(self, place: int) -> bool:
+        """Return whether dates have a time of day other than the midnight that programs add."""
+        texts = map(read_cell_text, self.top.columns[place][:DATED_ROWS])
+        return any(":" in drop_midnight(expand_short_date(text) or text) for text in texts)
+
+    def _list_parts(self) -> list[int]:
+        """Return the columns with the year, the month and so on, up to the first that is missing."""
+        places = {name: at for at, name in self._names.items()}
+
+        def has_values(name: str) -> bool:
+            if name not in places:
+                return False
+            has_words = self._is_log and name == "month" and self._table.numbers(places[name]).words.any()
+            return bool(has_words or not np.isnan(self._table.numbers(places[name]).values).all())
+
+        return [places[name] for name in takewhile(has_values, PARTS)]
+
+    def _pair_years(self) -> Iterator[ClockColumns]:
+        """Yield the clocks in which a column of years is followed by one of quarters, months or weeks."""
+        years = [at for at, name in self._names.items() if YEAR_NAME.fullmatch(name)][:1]
+        for place, name in self._names.items() if years else ():
+            if name in (*PERIODS, "period") and self.can_read(clock := self.describe(*years, place)):
+                yield clock
+
+    def _has_short_dates(self, place: int) -> bool:
+        """Return whether a column has periods, or digits that are dates by their values and their name or their order."""
+        if place not in self._forms:
+            return starts_with_short_date(self.top, place, reads_digits=False)
+        name = self._names[place]
+        is_named = any(pattern.fullmatch(name) for pattern in (NAME, YEAR_NAME, DATE_NAME))
+        if self._forms[place] != "number" or not self._has_dates_in_digits(place, is_named=is_named):
+            return False
+        values = self._table.numbers(place).values
+        if np.nanmax(values) not in YEARS:
+            return is_named or is_in_order(values, self._clients)
+        # In a table, a year is mostly a property, as that in which a car was built.
+        return len(self._list_values(place)) >= MIN_DIFFERENT and (self._is_log or is_in_order(values, self._clients))
+
+    def _has_dates_in_digits(self, place: int, *, is_named: bool) -> bool:
+        """Return whether nearly all of a column's numbers are valid dates. Unless it `is_named` so, they need a day."""
+        if not starts_with_short_date(self.top, place, reads_digits=True):
+            return False
+        name = self.top.names[place]
+        if find_named_unit(name) not in (None, "h", "d") and not YEAR_NAME.fullmatch(plain(name)):
+            return False
+        texts = self._list_values(place)
+        if not is_named and (len(texts[0]) < len("20210101") or len(texts) < MIN_DIFFERENT):
+            return False
+        checked = texts[:: len(texts) // MAX_CHECKED_VALUES + 1]
+        return sum(map(_is_valid_date, checked)) >= MIN_VALID_SHARE * len(checked)
+
+    def _counts_time(self, place: int) -> bool:
+        """Return whether a column of numbers is a clock, and neither a measurement nor a count of the rows."""
+        is_named = bool(NAME.fullmatch(self._names[place]))
+        if self._is_log:
+            return _are_times_of_log(self.top.names[place], self.top.numbers(place).values, is_named=is_named)
+        return is_named and _are_times_of_table(self._names[place], self._table.numbers(place).values, self._clients)
+
+    def _list_values(self, place: int) -> list[str]:
+        """Return the different texts in the first rows of a column, without gaps."""
+        cells = distinct(self.top.columns[place])[0]
+        return [read_cell_text(cell) for cell in cells if not is_gap(cell, self.top.missing)]
+
+
+def _is_valid_date(digits: str) -> bool:
+    moment = parse_moment(expand_short_date(digits), day_first=False)
+    return moment is not None and moment.year in YEARS
+
+
+def _are_times_of_log(name: str, values: Array, *, is_named: bool) -> bool:
+    """Return whether a log's numbers are times. A clock's name is enough, unless they count the rows."""
+    has_unit = find_named_unit(name) is not None
+    rows = np.flatnonzero(~np.isnan(values))  # `--missing 0` makes a gap of a counter's first value
+    if len(rows) and np.array_equal(np.diff(clip_to_float32(values[rows])), np.diff(rows)) and not has_unit:
+        return are_unix_times(values) or (is_named and values[rows[0]] - rows[0] > 1)
+    return (is_named and plain(name) != TEMPERATURE) or is_clock(name, values) or (has_unit and is_in_order(values))
+
+
+def _are_times_of_table(name: str, values: Array, clients: Array | None) -> bool:
+    """Return whether a table's numbers with a clock's name are times. The name is not enough, because `time` may be a duration."""
+    if np.isnan(values).all():
+        return False
+    if is_clock(name, values, clients) or are_compact_dates(values[~np.isnan(values)]):
+        return True
+    order = np.argsort(values)  # shuffled times have an even pace
+    return is_clock("", values[order], None if clients is None else clients[order])
