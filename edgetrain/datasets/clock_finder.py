@@ -127,10 +127,8 @@ class _Search:
         if len(parts := self._list_parts()) > 1:
             yield self.describe(*parts)
         short = self._sort_dates([at for at in self._names if self._has_short_dates(at)])
-        for place, form in self._forms.items():
-            if self._is_log and place in short:
-                continue
-            if (form == "number" and self._counts_time(place)) or (self._is_log and form in ("time", "minutes")):
+        for place in self._names:
+            if self._counts_time(place) and not (self._is_log and place in short):
                 yield self.describe(place)
         yield from self._pair_years()
         yield from self._add_times_of_day(short)
@@ -223,11 +221,16 @@ class _Search:
         return sum(map(_is_valid_date, checked)) >= MIN_VALID_SHARE * len(checked)
 
     def _counts_time(self, place: int) -> bool:
-        """Return whether a column of numbers is a clock, and neither a measurement nor a count of the rows."""
-        is_named = bool(NAME.fullmatch(self._names[place]))
-        if self._is_log:
-            return _are_times_of_log(self.top.names[place], self.top.numbers(place).values, is_named=is_named)
-        return is_named and _are_times_of_table(self._names[place], self._table.numbers(place).values, self._clients)
+        """Return whether a column is a clock without dates, and neither a measurement nor a count of the rows."""
+        name = self._names[place]
+        is_named = bool(NAME.fullmatch(name))
+        if not self._is_log:
+            return is_named and _are_times_of_table(name, self._table.numbers(place).values, self._clients)
+        if self._forms.get(place) != "number":
+            return self._forms.get(place) in ("time", "minutes")
+        if name in PARTS and "month" in self._names.values():  # it begins anew in every month
+            return False
+        return _are_times_of_log(self.top.names[place], self.top.numbers(place).values, is_named=is_named)
 
     def _list_values(self, place: int) -> list[str]:
         """Return the different texts in the first rows of a column, without gaps."""

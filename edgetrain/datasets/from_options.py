@@ -127,7 +127,7 @@ def wants_forecast(ahead: object, task: Task | None) -> bool:
 
 def _expose_times(frame: Any, options: "DataOptions", task: Task | None) -> Any:
     """Return a DataFrame with the times of its index in a column, if it is a log that needs them as its clock."""
-    from edgetrain.datasets.logs.survey import find_clock
+    from edgetrain.datasets.clock_finder import find_log_clock
     from edgetrain.datasets.tables.frames import convert_to_log, convert_to_table, is_frame
 
     if not is_frame(frame):
@@ -139,7 +139,7 @@ def _expose_times(frame: Any, options: "DataOptions", task: Task | None) -> Any:
     elif task is not None:
         needs_index = isinstance(settings, Windows) and options.rate is None
     elif options.window is not None and options.rate is None:
-        needs_index = frame.index.dtype.kind == "M" and find_clock(convert_to_table("data", frame), ()) is None
+        needs_index = frame.index.dtype.kind == "M" and find_log_clock(convert_to_table("data", frame)) is None
     else:
         needs_index = False
     return convert_to_log(frame, options.time_column or own, "") if needs_index else frame

@@ -17,11 +17,11 @@ from edgetrain.contracts import LABEL_COLUMN, SAMPLE_WEIGHT
 from edgetrain.datasets.arrays.client_files import list_client_files
 from edgetrain.datasets.arrays.copies import SKIPPED_COPIES, find_copies
 from edgetrain.datasets.class_layout import ClassFiles, Layout, sort_files
+from edgetrain.datasets.clock_finder import find_log_clock
 from edgetrain.datasets.labels.choosing import DIGITS, advise_forecast, advise_label_places
 from edgetrain.datasets.logs.files import Log, Logs
 from edgetrain.datasets.logs.label_columns import is_axis, may_have_classes
 from edgetrain.datasets.logs.sensors import find_sensor_column, find_sensor_files, parse_sensors
-from edgetrain.datasets.logs.survey import find_clock
 from edgetrain.datasets.opening import Folder
 from edgetrain.datasets.splits import Split
 from edgetrain.datasets.tables.files import Tables
@@ -31,7 +31,7 @@ from edgetrain.inputs.logs.files import SIDE_FILES, LogFiles, LogFolder
 from edgetrain.inputs.logs.reader import make_reading
 from edgetrain.inputs.logs.sensors import Sensors
 from edgetrain.inputs.logs.spec import Windows
-from edgetrain.inputs.logs.split_clocks import find_split_clock, list_clock_columns
+from edgetrain.inputs.logs.split_clocks import list_clock_columns
 from edgetrain.inputs.logs.times import list_named_clocks
 from edgetrain.inputs.tables.cells import is_number
 from edgetrain.inputs.tables.labels import USUAL, find_usual_column
@@ -114,8 +114,7 @@ def open_new_logs(folder: Folder) -> Logs:
 
 def _find_series(log: Table, places: Sequence[int]) -> str:
     """Return the name of the only column with numbers among these, or raise `DataFileInvalid`."""
-    clock = {*map(log.find, list_clock_columns(log, find_split_clock(log)))}
-    names = [log.names[at] for at in places if at not in clock and np.isfinite(log.numbers(at).values).any()]
+    names = [log.names[at] for at in places if np.isfinite(log.numbers(at).values).any()]
     if len(names) != 1:
         raise DataFileInvalid(
             f"{log.where} has numbers in {listed(names) or 'no column'}: expected {option('label_column')} with the one to forecast"
@@ -149,8 +148,8 @@ class _Opener:
             tables, reading=replace(tables.reading, is_log=True), clients=given.clients, owner=given.owner
         )
         roles = tables.label_column, tables.client_column, tables.person_column, given.input_options.get("time_column")
-        #: The columns that the options give a role.
-        self._taken = (*filter(None, roles), *tables.ignored)
+        #: The columns that the options give a role, and then those of a new task's clock.
+        self._taken: tuple[str, ...] = (*filter(None, roles), *tables.ignored)
         self._reading = replace(reading, names=(*reading.names, *self._taken))
         self._remarks = Remarks()
         files = {} if folder.frames else list_client_files(folder.path, ENDINGS, given.owner, self._remarks)
@@ -177,7 +176,7 @@ class _Opener:
     def has_clock(self) -> bool:
         """Return whether the first log has a clock."""
         head = self._files.read_head(_get_first(next(iter(self._logs.values()))))
-        return head is not None and len(head) >= limits.MIN_WINDOW_SAMPLES and find_clock(head, ()) is not None
+        return head is not None and len(head) >= limits.MIN_WINDOW_SAMPLES and find_log_clock(head) is not None
 
     def find_logs(self, sensors: Sensors, channels: Collection[str] = ()) -> None:
         """Sort the files into the logs of these sensors."""
@@ -189,16 +188,22 @@ class _Opener:
             self._options = replace(self._options, reading=replace(self._options.reading, header=False))
 
     def find_sensors(self) -> Table:
-        """Find the sensors of a new task, and its logs. Return the first table as it is written."""
+        """Find the clock and the sensors of a new task, and its logs. Return the first table as it is written."""
         given = parse_sensors(self._folder.options.input_options.get("sensors"))
         sensors = Sensors(find_sensor_files(self._files, given))
         first = self._read_first(self._files.find_logs(sensors, (), Remarks()))
+        self._reserve_clock(first)
         if not sensors.names:
             sensors = find_sensor_column(first, (*self._taken, *USUAL), given)
-        if (clock := find_clock(first, self._taken)) is not None:
-            sensors = replace(sensors, shared=(first.names[clock],))
         self.find_logs(sensors)
         return first
+
+    def _reserve_clock(self, first: Table) -> None:
+        """Find the clock before anything else, so that its columns are not taken for sensors, series or labels."""
+        given = self._folder.options.input_options.get("time_column")
+        self._taken = (*self._taken, *list_clock_columns(first, given))
+        if (found := find_log_clock(first, self._taken)) is not None:
+            self._taken = (*self._taken, *found.names)
 
     def list_free_columns(self, table: Table) -> list[int]:
         """Return the positions of the named columns that have no role yet."""

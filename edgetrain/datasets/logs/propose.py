@@ -28,6 +28,7 @@ from edgetrain.datasets.logs.sensors import parse_sensors
 from edgetrain.datasets.logs.survey import (
     Clock,
     check_first_series,
+    describe_given_clock,
     find_slow_channels,
     survey_clock,
     survey_series_clock,
@@ -145,6 +146,8 @@ def _find_clock(logs: Logs | None, options: DataOptions, *, is_public: bool) -> 
         clock = survey_series_clock(logs, rate, options.time_column, counts_rows=not any(seconds.values()))
     elif logs is not None and not (is_public and options.time_column):
         clock = survey_clock(logs, seconds["window"], rate, options.time_column)
+    elif logs is not None and options.time_column:
+        clock = describe_given_clock(logs, cast("float", rate), options.time_column)
     else:
         clock = Clock(options.time_column or "time", cast("float", rate), is_dated=True)
     if clock.rate > limits.MAX_LOG_RATE:
@@ -257,6 +260,7 @@ def _make_settings(
         missing=columns.missing,
         decimal=next((one.decimal for one in channels if one.decimal), None),
         day_first=clock.day_first,
+        has_short_dates=clock.has_short_dates,
         sensors=sensors.names,
         sensor_column=sensors.column,
         **cutting,

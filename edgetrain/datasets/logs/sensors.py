@@ -14,7 +14,7 @@ from edgetrain import limits
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
 from edgetrain.datasets.arrays.copies import COPY
-from edgetrain.datasets.logs.survey import find_clock
+from edgetrain.datasets.clock_finder import find_log_clock
 from edgetrain.datasets.public_values import parse_names
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.logs.files import LogFolder, list_measurements, split_sensor
@@ -123,7 +123,7 @@ def _refuse_simultaneous_files(folder: LogFolder) -> None:
         and (head := folder.read_head(folder.files[name])) is not None
         and len(head) >= limits.MIN_WINDOW_SAMPLES
         and _has_measurements(head)
-        and find_clock(head, ()) is not None
+        and find_log_clock(head) is not None
     }
     if not 1 < len(heads) <= limits.MAX_LOG_CHANNELS:
         return
@@ -138,8 +138,10 @@ def _refuse_simultaneous_files(folder: LogFolder) -> None:
 
 def _measure_dates(head: Table) -> tuple[float, float]:
     """Return the first and the last time of some rows, if their clock has dates or counts from 1970; otherwise NaN."""
-    place = find_clock(head, ())
-    if place is None or (notation := Notation.detect(head, place)) is None:
+    if (clock := find_log_clock(head)) is None:
+        return np.nan, np.nan
+    head, place = clock.join(head)
+    if (notation := Notation.detect(head, place)) is None:
         return np.nan, np.nan
     times = head.numbers(place).values
     if notation.form == "date":

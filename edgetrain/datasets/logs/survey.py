@@ -1,4 +1,4 @@
-"""Find the clock, the rate and the slow channels of the logs from which a task is generated."""
+"""Measure the rate of the clock, and find the slow channels of the logs from which a task is generated."""
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator
@@ -12,18 +12,17 @@ import numpy as np
 from edgetrain import limits
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.durations import SECONDS, TimeUnit
-from edgetrain.common.text.names import plain
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
+from edgetrain.datasets.clock_finder import ClockColumns, find_log_clock
 from edgetrain.datasets.logs.files import Logs
+from edgetrain.datasets.logs.unread_times import EXPECTED_TIMES, refuse_unread_times
 from edgetrain.datasets.tables.rows import group_rows
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.logs.ordering import MAX_COPIES, MAX_TICK, UNUSUAL
 from edgetrain.inputs.logs.rows import RowParser, order_rows, read_clock_numbers
 from edgetrain.inputs.logs.spec import Windows
-from edgetrain.inputs.logs.split_clocks import find_split_clock, join_clock, list_clock_columns
 from edgetrain.inputs.logs.times import (
-    TEMPERATURE,
     USUAL_UNITS,
     Notation,
     choose_unit,
@@ -31,12 +30,12 @@ from edgetrain.inputs.logs.times import (
     measure_steps,
 )
 from edgetrain.inputs.logs.units import find_named_unit
-from edgetrain.inputs.tables.cells import clip_to_float32, distinct
-from edgetrain.inputs.tables.clocks import UNIX_TIMES, are_unix_times, is_clock, is_in_order
+from edgetrain.inputs.tables.cells import distinct
+from edgetrain.inputs.tables.clocks import UNIX_TIMES
 from edgetrain.inputs.tables.dates import day_orders
 from edgetrain.inputs.tables.table import Table
 
-#: The logs whose rates are measured, and the rows in which the clock is searched.
+#: The logs whose rates are measured, and the rows in which the fastest sensor is searched.
 MAX_LOGS: Final = 5
 MAX_SEARCHED_ROWS: Final = 10_000
 #: The rows of a log that show its rate.
@@ -63,9 +62,12 @@ class Clock:
     rate: float
     unit: TimeUnit | None = None
     day_first: bool | None = None
-    #: Whether the times are dates or Unix times, and the columns of a clock that has several.
+    #: Whether the times are dates or Unix times.
     is_dated: bool = False
+    #: The clock's columns, which may be several.
     parts: tuple[str, ...] = ()
+    #: Whether it has periods without a day, or dates in digits.
+    has_short_dates: bool = False
 
 
 def survey_clock(tables: Logs, window: float, rate: float | None, column: str | None) -> Clock:
@@ -79,9 +81,11 @@ def survey_clock(tables: Logs, window: float, rate: float | None, column: str | 
     for whole in islice(_read_logs(tables), MAX_LOGS):
         by_sensor = tables.sensors.group_rows(whole).values()
         log = whole.rows(max(by_sensor, key=len)) if by_sensor else whole
-        if (place := _choose_clock(log, column, taken, is_needed=rate is None and window > 0)) is None:
+        if (found := _choose_clock(log, column, taken, rate, is_needed=window > 0)) is None:
             return Clock(None, rate or 1)
-        clocks.append(_measure_clock(_select_readings(log, place, taken), place, window, rate))
+        if column is None:
+            found = _drop_doubtful_dates(log, found)
+        clocks.append(_measure_clock(_select_readings(log, [*found.names, *taken]), found, window, rate))
     return _combine_clocks(clocks, rate)
 
 
@@ -94,18 +98,26 @@ def survey_series_clock(tables: Logs, rate: float | None, column: str | None, *,
         log = whole.rows(~whole.numbers(whole.place(label, "the column to forecast")).gaps)
         if len(log) <= 1:
             continue
-        name = column or find_split_clock(log, taken)
-        parts = tuple(list_clock_columns(log, name))
-        log = join_clock(log, name)
-        if (place := _choose_clock(log, name, taken, is_needed=rate is None and not counts_rows)) is None:
+        if (found := _choose_clock(log, column, taken, rate, is_needed=not counts_rows)) is None:
             return Clock(None, rate or 1)
-        clock = _measure_clock(log, place, 0, rate, is_series=True)
-        if clock.unit and not (clock.is_dated or rate or counts_rows or find_named_unit(log.names[place])):
+        clock = _measure_clock(log, found, 0, rate, is_series=True)
+        if column is None and not clock.is_dated:  # a time of day or a counter does not replace the dates
+            refuse_unread_times(log, [*found.names, *taken], has_pace=True)
+        if clock.unit and not (clock.is_dated or rate or counts_rows or find_named_unit(found.name)):
             raise DataFileInvalid(
-                f"{log.cell(0, place)}, which has no unit: expected {option('rate')}, such as 1/15min, or {option('ahead', '1row')}"
+                f"{log.cell(0, found.places[0])}, which has no unit: expected {option('rate')}, such as 1/15min, "
+                f"or {option('ahead', '1row')}"
             )
-        clocks.append(replace(clock, parts=parts))
+        clocks.append(clock)
     return _combine_clocks(clocks, rate)
+
+
+def describe_given_clock(logs: Logs, rate: float, column: str) -> Clock:
+    """Return the clock that the user has named. Only the form of its times is taken from the first log, and nothing is measured."""
+    for log in islice(_read_logs(logs), 1):
+        if (found := find_log_clock(log, given=column)) is not None:
+            return Clock(column, rate, is_dated=True, parts=found.names, has_short_dates=found.has_short_dates)
+    return Clock(column, rate, is_dated=True)
 
 
 def _list_taken_columns(logs: Logs) -> list[str]:
@@ -114,23 +126,39 @@ def _list_taken_columns(logs: Logs) -> list[str]:
     return [*filter(None, (options.label_column, options.client_column, *options.ignored, *options.kept))]
 
 
-def _choose_clock(log: Table, column: str | None, taken: Collection[str], *, is_needed: bool) -> int | None:
-    """Return the position of the user's `column` or of the likeliest clock, or raise `DataFileInvalid` if one `is_needed`."""
-    if column is not None:
-        return log.place(column, f"one for {option('time_column')}")
-    if (place := find_clock(log, taken)) is None and is_needed:
+def _choose_clock(
+    log: Table, column: str | None, taken: Collection[str], rate: float | None, *, is_needed: bool
+) -> ClockColumns | None:
+    """Return the user's `column` or the likeliest clock; None if the rows are counted.
+
+    Raises:
+        DataFileInvalid: a column looks like time and cannot be read, or a clock `is_needed` and no `rate` replaces it.
+    """
+    if (found := find_log_clock(log, taken, column)) is not None:
+        return found
+    refuse_unread_times(log, taken, has_pace=rate is not None)
+    if is_needed and rate is None:
         raise DataFileInvalid(
             f"{log.where} has no column that is clearly its clock: expected {option('time_column')} with its name, or "
             f"{option('rate')} with the rows in a second"
         )
-    return place
+    return None
+
+
+def _drop_doubtful_dates(log: Table, clock: ClockColumns) -> ClockColumns:
+    """Return only a clock's time of day if no date shows whether the day is first. Windows can do without dates."""
+    has_doubt = log.day_first is None and day_orders(distinct(log.columns[clock.places[0]])[0]).keys() == {None}
+    if has_doubt and len(clock.places) > 1 and Notation.detect(log, clock.places[-1]) != Notation():
+        return ClockColumns(clock.places[1:], clock.names[1:])
+    return clock
 
 
 def _combine_clocks(clocks: list[Clock], rate: float | None) -> Clock:
     """Return the first clock, with the user's rate or else the median one."""
     if not clocks:
         raise DataFileInvalid(f"no log has {limits.MIN_WINDOW_SAMPLES} rows: expected at least one whole window")
-    return replace(clocks[0], rate=rate or median_low(clock.rate for clock in clocks))
+    has_short_dates = any(clock.has_short_dates for clock in clocks)
+    return replace(clocks[0], rate=rate or median_low(clock.rate for clock in clocks), has_short_dates=has_short_dates)
 
 
 def check_first_series(logs: Logs, settings: Windows) -> None:
@@ -153,30 +181,6 @@ def find_slow_channels(logs: Logs, settings: Windows) -> dict[str, float]:
     usual = {name: median_low(own) for name, own in steps.items()}
     longest = (settings.max_gap - 1) / settings.rate
     return {name: float(f"{VALID_STEPS * step:.3g}") for name, step in usual.items() if step > longest}
-
-
-def find_clock(log: Table, taken: Collection[str]) -> int | None:
-    """Return the position of the column that is most likely the clock: one that is named so, and has the finest times."""
-    top, named, ranks = log.rows(slice(MAX_SEARCHED_ROWS)), list_named_clocks(log, taken), {}
-    others = {*map(log.find, taken)}
-    for place, name in enumerate(log.names):
-        if not name or place in others or (notation := Notation.detect(top, place)) is None:
-            continue
-        is_certain = place in named or notation.form != "number"
-        if notation.form == "number" and not _are_times(name, top.numbers(place).values, is_named=place in named):
-            continue
-        different = len(distinct(top.columns[place])[0])
-        ranks[place] = different > 1, is_certain, different
-    return max(ranks, key=ranks.__getitem__, default=None)
-
-
-def _are_times(name: str, values: Array, *, is_named: bool) -> bool:
-    """Return whether a column of numbers is a clock, and neither a measurement nor a count of the rows."""
-    has_unit = find_named_unit(name) is not None
-    rows = np.flatnonzero(~np.isnan(values))  # `--missing 0` makes a gap of a counter's first value
-    if len(rows) and np.array_equal(np.diff(clip_to_float32(values[rows])), np.diff(rows)) and not has_unit:
-        return are_unix_times(values) or (is_named and values[rows[0]] - rows[0] > 1)
-    return (is_named and plain(name) != TEMPERATURE) or is_clock(name, values) or (has_unit and is_in_order(values))
 
 
 def measure_period(times: Array) -> float:
@@ -208,17 +212,22 @@ def _read_logs(tables: Logs, fewest: int = limits.MIN_WINDOW_SAMPLES) -> Iterato
         yield from (log.rows(slice(MAX_MEASURED_ROWS)) for log in logs if len(log) >= fewest)
 
 
-def _select_readings(log: Table, clock: int, taken: Collection[str]) -> Table:
+def _select_readings(log: Table, taken: Collection[str]) -> Table:
     """Return the rows of the fastest sensor, if each of several writes rows of its own; otherwise all rows."""
-    top, others = log.rows(slice(MAX_SEARCHED_ROWS)), {clock, *map(log.find, taken), *list_named_clocks(log, ())}
+    top, others = log.rows(slice(MAX_SEARCHED_ROWS)), {*map(log.find, taken), *list_named_clocks(log, ())}
     shares = {at: np.isfinite(top.numbers(at).values).mean() for at in range(len(log.names)) if at not in others}
     if not 0 < max(shares.values(), default=0) < REGULAR:
         return log
     return log.rows(~log.numbers(max(shares, key=shares.__getitem__)).gaps)
 
 
-def _measure_clock(log: Table, place: int, window: float, rate: float | None, *, is_series: bool = False) -> Clock:
-    """Return the clock in a column. In a forecast's log, which `is_series`, rows with equal times count as one."""
+def _measure_clock(
+    written: Table, found: ClockColumns, window: float, rate: float | None, *, is_series: bool = False
+) -> Clock:
+    """Return the rate and the form of a log's clock. In a forecast's log, which `is_series`, rows with equal times count as one."""
+    log, place = found.join(written)
+    if Notation.detect(log, place) is None and (words := log.numbers(place).words).any():
+        raise DataFileInvalid(f"{log.cell(int(words.argmax()), place)}: expected numbers, or {EXPECTED_TIMES}")
     notation, name, day_first, unit = Notation.detect(log, place) or Notation(), log.names[place], log.day_first, None
     if notation.form == "number":
         times = read_clock_numbers(log, place, None, alone=False)
@@ -238,22 +247,27 @@ def _measure_clock(log: Table, place: int, window: float, rate: float | None, *,
         if notation.form == "number":
             unit = find_named_unit(name) or _guess_unit(log, place, float(np.median(times)), period, window, rate)
         tick, period = np.median(ticks) * SECONDS[unit or "s"], period * SECONDS[unit or "s"]
-        _refuse_bursts(log, place, ticks * SECONDS[unit or "s"], LONG_STEP * max(tick, period), window)
+        _refuse_bursts(log, found, ticks * SECONDS[unit or "s"], LONG_STEP * max(tick, period), window)
         if tick <= max(MAX_TICK, UNUSUAL * MAX_COPIES * period, window):
-            return Clock(name, _round_rate(1 / period), unit, day_first, is_dated)
+            return Clock(name, _round_rate(1 / period), unit, day_first, is_dated, found.names, found.has_short_dates)
     raise DataFileInvalid(
         f"{log.cell(0, place)}, and its {len(log):,} rows have too few different times to show the rate and the gaps: expected "
-        f"times that are not rounded, as a spreadsheet may do; or {option('ignore_column', name)} and {option('rate')}"
+        f"times that are not rounded, as a spreadsheet may do; or {_advise_ignoring(found)} and {option('rate')}"
     )
 
 
-def _refuse_bursts(log: Table, place: int, steps: Array, longest: float, window: float) -> None:
+def _advise_ignoring(clock: ClockColumns) -> str:
+    return " and ".join(option("ignore_column", name) for name in clock.names)
+
+
+def _refuse_bursts(log: Table, clock: ClockColumns, steps: Array, longest: float, window: float) -> None:
     """Refuse a clock that spends most of its time in short pauses, each longer than `longest` seconds."""
     short = steps[steps < window]
     if short[short > longest].sum() > short.sum() / 2:
+        columns = " and ".join(map(log.describe_column, clock.places))
         raise DataFileInvalid(
-            f"{log.where}: the rows come in bursts, so {log.describe_column(place)} may say when they were received: expected "
-            f"{option('time_column')} with the sensor's own clock; or {option('ignore_column', log.names[place])} and {option('rate')}"
+            f"{log.where}: the rows come in bursts, so {columns} may say when they were received: expected "
+            f"{option('time_column')} with the sensor's own clock; or {_advise_ignoring(clock)} and {option('rate')}"
         )
 
 

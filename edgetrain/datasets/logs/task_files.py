@@ -125,6 +125,7 @@ def _format_settings(settings: Windows) -> str:
         "label_at": 'or "mean", for the mean of a window\'s labels',
         "ahead": f"samples, which is {settings.describe_samples(settings.ahead)}",
         "has_calendar": "the hour and the weekday are inputs, so times have to be dates",
+        "has_short_dates": "times may be written as in 1949-01, 1990 Q1 or 20210101",
     }
     values = {
         name: format_value(value)

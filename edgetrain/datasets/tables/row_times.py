@@ -1,9 +1,7 @@
-"""Find the time of a table's rows, also in a column that is no input, and put the rows into its order."""
+"""Read the time of a table's rows, also in a column that is no input, and put the rows into its order."""
 
-import re
 from collections.abc import Collection, Sequence
 from dataclasses import replace
-from itertools import takewhile
 from typing import Final
 
 import numpy as np
@@ -11,18 +9,18 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.remarks import Remarks
+from edgetrain.datasets.clock_finder import ClockColumns, find_table_clock
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.logs.short_dates import expand_short_dates
 from edgetrain.inputs.logs.times import Notation
-from edgetrain.inputs.tables.cells import FIRST_ROWS, distinct
-from edgetrain.inputs.tables.clocks import NAME, UNIX_TIMES, are_compact_dates, is_clock, is_in_order
+from edgetrain.inputs.tables.cells import distinct
+from edgetrain.inputs.tables.clocks import UNIX_TIMES, are_compact_dates, is_in_order
 from edgetrain.inputs.tables.columns import Columns, Date
 from edgetrain.inputs.tables.dates import DAY, HOUR, YEAR
 from edgetrain.inputs.tables.table import Table
 
 #: Columns that are a time together, with at least the seconds of each one's unit, so that their sum has the order of time.
 CALENDAR: Final = {"year": 372 * DAY, "month": 31 * DAY, "day": DAY, "hour": HOUR, "minute": 60, "second": 1}
-#: Dates that do not say when a row was recorded.
-BIRTHDAY: Final = re.compile(r"birth|\b(born|dob)\b")
 #: Dates count their seconds from about the year 0. Numbers below `MIN_DATE` are those of a clock that may restart.
 SECONDS_BEFORE_2000: Final = 2000 * YEAR
 MIN_DATE: Final = UNIX_TIMES[0]
@@ -46,9 +44,13 @@ class RowClocks:
         chosen = self._names.get(client)
         if chosen and {*chosen} <= {*names}:
             return [*map(names.index, chosen)]
-        free = {name: at for at, name in enumerate(names) if name not in self._labels and at != client_place}
-        clients = None if client_place is None else distinct(table.columns[client_place])[1]
-        places = _find_dates(table, free) or _find_calendar(table, free) or _find_clock(table, free, clients)
+        taken = [*self._labels]
+        clients = None
+        if client_place is not None:
+            taken.append(names[client_place])
+            clients = distinct(table.columns[client_place])[1]
+        clock = find_table_clock(table, taken, clients)
+        places = [] if clock is None else [*clock.places]
         self._names[client] = chosen or [names[place] for place in places]
         return places
 
@@ -58,7 +60,8 @@ class RowClocks:
         if not places:
             return unknown
         try:
-            first, *finer = (self._read_column(table, place) for place in places)
+            joined, own_places = _expand_periods(table, places)
+            first, *finer = (self._read_column(joined, place) for place in own_places)
         except DataFileInvalid as error:  # the column is no input, so the table can be used without it
             remarks.name("Times that cannot be read do not choose the test set", str(error))
             return unknown
@@ -88,6 +91,22 @@ class RowClocks:
         return SECONDS_BEFORE_2000 + notation.read_seconds(quiet, place, day_first, alone=False)
 
 
+def _expand_periods(table: Table, places: Sequence[int]) -> tuple[Table, Sequence[int]]:
+    """Return a table and its clock's columns, with short dates in ISO 8601. Numbers stay, if their sum has the order of time."""
+    names = tuple(table.names[place] for place in places)
+    first, *finer = places
+    has_numbers = not np.isnan(table.numbers(first).values).all()
+    if not has_numbers:
+        return expand_short_dates(table, first, reads_digits=False), places
+    are_parts = all(plain(name) in CALENDAR for name in names) and not any(
+        np.isnan(table.numbers(place).values).all() for place in finer
+    )
+    if are_parts or not finer:
+        return table, places
+    joined, place = ClockColumns(tuple(places), names).join(table)
+    return joined, [place]
+
+
 def order_by_time(times: Array | None, remarks: Remarks) -> Array | None:
     """Return a client's rows from the oldest to the latest, or None if they keep their order."""
     if times is None or np.isnan(times).all():
@@ -113,39 +132,3 @@ def _has_restarted(times: Array, order: Array) -> bool:
         return False
     places = np.cumsum(is_known)[order[is_known[order]]]
     return bool(np.mean(np.abs(np.diff(places)) != 1) > MAX_PARTED_SHARE)
-
-
-def _find_dates(table: Table, free: dict[str, int]) -> list[int]:
-    """Return the first column of dates, preferably one with a clock's name, and a column with their time of day."""
-    first_rows = table.rows(slice(FIRST_ROWS))
-    forms = {name: notation.form for name, at in free.items() if (notation := Notation.detect(first_rows, at))}
-    dates = [name for name, form in forms.items() if form == "date" and not BIRTHDAY.search(name)]
-    if not dates:
-        return []
-    chosen = next(filter(NAME.fullmatch, dates), dates[0])
-    clocks = [name for name, form in forms.items() if form == "time" and NAME.fullmatch(name)]
-    return [free[name] for name in (chosen, *clocks[:1])]
-
-
-def _find_calendar(table: Table, free: dict[str, int]) -> list[int]:
-    """Return the columns with the numbers of the year, the month and so on, if there are at least these two."""
-
-    def has_numbers(name: str) -> bool:
-        return name in free and not np.isnan(table.numbers(free[name]).values).all()
-
-    places = [free[name] for name in takewhile(has_numbers, CALENDAR)]
-    return places if len(places) > 1 else []
-
-
-def _find_clock(table: Table, free: dict[str, int], clients: Array | None) -> list[int]:
-    """Return a column of numbers that is a clock. Its name is not enough, because `time` may be a duration."""
-    for name in filter(NAME.fullmatch, free):
-        values = table.numbers(free[name]).values
-        if np.isnan(values).all():
-            continue
-        if is_clock(name, values, clients) or are_compact_dates(values[~np.isnan(values)]):
-            return [free[name]]
-        order = np.argsort(values)
-        if is_clock("", values[order], None if clients is None else clients[order]):  # shuffled, at an even pace
-            return [free[name]]
-    return []

@@ -1,15 +1,13 @@
 """Clocks in several columns, which are named as in `Date+Time` or `year+month+day+hour`."""
 
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
-from itertools import takewhile
 from typing import Final
 
 import numpy as np
 
 from edgetrain.common.text.names import plain
-from edgetrain.inputs.logs.times import Notation
 from edgetrain.inputs.tables.cells import distinct, is_gap, read_cell_text
 from edgetrain.inputs.tables.table import Table
 
@@ -19,33 +17,6 @@ DATE_PARTS: Final = 3
 #: The names of columns that divide a year -> the letter before their numbers in a short date, as in `1990 Q1`.
 PERIODS: Final = {"month": "M", "monat": "M", "quarter": "Q", "qtr": "Q", "quartal": "Q", "week": "W"}
 YEAR: Final = re.compile(r"[0-9]{1,4}")
-#: Under these names, `18` and `18.00.00` are times of day, too.
-TIME_NAMES: Final = ("time", "hour", "hr")
-SHORT_TIME: Final = re.compile(r"[012]?\d(\.\d\d\.\d\d)?")
-#: The rows that show whether dates have a time of their own.
-FIRST_ROWS: Final = 100
-
-
-def find_split_clock(table: Table, taken: Collection[str] = ()) -> str | None:
-    """Return the name of a table's clock if that is in several columns: the parts of a date, or a date and a time or an hour."""
-    others = {*map(table.find, taken)}
-    free = [at for at, name in enumerate(table.names) if name and at not in others]
-    parts = [*takewhile(lambda name: table.find(name) in free, PARTS)]
-    top = table.rows(slice(FIRST_ROWS))
-    forms = {at: found.form for at in free if (found := Notation.detect(top, at))}
-    dates = [at for at, form in forms.items() if form == "date"]
-    if any(":" in drop_midnight(read_cell_text(cell)) for at in dates for cell in top.columns[at]):
-        return None
-    if len(parts) > DATE_PARTS or (len(parts) == DATE_PARTS and not dates):
-        return PLUS.join(parts)
-    times = [at for at in free if forms.get(at) == "time" or _has_short_times(top, at)]
-    return f"{top.names[dates[0]]}{PLUS}{top.names[times[0]]}" if dates and times else None
-
-
-def _has_short_times(table: Table, place: int) -> bool:
-    """Return whether a column is named as a time of day, and has hours or times with dots."""
-    texts = filter(None, map(read_cell_text, table.columns[place]))
-    return table.names[place].lower() in TIME_NAMES and all(map(SHORT_TIME.fullmatch, texts))
 
 
 def list_clock_columns(table: Table, name: str | None) -> list[str]:

@@ -1,0 +1,87 @@
+"""Refuse a new task's log if a column looks like time, but cannot be its clock. Counting the rows would hide their order and gaps."""
+
+import re
+import shlex
+from collections.abc import Collection
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.text.names import plain
+from edgetrain.common.text.option_words import option
+from edgetrain.datasets.clock_finder import BIRTHDAY, DATE_NAME, YEAR_NAME
+from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.logs.short_dates import expand_short_date, find_month
+from edgetrain.inputs.logs.times import Notation
+from edgetrain.inputs.tables.cells import FIRST_ROWS, distinct, read_cell_text
+from edgetrain.inputs.tables.clocks import NAME
+from edgetrain.inputs.tables.table import Table
+
+EXPECTED_TIMES: Final = "times such as 2024-12-31 14:30, 20241231, 2024-12 or 2024 Q4"
+#: The names under which whole numbers are a part of a date.
+PART_NAME: Final = re.compile(r"years?|quarter|month|week|day")
+#: Text that is a time under any name: a year between other numbers and words, or a time of day.
+TIME: Final = re.compile(r"(?<![\d.])(19|20)\d\d[\W_年]\d\d?[\W_月]|\b\d\d?\W\d\d?\W(19|20)\d\d\b|\b\d\d?:\d\d\b")
+#: Longer text that has a time is a message.
+MAX_CHARACTERS: Final = 45
+#: The different cells that show what a column has.
+MAX_CELLS: Final = 50
+
+
+def refuse_unread_times(log: Table, taken: Collection[str], *, has_pace: bool) -> None:
+    """Raise `DataFileInvalid` for the first column that looks like time, besides the `taken` ones.
+
+    If the log `has_pace` from another clock or from `--rate`, numbers such as a month's are channels, and an index may have dates.
+    """
+    top = log.rows(slice(FIRST_ROWS))
+    others = {*map(plain, taken)}
+    for place, name in enumerate(map(plain, log.names)):
+        if name in others or BIRTHDAY.search(name) or (has_pace and not name):
+            continue
+        if (row := _find_written_time(top, place)) is None and not has_pace:
+            row = _find_part_of_date(top, place)
+        if row is None:
+            continue
+        if not name:
+            raise DataFileInvalid(
+                f"{log.cell(row, place)}, which looks like a time: expected a name for this column in the header, so that it "
+                f"can be the clock; or {option('rate')} if the rows are evenly spaced and begin with the oldest"
+            )
+        raise DataFileInvalid(
+            f"{log.cell(row, place)}, which looks like a time, but cannot be read as one: expected {EXPECTED_TIMES}; "
+            f"{option('time_column')} with the clock's columns, as in Year+Month; or "
+            f"{option('ignore_column', shlex.quote(log.names[place]))} if the rows are evenly spaced and begin with the oldest"
+        )
+
+
+def _find_written_time(top: Table, place: int) -> int | None:
+    """Return the first row with text if most of a column's texts look like times, and the finder of the clock cannot use them."""
+    name = plain(top.names[place])
+    rows = np.flatnonzero(top.numbers(place).words)
+    texts = [*map(read_cell_text, distinct(top.columns[place][rows])[0][:MAX_CELLS])]
+    if len(texts) <= 1 or (name and Notation.detect(top, place) not in (None, Notation())):
+        return None
+    is_named = any(pattern.fullmatch(name) for pattern in (NAME, YEAR_NAME, DATE_NAME))
+    times = sum(_resembles_time(text, is_named=is_named) for text in texts)
+    return int(rows[0]) if 2 * times > len(texts) else None
+
+
+def _resembles_time(text: str, *, is_named: bool) -> bool:
+    """Return whether a text may be a time. In a column that `is_named` like a clock, any digit or month is enough."""
+    if len(text) > MAX_CHARACTERS:
+        return False
+    has_digit = any(map(str.isdigit, text))
+    has_month = any(map(find_month, re.findall(r"[A-Za-z]+", text)))
+    if is_named:
+        return has_digit or has_month
+    return (has_digit and has_month) or TIME.search(text) is not None or expand_short_date(text) is not None
+
+
+def _find_part_of_date(top: Table, place: int) -> int | None:
+    """Return the first row with a number if a column is named as a part of a date, and changes otherwise than by counting the rows."""
+    if not PART_NAME.fullmatch(plain(top.names[place])):
+        return None
+    values = top.numbers(place).values
+    rows = np.flatnonzero(~np.isnan(values))
+    steps = np.diff(values[rows])
+    return None if not steps.any() or (steps == 1).all() else int(rows[0])
