@@ -59,6 +59,10 @@ def _write_dated_logs() -> Iterator[tuple[str, str]]:
     yield "a missing time", empty_cells(0, [9])
     yield "a silent channel", empty_cells(1, range(2, 12))
     yield "missing readings", empty_cells(2, [1, 10])
+    for row in (0, 1, 9, 13):
+        for name, shift in (("long ago", -1e6), ("far ahead", 1e6), ("a little ahead", 4)):
+            yield f"row {row} {name}", _write_log(step + shift * (step == row) for step in EVEN)
+    yield "a row out of place", _write_log([0, 1, *range(3, 18), 2, 18, 19])
     yield "two series", _write_log([*EVEN, *EVEN])
     yield "numbers for dates", _write_log(EVEN, lambda step: 900 * step)
     yield "times of day", _write_log(EVEN, _make_speller("%H:%M"))

@@ -106,6 +106,7 @@ def _write_logs() -> Iterator[tuple[str, str]]:
     yield "a short and a long gap", write(np.delete(even, [5, 6, 7, 8, *range(21, 26)]))
     yield "late rows and copies", write(even[[0, 1, 3, 2, 4, 4, 5, 5, 5, *range(6, 45)]])
     yield "a restart", write([*even[:25], *even[:20]])
+    yield "two wrong times", write([*even[:15], -500, *even[16:30], 900, *even[31:]])
     yield "newest first", write(even[::-1])
     yield "shuffled", write(draws.permutation(even))
     yield "milliseconds", write(even, spell=lambda time: f"{1.7e12 + 1000 * time:.0f}")

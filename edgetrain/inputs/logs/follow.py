@@ -20,6 +20,7 @@ from edgetrain.inputs.logs.ordering import RESTARTS
 from edgetrain.inputs.logs.reader import LogReader, make_reading
 from edgetrain.inputs.logs.rows import WITHOUT_TIME, RowParser
 from edgetrain.inputs.logs.spec import Windows
+from edgetrain.inputs.logs.strays import STRAYS
 from edgetrain.inputs.logs.units import find_named_unit, parse_rate
 from edgetrain.inputs.tables import sheets
 from edgetrain.inputs.tables.columns import Columns, Number
@@ -30,7 +31,7 @@ from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.typed_csv import format_header, format_rows, make_tag
 
 #: The irregularities that cost windows, besides a missing channel.
-LOSSES: Final = (GAPS, RESTARTS, WITHOUT_TIME, EMPTY)
+LOSSES: Final = (GAPS, RESTARTS, STRAYS, WITHOUT_TIME, EMPTY)
 #: The first bytes of a file, which show whether its rows are in order.
 HEAD_BYTES: Final = 1 << 14
 #: The rows that may come late, and still be put in order while a log grows.
@@ -46,6 +47,8 @@ class LogStream:
         self._where, self._reader = origin.where, LogReader(settings, *_parse_options(origin))
         self._told = Counter[str]()
         self._losses = _list_losses(settings)
+        #: The end of the window that was answered before the next row could confirm its time.
+        self._previewed: Array = np.empty(0)
         self._first_notes = (_explain_wait(origin.where, settings),) if settings.is_forecast else ()
 
     def continue_with(self, settings: Windows) -> None:
@@ -55,7 +58,12 @@ class LogStream:
 
     def feed(self, table: Table) -> ExampleBatch:
         """Return the windows that further rows complete, or raise `DataFileInvalid` if a column is missing."""
-        return self._make_batch([*self._try_rows(table)], f"{self._where}, up to {table.unit} {table.lines[-1]}")
+        outcomes = [*self._try_rows(table)]
+        # The first reading after a short gap gets its forecast at once, although it may turn out to be a stray.
+        preview = self._reader.preview()
+        batch = self._make_batch([*outcomes, preview], f"{self._where}, up to {table.unit} {table.lines[-1]}")
+        self._previewed = preview.ends
+        return batch
 
     def finish(self) -> ExampleBatch:
         """Return the last windows."""
@@ -77,6 +85,8 @@ class LogStream:
     def _make_batch(self, outcomes: list[Cut | str], where: str) -> ExampleBatch:
         """Return the windows with their times. Every loss is counted, and other irregularities are named when they first occur."""
         cut, counts = Cut.join([one for one in outcomes if isinstance(one, Cut)]), self._reader.counts
+        if len(cut) and cut.ends[0] in self._previewed:
+            cut = Cut(cut.x[1:], cut.starts[1:], cut.ends[1:])
         told, self._told = self._told, counts
         news = [f"{remark}: first in {where}" for remark in counts if remark not in (*told, *self._losses)]
         notes = tuple(news) if len(cut) else (*self._first_notes, *news)

@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterator
+from copy import deepcopy
 from dataclasses import replace
 from typing import Final
 
@@ -15,6 +16,7 @@ from edgetrain.inputs.logs.cutter import INCOMPLETE, Cut, WindowCutter
 from edgetrain.inputs.logs.forecast_cutter import ForecastCutter
 from edgetrain.inputs.logs.rows import RowParser
 from edgetrain.inputs.logs.spec import Windows
+from edgetrain.inputs.logs.strays import StrayFilter
 from edgetrain.inputs.logs.times import measure_steps
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.table import Table
@@ -47,6 +49,7 @@ class LogReader:
     def __init__(self, settings: Windows, rate: float | None = None, time_column: str | None = None) -> None:
         self._settings, self._cutter = settings, make_cutter(settings)
         self._parser = RowParser(settings, self._cutter.counts, rate, time_column)
+        self._strays = StrayFilter(settings, self._cutter.counts)
         self._batch_rows = settings.answer_hop * BATCH_NUMBERS // (settings.length * len(settings.channels))
 
     @property
@@ -62,6 +65,7 @@ class LogReader:
             cutter.adopt_readings(self._cutter)
         self._settings, self._cutter = settings, cutter
         self._parser.continue_with(settings, cutter.counts)
+        self._strays.continue_with(settings, cutter.counts)
 
     def feed(self, table: Table) -> Cut:
         """Return the windows that further rows complete.
@@ -69,11 +73,18 @@ class LogReader:
         Raises:
             DataFileInvalid: a column is missing, or a cell is invalid. None of the rows was then taken, and the log can go on.
         """
-        return self._cut(table, *self._parser.parse_piece(table))
+        return self._cut(table, *self._strays.feed(*self._parser.parse_piece(table)))
+
+    def preview(self) -> Cut:
+        """Return the forecast's window for a row that waits until the next one confirms its time. `feed` then repeats it."""
+        waiting = self._strays.waiting
+        if not self._settings.is_forecast or waiting is None or not len(waiting[0]):
+            return Cut.collect(self._settings, ())
+        return deepcopy(self._cutter).feed(*waiting)
 
     def feed_in_batches(self, table: Table) -> Iterator[Cut]:
         """Do the same as `feed`, in batches of bounded size."""
-        yield from self._cut_in_batches(table, *self._parser.parse_piece(table))
+        yield from self._cut_in_batches(table, *self._strays.feed(*self._parser.parse_piece(table)))
 
     def _cut_in_batches(self, table: Table, seconds: Array, values: Array) -> Iterator[Cut]:
         for begin in range(0, len(seconds), size := self._batch_rows):
@@ -81,7 +92,8 @@ class LogReader:
 
     def finish(self) -> Cut:
         """Return the windows that the end of the log completes."""
-        return Cut.join([self._cutter.feed(*self._parser.release(is_last=True)), self._cutter.finish()])
+        rows = self._strays.feed(*self._parser.release(is_last=True), is_last=True)
+        return Cut.join([self._cutter.feed(*rows), self._cutter.finish()])
 
     def read(self, table: Table) -> Iterator[Cut]:
         """Yield the windows of a whole log, in batches of bounded size. Raises as `feed` does, and also if it has no window."""

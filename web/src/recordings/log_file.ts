@@ -11,6 +11,7 @@ import { describeWindow, LogCutter, type LogSettings, type Row } from "./log_cut
 import { interleaveSensors, sortRows, splitAtRestarts } from "./log_ordering";
 import { type SpreadTable, spreadRows } from "./log_sensors";
 import { joinClock, listClockColumns } from "./log_split_clocks";
+import { dropStrays, findMisplaced, STRAYS } from "./log_strays";
 import { CLOCK_NAME, type Clock, chooseUnit, convertSeconds, findNamedUnit, readDates } from "./log_times";
 import { type Part, type Recording, Remarks, type Window } from "./recording";
 
@@ -38,13 +39,19 @@ export function readLog(settings: LogSettings, written: Table, rate: number | nu
     .filter(({ time }) => !Number.isNaN(time));
   remarks.count("Skipped rows without a time", table.rows.length - timed.length);
   const bySensor = owners && settings.sensors.map((_, at) => timed.filter(({ owner }) => owner === at));
-  const sorted = bySensor === null ? sortRows(timed) : interleaveSensors(bySensor);
-  const fastest = bySensor?.reduce((most, own) => (own.length > most.length ? own : most));
-  const unit = clock.unit ?? chooseUnit(fastest ?? sorted, settings);
-  const inSeconds = sorted.map(({ time, values }) => ({ time: time * unit, values }));
+  const sorted = (bySensor ?? [timed]).map(sortRows);
+  const fastest = sorted.reduce((most, own) => (own.length > most.length ? own : most));
+  const unit = clock.unit ?? chooseUnit(fastest, settings);
+  const inSeconds = sorted.map((own) => own.map(({ time, values }) => ({ time: time * unit, values })));
+  const kept = inSeconds.map((own) => dropStrays(own, settings));
+  const joined = bySensor === null ? kept.flat() : interleaveSensors(kept);
   const isForecast = settings.ahead > 0;
-  const rows = isForecast ? orderSeries(inSeconds, clock, settings) : inSeconds;
-  if (bySensor === null && rows.some(({ values }, at) => values !== timed[at]?.values)) {
+  const misplaced = kept.flatMap((own, at) => findMisplaced(own, inSeconds[at] as Row[], 1 / settings.rate));
+  const rows = isForecast ? orderSeries(joined, misplaced, clock, settings) : joined;
+  remarks.count(STRAYS, timed.length - rows.length);
+  const used = new Set(rows.map(({ values }) => values));
+  const inFileOrder = timed.filter(({ values }) => used.has(values));
+  if (bySensor === null && rows.some(({ values }, at) => values !== inFileOrder[at]?.values)) {
     remarks.count("Rows that were sorted by their time", rows.length);
   }
   const format = (seconds: number) => clock.format(seconds, unit);
@@ -57,8 +64,8 @@ export function readLog(settings: LogSettings, written: Table, rate: number | nu
 }
 
 /** Return the rows of a forecast in order. Throws `Failure` if many have the same time and different readings. */
-function orderSeries(rows: Row[], clock: Clock, { rate, channels }: LogSettings): Row[] {
-  const ordered = isDated(clock) ? sortDatedRows(rows, 1 / rate) : rows;
+function orderSeries(rows: Row[], misplaced: Row[], clock: Clock, { rate, channels }: LogSettings): Row[] {
+  const ordered = isDated(clock) ? sortDatedRows([...rows, ...misplaced], 1 / rate) : rows;
   const known = ordered.filter(({ values }) => !Number.isNaN(values[0]));
   const clashes = known.filter(({ time, values }, at) => {
     const previous = known[at - 1];

@@ -51,10 +51,9 @@ export function splitAtRestarts(rows: readonly Row[], settings: LogSettings, rem
   });
 }
 
-/** Return the rows of all sensors by their times. Those after a sensor's nth restart of the clock stay together. */
+/** Return the sorted rows of all sensors by their times. Those after a sensor's nth restart of the clock stay together. */
 export function interleaveSensors(bySensor: readonly Row[][]): Row[] {
-  const numbered = bySensor.flatMap((own) => {
-    const rows = sortRows(own);
+  const numbered = bySensor.flatMap((rows) => {
     const steps = rows.map((row, at) => compareTimes(row, rows[at - 1] ?? row));
     const rises = steps.filter((step) => step > 0).sort((one, other) => one - other);
     const usual = ((rises[rises.length >> 1] ?? 0) + (rises[(rises.length - 1) >> 1] ?? 0)) / 2;

@@ -1,0 +1,148 @@
+"""Find the single rows whose time stamp is wrong, so that each costs only itself (ADR 81).
+
+A *stray* is a row whose time jumps, while the next row continues the one before it. If the next row follows the jump,
+the clock has really changed. The result does not depend on the pieces in which rows arrive.
+"""
+
+import math
+from collections import Counter
+from dataclasses import dataclass
+from typing import Final, Self
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.inputs.logs.ordering import MAX_DELAY
+from edgetrain.inputs.logs.spec import Windows
+
+#: A forecast cannot wait for late rows, so a row that is this many steps early would already cost those after it.
+MAX_LEAD: Final = 2.5
+#: The rows that show whether the first one is a stray.
+FIRST_ROWS: Final = 3
+
+STRAYS: Final = "Skipped single rows whose time does not fit the rows around them"
+
+
+@dataclass(frozen=True)
+class Tolerances:
+    """The seconds by which a row may be early or late, and by which the rows on both sides of a stray may be out of order.
+
+    A forecast's first or last row is of no use if it is more than `reach` away from the others.
+    """
+
+    lead: float
+    delay: float
+    disorder: float
+    reach: float
+
+    @classmethod
+    def from_settings(cls, settings: Windows) -> Self:
+        """Return the tolerances of a task's logs."""
+        step = 1 / settings.rate
+        delay = MAX_DELAY * step
+        reach = max(delay, (max(settings.max_gap, settings.ahead) + 1) * step)
+        if settings.is_forecast and not settings.joins_sensors:
+            return cls(MAX_LEAD * step, delay, 0, reach)
+        return cls(delay, delay, delay / 2, reach)
+
+    def is_jump(self, before: float, time: float) -> bool:
+        """Return whether a time is so far from the one before it that only the next row can confirm it."""
+        return time > before + self.lead or time < before - self.delay
+
+    def is_stray(self, before: float, time: float, after: float) -> bool:
+        """Return whether a time is wrong, because its neighbours continue each other without it."""
+        is_outside = time > max(before, after) + self.lead or time < before - self.delay
+        return is_outside and after >= before - self.disorder
+
+    def is_first_stray(self, first: float, second: float, third: float) -> bool:
+        """Return whether the first time of a log is far from both of the next two."""
+        gap = max(self.reach, MAX_DELAY * abs(third - second))
+        return first > max(second, third) + self.lead or first < min(second, third) - gap
+
+    def is_last_stray(self, before: float, last: float) -> bool:
+        """Return whether the last time of a log is too far from the one before it to be of use."""
+        return last > before + self.reach or last < before - self.delay
+
+
+class StrayFilter:
+    """Drops the strays of one log, and adds them to `counts`. A row whose time jumps waits for the next one.
+
+    Windows lose nothing to a stray at either end of their log, so only forecasts look for those.
+    """
+
+    def __init__(self, settings: Windows, counts: Counter[str]) -> None:
+        self._settings = settings
+        self._tolerances = Tolerances.from_settings(settings)
+        self._counts = counts
+        #: The time of the last row that was passed on.
+        self._previous = math.nan
+        #: The seconds and the values of the rows that wait.
+        self.waiting: tuple[Array, Array] | None = None
+
+    def feed(self, seconds: Array, values: Array, *, is_last: bool = False) -> tuple[Array, Array]:
+        """Add rows with finite `seconds`, and return those that are known to be no strays."""
+        if self.waiting is not None:
+            seconds = np.concatenate([self.waiting[0], seconds])
+            values = np.concatenate([self.waiting[1], values])
+        is_beginning = self._settings.is_forecast and math.isnan(self._previous)
+        if not len(seconds) or (is_beginning and len(seconds) < FIRST_ROWS):
+            ready = len(seconds) if is_last else 0
+            self.waiting = seconds[ready:], values[ready:]
+            return seconds[:ready], values[:ready]
+
+        is_kept = np.ones(len(seconds), np.bool_)
+        if is_beginning:
+            is_kept[0] = not self._tolerances.is_first_stray(*seconds[:FIRST_ROWS].tolist())
+        self._mark_strays(seconds, is_kept)
+        self._counts[STRAYS] += int((~is_kept).sum())
+
+        ready = len(seconds)
+        before = self._find_time_before(ready - 1, seconds, is_kept)
+        if not is_last and self._tolerances.is_jump(before, seconds[-1]):
+            ready -= 1
+            is_kept[-1] = False
+        elif is_last and self._settings.is_forecast and self._tolerances.is_last_stray(before, seconds[-1]):
+            self._counts[STRAYS] += 1
+            is_kept[-1] = False
+        self.waiting = seconds[ready:].copy(), values[ready:].copy()
+        self._previous = self._find_time_before(len(seconds), seconds, is_kept)
+        return (seconds, values) if is_kept.all() else (seconds[is_kept], values[is_kept])
+
+    def continue_with(self, settings: Windows, counts: Counter[str]) -> None:
+        """Filter further rows for other settings. Rows that wait are lost, unless they have the same channels."""
+        if (settings.channels, settings.has_calendar) != (self._settings.channels, self._settings.has_calendar):
+            self.waiting = None
+        self._settings = settings
+        self._tolerances = Tolerances.from_settings(settings)
+        self._counts = counts
+
+    def _mark_strays(self, seconds: Array, is_kept: Array) -> None:
+        """Clear `is_kept` for the strays among all rows but the last. Each is on one side of a step backwards."""
+        backwards = np.flatnonzero(np.diff(seconds, prepend=self._previous) < -self._tolerances.lead)
+        for row in np.union1d(backwards - 1, backwards).tolist():
+            if 0 <= row < len(seconds) - 1:
+                before = self._find_time_before(row, seconds, is_kept)
+                is_kept[row] &= not self._tolerances.is_stray(before, seconds[row], seconds[row + 1])
+
+    def _find_time_before(self, row: int, seconds: Array, is_kept: Array) -> float:
+        """Return the time of the last kept row before a position; NaN at the beginning of the log."""
+        return next((float(seconds[at]) for at in range(row - 1, -1, -1) if is_kept[at]), self._previous)
+
+
+def drop_strays(settings: Windows, seconds: Array, rows: Array) -> Array:
+    """Return the `rows` of a whole log without the strays. `seconds` has all of its times."""
+    return StrayFilter(settings, Counter()).feed(seconds[rows], rows, is_last=True)[1]
+
+
+def find_misplaced(seconds: Array, kept: Array, rows: Array, step: float) -> Array:
+    """Return the `rows` that were not `kept`, but fill holes between those. Their dates are right, and only their places wrong."""
+    if len(kept) == len(rows):
+        return rows[:0]
+    strays = np.setdiff1d(rows, kept)
+    times = np.sort(seconds[kept])
+    own = seconds[strays]
+    padded = np.concatenate([[-np.inf], times, [np.inf]])
+    places = np.searchsorted(times, own)
+    distances = np.minimum(own - padded[places], padded[places + 1] - own)
+    is_inside = (own > times[0] - MAX_LEAD * step) & (own < times[-1] + MAX_LEAD * step)
+    return np.asarray(strays[is_inside & (distances > step / 2)])
