@@ -3,12 +3,14 @@
 import json
 import re
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
 
 from edgetrain.deployment.targets import aws_target
 from edgetrain.errors import UsageError
+from stacks.checks import check_assembly
 from tests.helpers.templates.assemblies import synthesise
 from tests.helpers.templates.reading import (
     CENTRAL,
@@ -42,6 +44,12 @@ USES = {
 @pytest.fixture(scope="module")
 def own(tmp_path_factory: pytest.TempPathFactory) -> Assembly:
     return synthesise(aws_target("x86_64"), tmp_path_factory.mktemp("kms"), encryption="kms")
+
+
+def test_the_largest_roles_stay_within_the_limits_of_iam(tmp_path: Path) -> None:
+    """The key and the mask keeper both add statements to the roles of rounds."""
+    largest = synthesise(aws_target("x86_64"), tmp_path, encryption="kms", mask_keeper="deploy")
+    check_assembly(largest.folder)
 
 
 def test_data_and_ledger_are_encrypted_with_the_key(own: Assembly) -> None:

@@ -1,7 +1,7 @@
 """Convert grants (`edgetrain.common.grants`) into IAM statements, and give cdk-nag the reasons for their wildcards."""
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
 from aws_cdk import ArnFormat, Resource, Stack
@@ -9,7 +9,7 @@ from aws_cdk import aws_dynamodb as dynamodb
 from aws_cdk import aws_iam as iam
 from aws_cdk import aws_s3 as s3
 
-from edgetrain.common.grants import Access, Objects, Rows
+from edgetrain.common.grants import Access, Objects, Rows, TableAction
 from edgetrain.deployment.constructs.encryption_key import build_key_statements
 from edgetrain.deployment.constructs.nag import acknowledge, acknowledge_resources
 from edgetrain.deployment.constructs.storage import Storage
@@ -102,13 +102,28 @@ def _build_state_table_statement(rows: Rows, table: dynamodb.ITable) -> iam.Poli
     )
 
 
+def _merge_rows(grants: Sequence[Rows]) -> list[Rows]:
+    """Return the same rights on the state table with one grant for each set of actions."""
+    merged: dict[frozenset[TableAction], Rows] = {}
+    for rows in grants:
+        actions = frozenset(rows.actions)
+        earlier = merged.get(actions, rows)
+        partitions = dict.fromkeys((*earlier.partitions, *rows.partitions))
+        merged[actions] = Rows(actions=earlier.actions, partitions=tuple(partitions))
+    return list(merged.values())
+
+
 def build_statements(access: Access, storage: Storage) -> list[iam.PolicyStatement]:
     """Return the IAM statements that grant `access`: on the buckets, the state table, endpoints, jobs and executions."""
+    # Separate statements can each be tested for need. But a key adds 1,800 characters, and IAM limits a role's size.
+    table_grants: Sequence[Rows] = access.state_table
+    if storage.key is not None:
+        table_grants = _merge_rows(table_grants)
     statements = [
         *build_bucket_statements(access.data, storage.data),
         *build_bucket_statements(access.runs, storage.runs),
         *build_bucket_statements(access.models, storage.models),
-        *(_build_state_table_statement(rows, storage.state_table) for rows in access.state_table),
+        *(_build_state_table_statement(rows, storage.state_table) for rows in table_grants),
     ]
     if access.endpoints:
         statements.append(iam.PolicyStatement(actions=["sagemaker:InvokeEndpoint"], resources=[*access.endpoints]))
