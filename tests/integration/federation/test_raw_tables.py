@@ -136,4 +136,7 @@ def test_a_public_table_is_within_two_points_of_a_linear_model(name):
     path = Path(os.environ.get("EDGETRAIN_DATASETS", ""), table.path).absolute()
     if "EDGETRAIN_DATASETS" not in os.environ or not path.exists():
         pytest.skip(f"needs {table.path} in the folder EDGETRAIN_DATASETS (benchmarks/README.md)")
-    assert np.mean([own_score(table, path, seed) - pooled_scores(table, path, seed)[0] for seed in range(5)]) >= -0.02
+    # A test set of oil-spill has 12 rare rows. The mean of five splits has a standard error of 0.019, about the bound.
+    splits = 25 if name == "oil-spill" else 5
+    leads = [own_score(table, path, seed) - pooled_scores(table, path, seed)[0] for seed in range(splits)]
+    assert np.mean(leads) >= -0.02
