@@ -30,7 +30,7 @@ Probability = Annotated[float, Field(gt=0, lt=1)]
 
 
 class TradeRow(Contract):
-    """What a classifier answers if a class has this threshold."""
+    """The finds and false alarms of a class at one threshold."""
 
     threshold: Probability
     found: int = Field(ge=0, description="The test examples of the class that get it.")
@@ -40,7 +40,7 @@ class TradeRow(Contract):
 
 
 class Trade(Contract):
-    """How the finds and the false alarms of one class change with its threshold. The other classes keep their proportions."""
+    """The finds and false alarms of one class at several thresholds. The other classes keep their proportions."""
 
     label: str
     examples: int = Field(ge=1, description="Its test examples.")

@@ -10,7 +10,7 @@ from edgetrain.contracts.quality import Quality
 
 
 class HeadVerdict(Document):
-    """How good one of a model's several outputs is."""
+    """The verdict on one of a model's several outputs."""
 
     is_poor: bool = Field(description="True if it does not beat its constant answer.")
     summary: str = Field(description="Its result beside that of its constant answer.")
