@@ -13,6 +13,7 @@ from edgetrain.inputs.audio.encode import SoundStream
 from edgetrain.inputs.audio.wav_stream import Block
 from edgetrain.inputs.examples import ExampleBatch, InputOrigin
 from edgetrain.inputs.logs.encode import encode_file
+from tools.golden_clocks import write_clock_logs
 from tools.golden_forecasts import write_forecast_logs
 
 LOG = Windows(channels=("ax", "gz"), rate=10, length=12, hop=7, time_unit="s", missing=("-999",), decimal=".")
@@ -43,7 +44,7 @@ def list_log_cases() -> list[dict[str, Any]]:
     cases: list[dict[str, Any]] = []
     logs = [(LOG, *log) for log in _write_logs()] + [(SENSORS, *log) for log in _write_sensors()]
     logs.append((LOG.model_copy(update={"label_at": "end"}), "labels at the end", logs[0][2]))
-    for settings, name, text in [*logs, *write_forecast_logs()]:
+    for settings, name, text in [*logs, *write_forecast_logs(), *write_clock_logs()]:
         rate = 20 if "given rate" in name else None
         case = {"name": name, "settings": settings.to_json(), "rate": rate, "csv": text}
         try:

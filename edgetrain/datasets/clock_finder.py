@@ -14,7 +14,8 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.option_words import option
-from edgetrain.inputs.logs.short_dates import expand_short_date, expand_short_dates, starts_with_short_date
+from edgetrain.inputs.logs.short_dates import expand_short_date, expand_short_dates, find_month, starts_with_short_date
+from edgetrain.inputs.logs.spec import BETWEEN_COLUMNS
 from edgetrain.inputs.logs.split_clocks import (
     PARTS,
     PERIODS,
@@ -121,15 +122,15 @@ class _Search:
         self._forms = {at: found.form for at in self._names if (found := Notation.detect(self.top, at))}
 
     def list_candidates(self) -> Iterator[ClockColumns]:
-        """Yield the possible clocks, the most certain one first."""
+        """Yield the possible clocks, the most certain one first. A change of this order would move examples of tables into the test set."""
         dates = self._sort_dates([at for at, form in self._forms.items() if form == "date"])
         yield from self._add_times_of_day(dates)
-        if len(parts := self._list_parts()) > 1:
-            yield self.describe(*parts)
+        yield from self._join_parts(takes_names=False)
         short = self._sort_dates([at for at in self._names if self._has_short_dates(at)])
         for place in self._names:
             if self._counts_time(place) and not (self._is_log and place in short):
                 yield self.describe(place)
+        yield from self._join_parts(takes_names=True)
         yield from self._pair_years()
         yield from self._add_times_of_day(short)
 
@@ -143,7 +144,9 @@ class _Search:
         return ClockColumns(places, names, is_short or self._has_dates_in_digits(places[0], is_named=True))
 
     def can_read(self, clock: ClockColumns) -> bool:
-        """Return whether a clock's first time is valid."""
+        """Return whether a task can name a clock's columns, and its first time is valid."""
+        if len(clock.names) > 1 and any(map(BETWEEN_COLUMNS.search, clock.names)):
+            return False
         return Notation.detect(*clock.join(self.top)) is not None
 
     def _sort_dates(self, places: list[int]) -> list[int]:
@@ -174,17 +177,19 @@ class _Search:
         texts = map(read_cell_text, self.top.columns[place][:DATED_ROWS])
         return any(":" in drop_midnight(expand_short_date(text) or text) for text in texts)
 
-    def _list_parts(self) -> list[int]:
-        """Return the columns with the year, the month and so on, up to the first that is missing."""
+    def _join_parts(self, *, takes_names: bool) -> Iterator[ClockColumns]:
+        """Yield the clock of the year, the month and so on, up to the first that is missing. If it `takes_names`, months have these."""
         places = {name: at for at, name in self._names.items()}
 
         def has_values(name: str) -> bool:
             if name not in places:
                 return False
-            has_words = self._is_log and name == "month" and self._table.numbers(places[name]).words.any()
-            return bool(has_words or not np.isnan(self._table.numbers(places[name]).values).all())
+            if name == "month" and takes_names:
+                return any(map(find_month, self._list_values(places[name])))
+            return not np.isnan(self._table.numbers(places[name]).values).all()
 
-        return [places[name] for name in takewhile(has_values, PARTS)]
+        if len(parts := [places[name] for name in takewhile(has_values, PARTS)]) > 1:
+            yield self.describe(*parts)
 
     def _pair_years(self) -> Iterator[ClockColumns]:
         """Yield the clocks in which a column of years is followed by one of quarters, months or weeks."""
@@ -217,6 +222,9 @@ class _Search:
         texts = self._list_values(place)
         if not is_named and (len(texts[0]) < len("20210101") or len(texts) < MIN_DIFFERENT):
             return False
+        is_year = len(texts[0]) == len("2021")
+        if is_year and not YEAR_NAME.fullmatch(plain(name)) and not _has_neighbours(self.top.numbers(place).values):
+            return False
         checked = texts[:: len(texts) // MAX_CHECKED_VALUES + 1]
         return sum(map(_is_valid_date, checked)) >= MIN_VALID_SHARE * len(checked)
 
@@ -236,6 +244,12 @@ class _Search:
         """Return the different texts in the first rows of a column, without gaps."""
         cells = distinct(self.top.columns[place])[0]
         return [read_cell_text(cell) for cell in cells if not is_gap(cell, self.top.missing)]
+
+
+def _has_neighbours(values: Array) -> bool:
+    """Return whether most of the different numbers are 1 apart, as years are and milliseconds seldom."""
+    steps = np.diff(np.unique(values[~np.isnan(values)]))
+    return 2 * np.count_nonzero(steps == 1) > len(steps)
 
 
 def _is_valid_date(digits: str) -> bool:

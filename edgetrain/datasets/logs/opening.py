@@ -22,6 +22,7 @@ from edgetrain.datasets.labels.choosing import DIGITS, advise_forecast, advise_l
 from edgetrain.datasets.logs.files import Log, Logs
 from edgetrain.datasets.logs.label_columns import is_axis, may_have_classes
 from edgetrain.datasets.logs.sensors import find_sensor_column, find_sensor_files, parse_sensors
+from edgetrain.datasets.logs.unread_times import list_unread_times
 from edgetrain.datasets.opening import Folder
 from edgetrain.datasets.splits import Split
 from edgetrain.datasets.tables.files import Tables
@@ -194,7 +195,9 @@ class _Opener:
         first = self._read_first(self._files.find_logs(sensors, (), Remarks()))
         self._reserve_clock(first)
         if not sensors.names:
-            sensors = find_sensor_column(first, (*self._taken, *USUAL), given)
+            # Months take turns as sensors do. If they cannot be read, the survey of the clock says so.
+            unread = list_unread_times(first) if given is None else ()
+            sensors = find_sensor_column(first, (*self._taken, *USUAL, *unread), given)
         self.find_logs(sensors)
         return first
 

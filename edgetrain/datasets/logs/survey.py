@@ -30,7 +30,6 @@ from edgetrain.inputs.logs.times import (
     measure_steps,
 )
 from edgetrain.inputs.logs.units import find_named_unit
-from edgetrain.inputs.tables.cells import distinct
 from edgetrain.inputs.tables.clocks import UNIX_TIMES
 from edgetrain.inputs.tables.dates import day_orders
 from edgetrain.inputs.tables.table import Table
@@ -83,8 +82,6 @@ def survey_clock(tables: Logs, window: float, rate: float | None, column: str | 
         log = whole.rows(max(by_sensor, key=len)) if by_sensor else whole
         if (found := _choose_clock(log, column, taken, rate, is_needed=window > 0)) is None:
             return Clock(None, rate or 1)
-        if column is None:
-            found = _drop_doubtful_dates(log, found)
         clocks.append(_measure_clock(_select_readings(log, [*found.names, *taken]), found, window, rate))
     return _combine_clocks(clocks, rate)
 
@@ -145,20 +142,17 @@ def _choose_clock(
     return None
 
 
-def _drop_doubtful_dates(log: Table, clock: ClockColumns) -> ClockColumns:
-    """Return only a clock's time of day if no date shows whether the day is first. Windows can do without dates."""
-    has_doubt = log.day_first is None and day_orders(distinct(log.columns[clock.places[0]])[0]).keys() == {None}
-    if has_doubt and len(clock.places) > 1 and Notation.detect(log, clock.places[-1]) != Notation():
-        return ClockColumns(clock.places[1:], clock.names[1:])
-    return clock
-
-
 def _combine_clocks(clocks: list[Clock], rate: float | None) -> Clock:
     """Return the first clock, with the user's rate or else the median one."""
     if not clocks:
         raise DataFileInvalid(f"no log has {limits.MIN_WINDOW_SAMPLES} rows: expected at least one whole window")
     has_short_dates = any(clock.has_short_dates for clock in clocks)
     return replace(clocks[0], rate=rate or median_low(clock.rate for clock in clocks), has_short_dates=has_short_dates)
+
+
+def read_first_logs(logs: Logs) -> Iterator[Table]:
+    """Return the logs that a survey reads."""
+    return islice(_read_logs(logs), MAX_LOGS)
 
 
 def check_first_series(logs: Logs, settings: Windows) -> None:

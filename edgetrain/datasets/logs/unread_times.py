@@ -54,6 +54,12 @@ def refuse_unread_times(log: Table, taken: Collection[str], *, has_pace: bool) -
         )
 
 
+def list_unread_times(log: Table) -> list[str]:
+    """Return the names of the columns whose text looks like times, but is no date and no time of day."""
+    top = log.rows(slice(FIRST_ROWS))
+    return [name for place, name in enumerate(log.names) if name and _find_written_time(top, place) is not None]
+
+
 def _find_written_time(top: Table, place: int) -> int | None:
     """Return the first row with text if most of a column's texts look like times, and the finder of the clock cannot use them."""
     name = plain(top.names[place])

@@ -8,6 +8,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.text.names import plain
+from edgetrain.inputs.logs.spec import BETWEEN_COLUMNS
 from edgetrain.inputs.tables.cells import distinct, is_gap, read_cell_text
 from edgetrain.inputs.tables.table import Table
 
@@ -21,7 +22,7 @@ YEAR: Final = re.compile(r"[0-9]{1,4}")
 
 def list_clock_columns(table: Table, name: str | None) -> list[str]:
     """Return the names of the columns that make up a table's clock of this name; none unless there are several."""
-    parts = [part.strip() for part in (name or "").split(PLUS)]
+    parts = [part.strip() for part in BETWEEN_COLUMNS.split(name or "")]
     is_split = 1 < len(parts) <= len(PARTS) and table.find(name or "") is None
     return parts if is_split and all(table.find(part) is not None for part in parts) else []
 

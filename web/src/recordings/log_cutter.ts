@@ -32,6 +32,7 @@ export const LogSettings = record({
   slow_channels: orElse(mapOf(number), new Map<string, number>()),
   ahead: orElse(number, 0),
   has_calendar: orElse(flag, false),
+  has_short_dates: orElse(flag, false),
 });
 export type LogSettings = Read<typeof LogSettings>;
 

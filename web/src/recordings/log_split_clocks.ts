@@ -8,14 +8,19 @@ import type { LogSettings } from "./log_cutter";
 const DATE_PARTS = 3;
 const MAX_PARTS = 6;
 const DIGITS = /^\d+$/;
+const YEAR = /^\d{1,4}$/;
+/** The plus sign between the columns of a clock. That in `Time (UTC+1)` belongs to one column's name. */
+const BETWEEN_COLUMNS = /(?<!utc|gmt)\+/i;
+/** The names of columns that divide a year otherwise than into months -> the letter before their numbers, as in `1990 Q1`. */
+const PERIODS = new Map(Object.entries({ quarter: "Q", qtr: "Q", quartal: "Q", week: "W" }));
 
-/** Return the columns that a task's clock stands for. Only that of a forecast may have several. */
-export function splitClockName({ time_column: name, ahead }: LogSettings): string[] {
+/** Return the columns that a task's clock stands for. */
+export function splitClockName({ time_column: name }: LogSettings): string[] {
   if (name === null) {
     return [];
   }
-  const parts = name.split("+").map(stripped);
-  return ahead > 0 && parts.length <= MAX_PARTS ? parts : [name];
+  const parts = name.split(BETWEEN_COLUMNS).map(stripped);
+  return parts.length <= MAX_PARTS ? parts : [name];
 }
 
 /** Return the columns that make up a table's clock; none unless there are several. */
@@ -27,21 +32,30 @@ export function listClockColumns(table: Table, settings: LogSettings): string[] 
 
 /** Return the table with a further column for its clock, if that is in several columns. A missing part leaves it empty. */
 export function joinClock(table: Table, settings: LogSettings): Table {
-  const places = listClockColumns(table, settings).map((name) => placeOf(table, name));
+  const names = listClockColumns(table, settings);
+  const places = names.map((name) => placeOf(table, name));
   if (settings.time_column === null || places.length === 0) {
     return table;
   }
+  const letter = PERIODS.get(plain(names[1] ?? "")) ?? "M";
   const rows = table.rows.map((cells) => {
     const parts = places.map((place) => stripped(cells[place] ?? ""));
-    return [parts.some((part) => isGap(part, [])) ? "" : writeTime(parts), ...cells];
+    return [parts.some((part) => isGap(part, [])) ? "" : writeTime(parts, letter), ...cells];
   });
   return { ...table, names: [settings.time_column, ...table.names], rows };
 }
 
-/** Return one text from a date or its three numbers, which a time or its numbers may follow. */
-function writeTime(parts: readonly string[]): string {
+/**
+ * Return one text from a year and its period, or from a date or its three parts, which a time or its numbers may follow.
+ * `letter` says which period a number after a year is.
+ */
+function writeTime(parts: readonly string[], letter: string): string {
+  const [first = "", period = ""] = parts;
+  if (YEAR.test(first) && parts.length < DATE_PARTS) {
+    return `${first} ${DIGITS.test(period) ? letter : ""}${period}`;
+  }
   const padded = parts.map((part) => part.padStart(2, "0"));
-  const dateParts = DIGITS.test(parts[0] ?? "") && parts.length >= DATE_PARTS ? DATE_PARTS : 1;
+  const dateParts = YEAR.test(first) ? DATE_PARTS : 1;
   const date = padded.slice(0, dateParts).join("-");
   let time = padded.slice(dateParts).join(":");
   if (DIGITS.test(time)) {

@@ -8,6 +8,7 @@ import type { Table } from "../tables/table";
 import { plain } from "../tables/text";
 import { Cells } from "../tables/values";
 import type { LogSettings, Row } from "./log_cutter";
+import { expandShortDates } from "./log_short_dates";
 
 const SECONDS = { s: 1, ms: 1e-3, us: 1e-6, ns: 1e-9, min: 60, h: 3600, d: 86_400 };
 const SPELLINGS = [
@@ -71,8 +72,10 @@ export function chooseUnit(rows: readonly Row[], { rate, time_unit }: LogSetting
 }
 
 /** Read a column of dates or times of day, in the zone of its first one. Returns null for numbers. Throws `Failure`. */
-export function readDates(table: Table, name: string, { missing, day_first }: LogSettings): Clock | null {
-  const written = new Cells(table, name, missing).cells.map((cell) => cell.replace(/(:\d\d),/, "$1."));
+export function readDates(table: Table, name: string, settings: LogSettings): Clock | null {
+  const { missing, day_first } = settings;
+  const cells = expandShortDates(new Cells(table, name, missing).cells, settings);
+  const written = cells.map((cell) => cell.replace(/(:\d\d),/, "$1."));
   const first = written.find((cell) => !isGap(cell, []) && !missing.includes(cell));
   if (first === undefined || findReadings(first).length > 0) {
     return null;
