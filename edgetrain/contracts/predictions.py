@@ -126,6 +126,9 @@ class InstancePrediction(Contract):
     """The answer for one instance, or for one window of it. Its fields depend on the kind of task."""
 
     instance: int | None = optional("For several recordings: the position of its own, counted from 0.")
+    series: str | None = optional(
+        "For a long table: the window's value in the task's `series_columns`. Several are joined by `/`."
+    )
     start: float | str | None = optional("Of a window: in the log's own time, or in seconds of a sound.")
     end: float | str | None = optional("Of a window, as `start`.")
     at: float | str | None = optional(

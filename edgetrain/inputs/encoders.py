@@ -17,7 +17,7 @@ from edgetrain.inputs.arrays.examples import checked_inputs
 from edgetrain.inputs.declarations import (
     find_served_kind,
 )
-from edgetrain.inputs.examples import InputOrigin, Span
+from edgetrain.inputs.examples import InputOrigin, Span, describe_start
 from edgetrain.inputs.images.examples import ImageLike, TrustedImage
 from edgetrain.inputs.refusals import (
     as_input_invalid,
@@ -69,7 +69,7 @@ class EncodedInputs:
         if self.instances and file is None:
             file = f"instance {self.instances[at]}"
         if self.spans:
-            return f"the window from {self.spans[at][0]}" + (f" of {file}" if file else "")
+            return f"the window from {describe_start(self.spans[at])}" + (f" of {file}" if file else "")
         if (table := self.table) is not None:
             return f"{table.where}, {table.unit} {table.lines[at]}"
         return file if file and len(self.files) == len(self) else f"{file or 'the input'}, row {at}"

@@ -11,13 +11,27 @@ if TYPE_CHECKING:
     from edgetrain.inputs.tables.reading import Reading
 
 #: Where an example starts and ends in its recording, and the time that is forecast, if any: numbers, or dates in ISO 8601.
-Span = tuple[float | str, ...]
-SPAN_FIELDS: Final = ("start", "end", "at")
+#: The name of its series follows if it is from a long table, and `at` may then be None.
+Span = tuple[float | str | None, ...]
+SPAN_FIELDS: Final = ("start", "end", "at", "series")
 
 
 def name_times(span: Span) -> dict[str, float | str]:
-    """Return the times of a span by their fields in an answer."""
-    return dict(zip(SPAN_FIELDS, span, strict=False))
+    """Return the times and the series of a span by their fields in an answer."""
+    return {name: value for name, value in zip(SPAN_FIELDS, span, strict=False) if value is not None}
+
+
+def add_series(spans: tuple[Span, ...], series: str | None) -> tuple[Span, ...]:
+    """Return the times of spans with the name of their series, if it has one."""
+    if series is None:
+        return spans
+    return tuple((start, end, forecast[0] if forecast else None, series) for start, end, *forecast in spans)
+
+
+def describe_start(span: Span) -> str:
+    """Return where a window begins, for a message."""
+    series = name_times(span).get("series")
+    return f"{span[0]}" if series is None else f"{span[0]} in the series {series}"
 
 
 class NoWindow(InputInvalid):

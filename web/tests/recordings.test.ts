@@ -22,8 +22,10 @@ const makeAnswer = (share: number) => ({ labels: ["yes", "no"], values: [[share,
 const listWindows = (parts: Iterable<Part>) => [...parts].flatMap(({ windows }) => windows);
 
 function expectWindows(windows: readonly Window[], expected: Expected): void {
-  const times = windows.map(({ start, end, at }) => [start, end, at].filter((time) => time !== undefined));
-  expect(times).toEqual(expected.map((row) => row.slice(0, -1)));
+  const times = windows.map(({ start, end, at, series }) =>
+    [start, end, at, series].filter((one) => one !== undefined),
+  );
+  expect(times).toEqual(expected.map((row) => row.slice(0, -1).filter((one) => one !== null)));
   const sums = windows.map(({ x }) => x.reduce((sum, value, at) => sum + value * Math.cos(at * at), 0));
   expectNear(
     sums,

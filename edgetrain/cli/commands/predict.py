@@ -54,6 +54,7 @@ def predict(
 
     Writes CSV: each row's line, each image's file, or each window's start and end; the predicted class, and each class's probability;
     for a regression the predicted numbers, and for a detector a row for each object. A forecast is for the time `at`.
+    The answers for a long table begin with their `series`.
 
     MODEL may also be a device's folder, whose running version answers. If it runs several tasks, add /tasks/TASK.
     """

@@ -18,7 +18,7 @@ from edgetrain.common.recent import remember_recent
 from edgetrain.common.text.printable import shortened
 from edgetrain.errors import InputInvalid, ModelDiverged, PictureInvalid
 from edgetrain.federated.fleet.health import describe_cause
-from edgetrain.inputs.examples import name_times
+from edgetrain.inputs.examples import describe_start, name_times
 from edgetrain.inputs.tables.table import Table
 
 Result = TypeVar("Result")
@@ -187,7 +187,7 @@ def _name_place(part: InputImage | Instances) -> str:
     """Return the file of a single instance, with its frame, window, line or row."""
     if isinstance(part, InputImage):
         return part.name if part.frame is None else f"{part.name}, frame {part.frame}"
-    places = [f"window at {span[0]}" for span in part.spans] or [f"{part.unit} {one}" for one in part.numbers]
+    places = [f"window at {describe_start(span)}" for span in part.spans] or [f"{part.unit} {one}" for one in part.numbers]
     return ", ".join([part.file, *places])
 
 

@@ -22,6 +22,7 @@ from edgetrain.datasets.labels.choosing import DIGITS, advise_forecast, advise_l
 from edgetrain.datasets.logs.files import Log, Logs
 from edgetrain.datasets.logs.label_columns import is_axis, may_have_classes
 from edgetrain.datasets.logs.sensors import find_sensor_column, find_sensor_files, parse_sensors
+from edgetrain.datasets.logs.series import find_further_series
 from edgetrain.datasets.logs.unread_times import list_unread_times
 from edgetrain.datasets.opening import Folder
 from edgetrain.datasets.splits import Split
@@ -31,6 +32,7 @@ from edgetrain.inputs.declarations import require_settings
 from edgetrain.inputs.logs.files import SIDE_FILES, LogFiles, LogFolder
 from edgetrain.inputs.logs.reader import make_reading
 from edgetrain.inputs.logs.sensors import Sensors
+from edgetrain.inputs.logs.series import list_present
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.split_clocks import list_clock_columns
 from edgetrain.inputs.logs.times import list_named_clocks
@@ -194,10 +196,15 @@ class _Opener:
         sensors = Sensors(find_sensor_files(self._files, given))
         first = self._read_first(self._files.find_logs(sensors, (), Remarks()))
         self._reserve_clock(first)
+        label = self._options.label_column
+        # A forecast of several sensors names its channel, such as `out.temp`, which is no column of the table.
+        has_series = "ahead" in self._folder.options.input_options and (label is None or first.find(label) is not None)
+        if has_series and given is None and not sensors.names:
+            self._reserve_series(first)
         if not sensors.names:
             # Months take turns as sensors do. If they cannot be read, the survey of the clock says so.
             unread = list_unread_times(first) if given is None else ()
-            sensors = find_sensor_column(first, (*self._taken, *USUAL, *unread), given)
+            sensors = find_sensor_column(first, (*self._taken, *USUAL, *unread), given, may_ask=not has_series)
         self.find_logs(sensors)
         return first
 
@@ -207,6 +214,14 @@ class _Opener:
         self._taken = (*self._taken, *list_clock_columns(first, given))
         if (found := find_log_clock(first, self._taken)) is not None:
             self._taken = (*self._taken, *found.names)
+
+    def _reserve_series(self, first: Table) -> None:
+        """Find the columns that name a forecast's series, so that they are not taken for sensors or labels."""
+        options = self._options
+        clients = list_present(first, filter(None, [options.client_column]))
+        taken = [*filter(None, [options.label_column]), *options.ignored, *options.kept]
+        time_column = self._folder.options.input_options.get("time_column")
+        self._taken = (*self._taken, *find_further_series(first, clients, taken, time_column, is_forecast=True))
 
     def list_free_columns(self, table: Table) -> list[int]:
         """Return the positions of the named columns that have no role yet."""

@@ -34,6 +34,10 @@ KIND: Final = re.compile(
 )
 #: The names of a column that says which sensor has written a row.
 COLUMN: Final = re.compile(r"sensor([ _-]?(type|name|id))?")
+#: Weekdays and months, which take turns in daily and monthly logs.
+CALENDAR_WORD: Final = re.compile(
+    r"(mon|tue|wed|thu|fri|sat|sun|jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*"
+)
 #: A column's words take turns if they change in this share of the rows.
 MIN_CHANGES: Final = 0.9
 #: The fewest rows of a sensor in the first log.
@@ -67,11 +71,13 @@ def find_sensor_files(folder: LogFolder, given: Sequence[str] | None) -> tuple[s
     return ()
 
 
-def find_sensor_column(log: Table, taken: Collection[str], given: Sequence[str] | None) -> Sensors:
+def find_sensor_column(
+    log: Table, taken: Collection[str], given: Sequence[str] | None, *, may_ask: bool = True
+) -> Sensors:
     """Return the sensors that a column names, if any does. `taken` are the columns that have another role.
 
     Raises:
-        UsageError: no column has the `given` sensors, or the words of a column may be sensors or clients.
+        UsageError: no column has the `given` sensors, or the words of a column may be sensors or clients, and it `may_ask`.
     """
     others = {*map(log.find, taken)}
     top = log.rows(slice(limits.MAX_WINDOW_SAMPLES))
@@ -91,7 +97,8 @@ def find_sensor_column(log: Table, taken: Collection[str], given: Sequence[str] 
             if sum(bool(KIND.search(value)) for value in values) > 1:
                 return Sensors(tuple(values), name)
             takes_turns = np.count_nonzero(np.diff(codes)) >= MIN_CHANGES * len(log)
-            if COLUMN.fullmatch(plain(name)) or (takes_turns and log.numbers(place).words.all()):
+            are_words = log.numbers(place).words.all() and not all(map(CALENDAR_WORD.fullmatch, map(plain, values)))
+            if may_ask and (COLUMN.fullmatch(plain(name)) or (takes_turns and are_words)):
                 raise DataFileInvalid(
                     f"{log.where}: the column {name} may name sensors ({listed(values)}): expected {_advise(values)} if they "
                     f"make one log, {option('client_column', shlex.quote(name))} if each has its own, or "

@@ -21,6 +21,7 @@ from edgetrain.datasets.tables.rows import group_rows
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.logs.ordering import MAX_COPIES, MAX_TICK, UNUSUAL
 from edgetrain.inputs.logs.rows import RowParser, order_rows, read_clock_numbers
+from edgetrain.inputs.logs.series import split_series
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.times import (
     USUAL_UNITS,
@@ -203,7 +204,8 @@ def _read_logs(tables: Logs, fewest: int = limits.MIN_WINDOW_SAMPLES) -> Iterato
     for _, table in tables.read(tables.options.reading, Remarks()):
         place = tables.places(table)[0]
         logs = [table] if place is None else table.split([rows for _, rows in group_rows(table, place)])
-        yield from (log.rows(slice(MAX_MEASURED_ROWS)) for log in logs if len(log) >= fewest)
+        series = (own for log in logs for _, own in split_series(log, tables.series_columns))
+        yield from (log.rows(slice(MAX_MEASURED_ROWS)) for log in series if len(log) >= fewest)
 
 
 def _select_readings(log: Table, taken: Collection[str]) -> Table:

@@ -215,6 +215,7 @@ class PredictionsDocument(Document):
     )
     ends: tuple[int | float | str, ...] | None = optional("Of each window, as `starts`.")
     at: tuple[int | float | str, ...] | None = optional("Of each forecast: the time that is forecast, as `starts`.")
+    series: tuple[str, ...] | None = optional("Of each window of a long table: the name of its series.")
     thresholds: tuple[float, ...] | None = optional("Those of the `labels` that have decided the classes.")
     heads: dict[str, HeadPredictionsDocument] | None = optional(
         "If the model has several outputs: the answers of each."

@@ -70,7 +70,13 @@ def make_frame(predictions: "Predictions") -> Any:
         pd = import_module("pandas")  # the user's own: no part of Edgetrain installs it
     except ModuleNotFoundError as error:
         raise ExtraMissing("a DataFrame needs pandas, which is not installed: pip install pandas") from error
-    places = {"file": predictions.files, "start": predictions.starts, "end": predictions.ends, "at": predictions.at}
+    places = {
+        "file": predictions.files,
+        "series": predictions.series,
+        "start": predictions.starts,
+        "end": predictions.ends,
+        "at": predictions.at,
+    }
     columns: dict[str, Any] = {name: [*column] for name, column in places.items() if column is not None}
     for name, head in predictions.heads.items():
         columns |= {f"{name}_{title}": cells for title, cells in _make_answer_columns(head).items()}

@@ -28,7 +28,7 @@ from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.contracts.trainers import without_onnx
 from edgetrain.errors import ProgramInvalid, UsageError
 from edgetrain.inputs.encoders import EncodedInputs, InputEncoder
-from edgetrain.inputs.examples import SPAN_FIELDS
+from edgetrain.inputs.examples import SPAN_FIELDS, Span
 from edgetrain.inputs.tables.cells import is_number
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.evaluation.probabilities import RATIO_RULE
@@ -80,6 +80,7 @@ class Predictions(ArrayOperations):
         thresholds: Those of the `labels` that have decided the classes; None if the most likely class has won.
         kind: What the model has learned, such as `classification`.
         outputs: The description of each head, if the model has several. `values` then has their numbers in one row, as Keras returns them.
+        series: For a long table, the series of each window: its value in the column that names it, or several joined by `/`.
         row_index: The labels of the answered rows in the DataFrame that was given, if each row has one answer.
     """
 
@@ -98,6 +99,7 @@ class Predictions(ArrayOperations):
     kind: Kind | None = None
     row_index: Any = field(default=None, repr=False)
     outputs: tuple[Head, ...] = field(default=(), repr=False)
+    series: tuple[str, ...] | None = None
 
     def __len__(self) -> int:
         return len(self.values)
@@ -149,7 +151,7 @@ class Predictions(ArrayOperations):
         """Return a DataFrame with the column `prediction`, and `probability_CLASS` for each class.
 
         It has the index of the DataFrame that was given, so `frame.join(...)` is right even if rows were left out. The rows of a file have
-        their `line`. Images and windows have columns for their files and times. Several numbers are in `prediction_LABEL`.
+        their `line`. Images and windows have columns for their files, series and times. Several numbers are in `prediction_LABEL`.
 
         Raises:
             ExtraMissing: pandas is not installed.
@@ -157,7 +159,7 @@ class Predictions(ArrayOperations):
         return make_frame(self)
 
     def write(self, file: TextIO, *, header: bool = True) -> None:
-        """Write them as CSV: the file if there are `files`, the line or a window's times, the class, and a column for each label.
+        """Write them as CSV: the file and the series, if any, the line or a window's times, the class, and a column for each label.
 
         If each step has a class or numbers, it has a row. A detector has a row for each object, or an empty one for an image without any.
         A forecast's column is called `prediction` if its label is the name of an earlier column.
@@ -172,6 +174,8 @@ class Predictions(ArrayOperations):
         labels, first = [*map(_as_text, self.labels)], dict[str, Iterable[Any]]()
         if self.files is not None:
             first["file"] = map(_as_text, self.files)
+        if self.series is not None:
+            first["series"] = map(_as_text, self.series)
         if self.starts is None or self.ends is None:
             first["line"] = self.lines.tolist()
         else:
@@ -355,6 +359,7 @@ def answer_in_batches(
     held: Predictions | None = None
     outliers: tuple[Outliers, ...] = ()
     totals = RecordingNotes()
+    first_has_series: bool | None = None
     for part, batches in zip(parts.parts, encoded, strict=True):
         done = 0
         for batch in totals.watch(batches, part.files[0]) if len(encoded) > 1 else batches:
@@ -365,8 +370,7 @@ def answer_in_batches(
                 tuple(part.files or map(str, batch.instances)),
             )
             outliers = join_outliers([*outliers, *answers.outliers])
-            columns = zip(*batch.spans, strict=True)
-            times = dict(zip(SPAN_FIELDS, columns, strict=False))
+            times = _collect_span_fields(batch.spans)
             held = Predictions(
                 answers.labels,
                 answers.values,
@@ -381,7 +385,12 @@ def answer_in_batches(
                 thresholds=answers.interface.thresholds,
                 kind=interface.kind,
                 outputs=interface.heads or (),
+                series=times.get("series"),
             )
+            if first_has_series is None:
+                first_has_series = held.series is not None
+            if first_has_series != (held.series is not None):
+                raise UsageError("only some of the logs have a column that names their series: predict them separately")
             if parts.index is not None and not batch.spans:
                 held = replace(held, row_index=parts.index[held.lines])
             done += len(batch)
@@ -389,6 +398,12 @@ def answer_in_batches(
         yield replace(held, notes=(*held.notes, *totals.remarks.sentences(), *describe_outliers(outliers)))
     elif totals.first_refusal is not None:
         raise totals.first_refusal
+
+
+def _collect_span_fields(spans: Sequence[Span]) -> dict[str, tuple[Any, ...]]:
+    """Return a column for each field that the spans of one recording have."""
+    columns = zip(SPAN_FIELDS, zip(*spans, strict=True), strict=False)
+    return {name: column for name, column in columns if column[0] is not None}
 
 
 def _explain_outweighed_classes(answers: Answers) -> tuple[str, ...]:
@@ -405,7 +420,7 @@ def join_predictions(pieces: Iterable[Predictions]) -> Predictions:
     batches = [*pieces]
     by_row: dict[str, Any] = {
         name: tuple(item for batch in batches for item in getattr(batch, name) or ()) or None
-        for name in ("classes", "files", "objects", "starts", "ends", "at")
+        for name in ("classes", "files", "objects", "starts", "ends", "at", "series")
     }
     index = batches[0].row_index
     return replace(

@@ -239,14 +239,16 @@ class Trial {
   }
 
   #showTimeline({ file }: Given, recording: Recording, timeline: Timeline): void {
-    const { entries, count, hasForecasts } = timeline;
+    const { entries, count, hasForecasts, hasSeries } = timeline;
     if (count === 0) {
       this.#say("No answer: the recording ended before its first window.");
       fill(this.#answer, showNotes(recording.listNotes()));
       return;
     }
-    const rows = entries.map(({ start, end, at }) => (at === undefined ? [start, end] : [start, end, at]));
-    const names = hasForecasts ? ["start", "end", "at"] : ["start", "end"];
+    const rows = entries.map(({ series, start, end, at }) =>
+      [series, start, end, at].filter((cell) => cell !== undefined),
+    );
+    const names = [...(hasSeries ? ["series"] : []), "start", "end", ...(hasForecasts ? ["at"] : [])];
     const times = { names, rows, separator: recording.separator ?? "," };
     const answers = entries.map(({ answer }) => answer);
     const outcome = {

@@ -19,6 +19,7 @@ export const MAX_LIVE_WINDOWS = 1_000;
 const [RECENT_WINDOWS, RECENT_STRETCHES] = [60, 5];
 /** The stretches that are shown at first, and when the user asks for more. */
 const [FIRST_STRETCHES, MAX_STRETCHES] = [10, 300];
+const MAX_DRAWN_SERIES = 6;
 /** Width of a band, and of the break that marks a gap in it. */
 const [POINTS, GAP_POINTS] = [1_200, 8];
 
@@ -48,8 +49,8 @@ export class Timeline {
     if (version !== String(this.task.version)) {
       throw new Failure("version-replaced");
     }
-    for (const [place, { start, end, at, followsGap = false }] of spans.entries()) {
-      this.entries.push({ start, end, at, followsGap, answer: answers[place] as Answer });
+    for (const [place, { start, end, at, series, followsGap = false }] of spans.entries()) {
+      this.entries.push({ start, end, at, series, followsGap, answer: answers[place] as Answer });
     }
     const placed = outliers.map((one) => ({ ...one, first: String(spans[one.first]?.start) }));
     this.#outliers = joinOutliers([...this.#outliers, ...placed]);
@@ -63,8 +64,19 @@ export class Timeline {
     return this.entries[0]?.at !== undefined;
   }
 
-  /** Show the forecast from the last row, which is for a time after the log. */
+  get hasSeries(): boolean {
+    return this.entries[0]?.series !== undefined;
+  }
+
+  /** Show the forecast from the last row, which is for a time after the log; of a long table, that of each series. */
   showLatestForecast(): HTMLElement {
+    if (this.hasSeries) {
+      const latest = [...groupBySeries(this.entries)].slice(0, MAX_STRETCHES).map(([series = "", own]) => {
+        const { answer, at = "" } = own.at(-1) as Entry;
+        return [series, formatForecastTime(at), summary(this.task, answer)];
+      });
+      return makeTable(["Series", "At", "Latest forecast"], latest);
+    }
     const { answer, at = "" } = this.entries.at(-1) as Entry;
     return make(
       "p",
@@ -97,7 +109,7 @@ export class Timeline {
     }
     const later = stretches.slice(FIRST_STRETCHES, MAX_STRETCHES);
     return [
-      ...draw(task, entries),
+      ...(this.hasSeries ? drawSeries(task, entries) : draw(task, entries)),
       ...(task.kind === "regression" ? [] : showTotals(task, stretches, entries.length)),
       tabulate(task, stretches.slice(0, FIRST_STRETCHES), entries),
       later.length > 0 &&
@@ -119,13 +131,34 @@ export function findStretches(task: Task, entries: readonly Entry[]): Stretch[] 
   const stretches: Stretch[] = [];
   for (const entry of entries) {
     const [name, last] = [summary(task, entry.answer), stretches.at(-1)];
-    if (last?.name === name && !entry.followsGap && entry.at === undefined) {
+    if (last?.name === name && last.entries[0].series === entry.series && !entry.followsGap && entry.at === undefined) {
       last.entries.push(entry);
     } else {
       stretches.push({ name, entries: [entry] });
     }
   }
   return stretches;
+}
+
+function groupBySeries(entries: readonly Entry[]): Map<string | undefined, Entry[]> {
+  const groups = new Map<string | undefined, Entry[]>();
+  for (const entry of entries) {
+    const own = groups.get(entry.series) ?? [];
+    own.push(entry);
+    groups.set(entry.series, own);
+  }
+  return groups;
+}
+
+/** Draw the first series of a long table, each under its name. */
+function drawSeries(task: Task, entries: readonly Entry[]): readonly Child[] {
+  const all = [...groupBySeries(entries)];
+  return [
+    ...all
+      .slice(0, MAX_DRAWN_SERIES)
+      .flatMap(([series, own]) => [make("p", {}, `Series ${series}`), ...draw(task, own)]),
+    all.length > MAX_DRAWN_SERIES && hint(`The first ${MAX_DRAWN_SERIES} of ${all.length} series are drawn.`),
+  ];
 }
 
 function chooseColour(task: Task, answer: Answer): string {
@@ -194,9 +227,16 @@ function showTotals(task: Task, stretches: readonly Stretch[], all: number): rea
 }
 
 function tabulate(task: Task, stretches: readonly Stretch[], drawn: readonly Entry[]): HTMLElement {
+  const makeNamedTable = (header: string[], rows: Child[][]) => {
+    if (drawn[0]?.series === undefined) {
+      return makeTable(header, rows);
+    }
+    const named = rows.map((row, at) => [stretches[at]?.entries[0].series ?? "", ...row]);
+    return makeTable(["Series", ...header], named);
+  };
   if (drawn[0]?.at !== undefined) {
     const forecasts = stretches.map(({ name, entries }) => [formatForecastTime(entries[0].at ?? ""), name]);
-    return makeTable(["At", "Forecast"], forecasts);
+    return makeNamedTable(["At", "Forecast"], forecasts);
   }
   const hasProbability = task.kind === "classification";
   // The axis above the table has the day and the zone.
@@ -211,5 +251,5 @@ function tabulate(task: Task, stretches: readonly Stretch[], drawn: readonly Ent
     named.append(hasProbability && !isSilence(task, entries[0].answer) ? ` (${percent(sum / entries.length)})` : "");
     return [time, named];
   });
-  return makeTable(["Time", hasProbability ? "Answer (probability)" : "Answer"], rows);
+  return makeNamedTable(["Time", hasProbability ? "Answer (probability)" : "Answer"], rows);
 }

@@ -30,6 +30,8 @@ export const LogSettings = record({
   sensors: orElse(listOf(anyText), []),
   sensor_column: orElse(anyText, "sensor"),
   slow_channels: orElse(mapOf(number), new Map<string, number>()),
+  series_columns: orElse(listOf(anyText), []),
+  zones: orElse(listOf(anyText), []),
   ahead: orElse(number, 0),
   has_calendar: orElse(flag, false),
   has_short_dates: orElse(flag, false),

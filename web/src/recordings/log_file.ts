@@ -10,9 +10,11 @@ import { isDated, readWeekHours, sortDatedRows } from "./log_calendar";
 import { describeWindow, LogCutter, type LogSettings, type Row } from "./log_cutter";
 import { interleaveSensors, sortRows, splitAtRestarts } from "./log_ordering";
 import { type SpreadTable, spreadRows } from "./log_sensors";
+import { joinSeries, NoWindow, splitSeries } from "./log_series";
 import { joinClock, listClockColumns } from "./log_split_clocks";
 import { dropStrays, findMisplaced, STRAYS } from "./log_strays";
 import { CLOCK_NAME, type Clock, chooseUnit, convertSeconds, findNamedUnit, readDates } from "./log_times";
+import { describeOtherZone, LOCAL, UTC } from "./log_zones";
 import { type Part, type Recording, Remarks, type Window } from "./recording";
 
 /** About this many numbers of windows are answered at once. */
@@ -27,6 +29,16 @@ const MAX_SIMULTANEOUS = 0.2;
 /** `rate` is that of a log without times. Throws `Failure`. */
 export function readLog(settings: LogSettings, written: Table, rate: number | null): Recording {
   const remarks = new Remarks();
+  const all = splitSeries(written, settings.series_columns).map(({ name, table }) => ({
+    name,
+    ...readSeries(settings, table, rate, remarks),
+  }));
+  const listNotes = () => [...remarks.list(), ...(all[0]?.unused ?? [])];
+  return { parts: joinSeries(all, remarks), listNotes, separator: written.separator };
+}
+
+/** Return the parts of one series, and the notes on what was not used of its table. Throws `Failure`. */
+function readSeries(settings: LogSettings, written: Table, rate: number | null, remarks: Remarks) {
   const { table, owners } = spreadRows(joinClock(written, settings), settings, remarks);
   const columns = settings.channels.map((channel) => readChannel(table, channel, settings, MAX_VALUE));
   const name = findClock(table, settings, rate);
@@ -38,6 +50,10 @@ export function readLog(settings: LogSettings, written: Table, rate: number | nu
     .map((time, at) => ({ time, owner: owners?.[at], values: columns.map((column) => column[at] as number) }))
     .filter(({ time }) => !Number.isNaN(time));
   remarks.count("Skipped rows without a time", table.rows.length - timed.length);
+  const zoneRemark = describeOtherZone(clock.zone === undefined ? UTC : (clock.zone ?? LOCAL), settings.zones);
+  if (zoneRemark !== null) {
+    remarks.count(zoneRemark, timed.length);
+  }
   const bySensor = owners && settings.sensors.map((_, at) => timed.filter(({ owner }) => owner === at));
   const sorted = (bySensor ?? [timed]).map(sortRows);
   const fastest = sorted.reduce((most, own) => (own.length > most.length ? own : most));
@@ -59,8 +75,8 @@ export function readLog(settings: LogSettings, written: Table, rate: number | nu
     ? cutRows(settings, new ForecastCutter(settings, remarks, format), [rows], remarks)
     : cutRows(settings, new LogCutter(settings, remarks, format), splitAtRestarts(rows, settings, remarks), remarks);
   const clocks = name === null ? [] : [name, ...listClockColumns(written, settings)];
-  const unused = listUnused(table, [...settings.channels, ...clocks]);
-  return { parts, listNotes: () => [...remarks.list(), ...unused], separator: table.separator };
+  const unused = listUnused(table, [...settings.channels, ...clocks], settings.series_columns);
+  return { parts, unused };
 }
 
 /** Return the rows of a forecast in order. Throws `Failure` if many have the same time and different readings. */
@@ -73,7 +89,7 @@ function orderSeries(rows: Row[], misplaced: Row[], clock: Clock, { rate, channe
   });
   if (clashes.length > MAX_SIMULTANEOUS * known.length) {
     throw inputFailure(
-      `the log has several values of ${channels[0]} for the same time: expected one series in a file, with exact times`,
+      `the log has several values of ${channels[0]} for the same time: expected one series in a file, with exact times, or the task's series_columns`,
     );
   }
   return ordered;
@@ -100,7 +116,7 @@ function* cutRows(
   }
   if (!hasParts && windows.length === 0) {
     const cause = `the log has no whole window (rows: ${total}): expected ${describeWindow(settings)}`;
-    throw inputFailure([cause, ...remarks.list()].join(". "));
+    throw new NoWindow(inputFailure([cause, ...remarks.list()].join(". ")));
   }
   yield { windows, done: 1 };
 }

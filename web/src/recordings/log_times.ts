@@ -36,6 +36,8 @@ export interface Clock {
   /** In seconds; undefined if only the steps can show it. */
   readonly unit: number | undefined;
   readonly format: (seconds: number, unit: number) => number | string;
+  /** Of dates: the offset of the first, such as `+01:00`, or null if it has none. */
+  readonly zone?: string | null;
   /** Of dates: return the seconds since the year 2000 on the clock that each row shows, whatever its zone. */
   readonly readLocalDates?: () => readonly number[];
 }
@@ -97,6 +99,7 @@ export function readDates(table: Table, name: string, settings: LogSettings): Cl
   return {
     times: readInZone(zone),
     unit: 1,
+    zone,
     format: (time) => formatDate(time).slice(hasDay ? 0 : unwritten.length) + (zone ?? ""),
     ...(hasDay && { readLocalDates: () => readInZone(null) }),
   };

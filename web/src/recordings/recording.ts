@@ -8,6 +8,8 @@ export interface Span {
   readonly end: number | string;
   /** The time that a forecast is for. */
   readonly at?: number | string | undefined;
+  /** The name of its series, if it is from a long table. */
+  readonly series?: string | undefined;
   /** Whether a gap separates it from the window before it. */
   readonly followsGap?: boolean;
 }
@@ -33,6 +35,7 @@ export interface Part {
 /** Counts the irregularities of a recording. */
 export class Remarks {
   readonly #counts = new Map<string, number>();
+  readonly #sentences: string[] = [];
 
   /** `times` is false if it has not occurred, and true for once. */
   count(remark: string, times: number | boolean = 1): void {
@@ -41,8 +44,14 @@ export class Remarks {
     }
   }
 
+  /** Add a sentence that is complete without a count. */
+  state(sentence: string): void {
+    this.#sentences.push(sentence);
+  }
+
   list(): string[] {
-    return [...this.#counts].map(([remark, count]) => `${remark}: ${count.toLocaleString("en-GB")}`).sort();
+    const counted = [...this.#counts].map(([remark, count]) => `${remark}: ${count.toLocaleString("en-GB")}`);
+    return [...counted.sort(), ...this.#sentences];
   }
 }
 

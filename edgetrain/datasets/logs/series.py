@@ -1,0 +1,61 @@
+"""Find the series in the logs from which a task is generated."""
+
+from collections.abc import Collection
+from dataclasses import replace
+from itertools import islice
+
+from edgetrain.common.text.figures import counted
+from edgetrain.common.text.names import listed
+from edgetrain.common.text.option_words import option
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.datasets.clock_finder import find_log_clock
+from edgetrain.datasets.logs.files import Logs
+from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.logs.series import list_present, split_series
+from edgetrain.inputs.logs.series_search import find_series_columns, select_largest_series
+from edgetrain.inputs.logs.times import Notation
+from edgetrain.inputs.tables.table import Table
+
+
+def find_further_series(
+    table: Table, known: Collection[str], taken: Collection[str], time_column: str | None, *, is_forecast: bool
+) -> tuple[str, ...]:
+    """Return the columns that tell series apart in a table, besides the `known` ones. `taken` are those with other roles."""
+    log = replace(select_largest_series(table, known), notes=[])
+    if (clock := find_log_clock(log, [*known, *taken], time_column)) is None:
+        return ()
+    joined, place = clock.join(log)
+    notation = Notation.detect(joined, place) or Notation()
+    times = joined.numbers(place).values
+    if notation.form != "number":
+        try:
+            times = notation.read_seconds(joined, place, log.day_first, alone=False)
+        except DataFileInvalid:  # the survey of the clock follows, and names the cell
+            return ()
+    roles = {*clock.places, *map(log.find, [*known, *taken])}
+    return find_series_columns(log, times, roles, has_exact_times=is_forecast)
+
+
+def survey_series(logs: Logs, time_column: str | None, *, is_forecast: bool) -> list[str]:
+    """Set the `series_columns` and `series_per_client` of logs from the first one. Return what the user should know about them."""
+    options = logs.options
+    for _, table in islice(logs.read(options.reading, Remarks()), 1):
+        clients = list_present(table, filter(None, [options.client_column]))
+        taken = [*filter(None, [options.label_column]), *options.ignored, *options.kept]
+        found: tuple[str, ...] = ()
+        if not logs.sensors.names:
+            found = find_further_series(table, clients, taken, time_column, is_forecast=is_forecast)
+        logs.series_columns = (*clients, *found)
+        if found:
+            logs.series_per_client = sum(1 for _ in split_series(select_largest_series(table, clients), found))
+            return [_explain_series(found, logs.series_per_client, has_clients=bool(clients))]
+    return []
+
+
+def _explain_series(columns: tuple[str, ...], count: int, *, has_clients: bool) -> str:
+    remedies = [] if has_clients else [f"{option('client_column', columns[0])} makes each {columns[0]} a client"]
+    remedies.append(f"{option('ignore_column', columns[0])} mixes them")
+    return (
+        f"The rows are several series, one for each {listed(columns)} ({counted(count, 'value')}), because these overlap in time. "
+        f"No window spans two, and each answer names its own ({'; '.join(remedies)})."
+    )

@@ -1,0 +1,167 @@
+"""Find the columns that divide a long table into series: their groups overlap in time, and each has its own pace (ADR 81).
+
+The groups of a weekday, a state or the weather overlap, too. But these rows keep a pace only together, and share no times.
+"""
+
+import math
+import re
+from collections.abc import Collection
+from dataclasses import dataclass
+from itertools import combinations
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.durations import SECONDS
+from edgetrain.common.text.names import plain
+from edgetrain.inputs.logs.series import combine_numbers, number_values, split_series
+from edgetrain.inputs.tables.table import Table
+
+#: The names of columns that usually say whose a row is.
+ID_NAME: Final = re.compile(
+    r"(.*[ ._-])?(id|key|nr|nbr|no|series|entity|sensor|device|meter|station|store|shop|item|product|sku|ticker|symbol"
+    r"|site|machine|engine|user|subject)(s|[ ._-]?(id|name|code))?"
+)
+#: Ids with these words count the rows or the calendar.
+COUNTER_NAME: Final = re.compile(r"packet|seq|sample|frame|msg|message|row|record|hour|day|week|month")
+#: A log has several series if more than this share of its readings are at the time of another.
+MAX_SIMULTANEOUS: Final = 0.2
+#: Within its series, this share of the rows may still repeat a time, as when summer time ends or exports overlap.
+MAX_REPEATED: Final = 0.05
+#: The fewest rows of a usual series.
+MIN_ROWS: Final = 8
+#: The most columns that name a series together, and those among which they are searched.
+MAX_COLUMNS: Final = 3
+MAX_CANDIDATES: Final = 8
+#: The most rows, of the latest times, in which the combinations of columns are tried.
+MAX_TRIED_ROWS: Final = 200_000
+#: A step keeps a pace if it differs from the median by at most this fraction. Rows are regular if this share of steps does.
+PACE_TOLERANCE: Final = 0.15
+REGULAR: Final = 0.7
+#: The share of steps by which series are more regular than their mixture.
+MORE_REGULAR: Final = 0.15
+#: The share of rows that are within the period of another series, at least.
+MIN_OVERLAP: Final = 0.25
+#: In the order of time, series take turns at this share of the rows outside the largest one, at least.
+MIN_TURNS: Final = 0.3
+
+
+@dataclass(frozen=True)
+class _Candidate:
+    """A column with a number for each row's value."""
+
+    name: str
+    codes: Array
+    is_id: bool
+    has_words: bool
+
+
+def find_series_columns(
+    table: Table, times: Array, taken: Collection[int | None], *, has_exact_times: bool
+) -> tuple[str, ...]:
+    """Return the names of the columns that tell a table's series apart; none if it is one series.
+
+    `times` are seconds or other numbers, with NaN for unknown ones. `taken` are the positions of the columns with other roles.
+    Unless the log `has_exact_times`, a counter could tell the rows of one second apart, so numbers need the name of an id.
+    """
+    rows = np.flatnonzero(~np.isnan(times))
+    candidates = _list_candidates(table, rows, taken, has_exact_times=has_exact_times)
+    if not candidates:
+        return ()
+    times = times[rows]
+    found: tuple[_Candidate, ...] = ()
+    if len(np.unique(times)) < (1 - MAX_SIMULTANEOUS) * len(times):
+        found = _separate_simultaneous(candidates, times)
+    found = found or tuple(one for one in candidates if _has_own_times(one, times))[:1]
+    return tuple(sorted((one.name for one in found), key=table.names.index))
+
+
+def select_largest_series(table: Table, columns: Collection[str]) -> Table:
+    """Return the most rows that have the same values in these columns."""
+    return max((log for _, log in split_series(table, columns)), key=len)
+
+
+def _list_candidates(
+    table: Table, rows: Array, taken: Collection[int | None], *, has_exact_times: bool
+) -> list[_Candidate]:
+    """Return the columns whose values repeat in these rows: first those named like an id, then those with words."""
+    found = []
+    for place, name in enumerate(table.names):
+        if not name or place in taken or table.names.count(name) > 1:
+            continue
+        is_id = bool(ID_NAME.fullmatch(plain(name))) and not COUNTER_NAME.search(plain(name))
+        numbers = table.numbers(place)
+        has_words = bool(numbers.words.mean() > 1 / 2) if len(rows) else False
+        if not (is_id or has_words) and (not has_exact_times or (numbers.values % 1 != 0).any()):
+            continue
+        codes = np.unique(number_values(table, place)[rows], return_inverse=True)[1]
+        sizes = np.bincount(codes)
+        if (sizes >= MIN_ROWS).sum() > 1 and sizes[sizes >= MIN_ROWS].sum() > len(rows) / 2:
+            found.append(_Candidate(name, codes, is_id, has_words))
+    return sorted(found, key=lambda one: (not one.is_id, not one.has_words))[:MAX_CANDIDATES]
+
+
+def _separate_simultaneous(candidates: list[_Candidate], times: Array) -> tuple[_Candidate, ...]:
+    """Return the fewest columns that leave each series one row at a time; none if no columns do."""
+    tried = np.flatnonzero(times >= np.sort(times)[-MAX_TRIED_ROWS:][0])
+    ticks = np.unique(times[tried], return_inverse=True)[1]
+    needed = (1 - MAX_REPEATED) * len(tried) / (ticks.max() + 1)
+    for size in range(1, MAX_COLUMNS + 1):
+        for chosen in combinations(candidates, size):
+            if math.prod(int(one.codes.max()) + 1 for one in chosen) < needed:
+                continue
+            steps = _measure_own_steps(combine_numbers([one.codes[tried] for one in chosen]), ticks)
+            # A measurement with many values tells rows apart, too, but its groups skip most times.
+            is_dense = (steps == 1).mean() > 1 / 2 if len(steps) else False
+            if len(steps) > len(tried) / 2 and (steps == 0).mean() <= MAX_REPEATED:
+                if is_dense or all(one.is_id for one in chosen):
+                    return chosen
+    return ()
+
+
+def _has_own_times(column: _Candidate, times: Array) -> bool:
+    """Return whether a column's groups are series whose rows have different times."""
+    codes = column.codes
+    own_steps = _measure_own_steps(codes, times)
+    if (own_steps == 0).mean() > MAX_SIMULTANEOUS and not column.is_id:
+        return False
+    if _measure_overlap(codes, times) < MIN_OVERLAP:
+        return False
+    order = np.argsort(times, kind="stable")
+    if np.count_nonzero(np.diff(codes[order])) < MIN_TURNS * (len(codes) - np.bincount(codes).max()):
+        return False
+    alone = _measure_regularity(own_steps)
+    together = _measure_regularity(np.diff(times[order]))
+    if column.is_id:
+        return alone >= REGULAR or together < REGULAR
+    usual = np.median(own_steps)
+    # So often a weekday, a shift or an hour returns.
+    if any(abs(usual / (days * SECONDS["d"]) - 1) < PACE_TOLERANCE for days in (1, 7)):
+        return False
+    is_sorted_by_column = np.count_nonzero(np.diff(codes)) == codes.max()
+    if is_sorted_by_column and together < REGULAR:
+        return True
+    return column.has_words and alone >= max(REGULAR, together + MORE_REGULAR)
+
+
+def _measure_own_steps(codes: Array, times: Array) -> Array:
+    """Return the time from each row to the next of its group."""
+    order = np.lexsort((times, codes))
+    return np.asarray(np.diff(times[order])[np.diff(codes[order]) == 0])
+
+
+def _measure_regularity(steps: Array) -> float:
+    """Return the share of steps that keep the usual pace."""
+    usual = np.quantile(steps, 1 / 2, method="lower")
+    return float((np.abs(steps - usual) < PACE_TOLERANCE * usual).mean())
+
+
+def _measure_overlap(codes: Array, times: Array) -> float:
+    """Return the share of rows that are within the period of a group other than their own."""
+    firsts = np.full(codes.max() + 1, np.inf)
+    lasts = np.full(codes.max() + 1, -np.inf)
+    np.minimum.at(firsts, codes, times)
+    np.maximum.at(lasts, codes, times)
+    running = np.searchsorted(np.sort(firsts), times, side="right") - np.searchsorted(np.sort(lasts), times)
+    return float((running > 1).mean())
