@@ -41,8 +41,12 @@ DATE_NAME: Final = re.compile(
 #: Under these names, `18` and `18.00.00` are times of day, too.
 HOUR_NAMES: Final = ("time", "hour", "hr", "hh")
 SHORT_TIME: Final = re.compile(r"([01]?\d|2[0-4])(\.\d\d\.\d\d)?")
-#: The years that digits can stand for. Other numbers count something else.
-YEARS: Final = range(1600, 2101)
+#: The years that digits can stand for, and the first in a column that is named `year`. Other numbers count something else.
+MIN_YEAR: Final = 1600
+MAX_YEAR: Final = 2100
+MIN_NAMED_YEAR: Final = 1000
+#: Numbers in a column that is named with such a unit, as `time_ms` is, are never dates.
+SMALL_UNITS: Final = ("min", "s", "ms", "us", "ns")
 #: The different values that show whether digits are dates, and the share of them that has to be valid.
 MAX_CHECKED_VALUES: Final = 200
 MIN_VALID_SHARE: Final = 0.9
@@ -114,6 +118,7 @@ class _Search:
         self._table = self.top if is_log else table
         self._is_log = is_log
         self._clients = clients
+        self._has_months = "month" in map(plain, table.names)
         others = {*map(plain, taken)}
         #: The plain names of the columns without another role. A task cannot name a clock that has no name.
         self._names = {
@@ -207,7 +212,7 @@ class _Search:
         if self._forms[place] != "number" or not self._has_dates_in_digits(place, is_named=is_named):
             return False
         values = self._table.numbers(place).values
-        if np.nanmax(values) not in YEARS:
+        if np.nanmax(values) > MAX_YEAR:
             return is_named or is_in_order(values, self._clients)
         # In a table, a year is mostly a property, as that in which a car was built.
         return len(self._list_values(place)) >= MIN_DIFFERENT and (self._is_log or is_in_order(values, self._clients))
@@ -217,16 +222,18 @@ class _Search:
         if not starts_with_short_date(self.top, place, reads_digits=True):
             return False
         name = self.top.names[place]
-        if find_named_unit(name) not in (None, "h", "d") and not YEAR_NAME.fullmatch(plain(name)):
+        is_named_year = bool(YEAR_NAME.fullmatch(plain(name)))
+        if find_named_unit(name) in SMALL_UNITS:
             return False
         texts = self._list_values(place)
         if not is_named and (len(texts[0]) < len("20210101") or len(texts) < MIN_DIFFERENT):
             return False
         is_year = len(texts[0]) == len("2021")
-        if is_year and not YEAR_NAME.fullmatch(plain(name)) and not _has_neighbours(self.top.numbers(place).values):
+        if is_year and not is_named_year and not _has_neighbours(self.top.numbers(place).values):
             return False
         checked = texts[:: len(texts) // MAX_CHECKED_VALUES + 1]
-        return sum(map(_is_valid_date, checked)) >= MIN_VALID_SHARE * len(checked)
+        first_year = MIN_NAMED_YEAR if is_named_year else MIN_YEAR
+        return sum(_is_valid_date(text, first_year) for text in checked) >= MIN_VALID_SHARE * len(checked)
 
     def _counts_time(self, place: int) -> bool:
         """Return whether a column is a clock without dates, and neither a measurement nor a count of the rows."""
@@ -236,7 +243,7 @@ class _Search:
             return is_named and _are_times_of_table(name, self._table.numbers(place).values, self._clients)
         if self._forms.get(place) != "number":
             return self._forms.get(place) in ("time", "minutes")
-        if name in PARTS and "month" in self._names.values():  # it begins anew in every month
+        if name in PARTS and self._has_months:  # it begins anew in every month
             return False
         return _are_times_of_log(self.top.names[place], self.top.numbers(place).values, is_named=is_named)
 
@@ -252,9 +259,9 @@ def _has_neighbours(values: Array) -> bool:
     return 2 * np.count_nonzero(steps == 1) > len(steps)
 
 
-def _is_valid_date(digits: str) -> bool:
+def _is_valid_date(digits: str, first_year: int) -> bool:
     moment = parse_moment(expand_short_date(digits), day_first=False)
-    return moment is not None and moment.year in YEARS
+    return moment is not None and first_year <= moment.year <= MAX_YEAR
 
 
 def _are_times_of_log(name: str, values: Array, *, is_named: bool) -> bool:

@@ -139,7 +139,10 @@ def _expose_times(frame: Any, options: "DataOptions", task: Task | None) -> Any:
     elif task is not None:
         needs_index = isinstance(settings, Windows) and options.rate is None
     elif options.window is not None and options.rate is None:
-        needs_index = frame.index.dtype.kind == "M" and find_log_clock(convert_to_table("data", frame)) is None
+        needs_index = frame.index.dtype.kind == "M"
+        if needs_index and (clock := find_log_clock(convert_to_table("data", frame))) is not None:
+            # Columns such as year and month are mostly derived from the index, which is finer.
+            needs_index = clock.has_short_dates or len(clock.places) > 1
     else:
         needs_index = False
     return convert_to_log(frame, options.time_column or own, "") if needs_index else frame

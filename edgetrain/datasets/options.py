@@ -323,7 +323,12 @@ class DataOptions:
         ),
     ] = None
     time_column: Annotated[
-        str | None, Option(RECORDINGS, "The column with the times of logs (default: detected).", metavar="NAME")
+        str | None,
+        Option(
+            RECORDINGS,
+            "The column with the times of logs, or several as in `Date+Time` (default: detected).",
+            metavar="NAME",
+        ),
     ] = None
     sensors: Annotated[
         str | Sequence[str] | None,

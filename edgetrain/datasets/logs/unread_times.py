@@ -19,7 +19,7 @@ from edgetrain.inputs.tables.table import Table
 
 EXPECTED_TIMES: Final = "times such as 2024-12-31 14:30, 20241231, 2024-12 or 2024 Q4"
 #: The names under which whole numbers are a part of a date.
-PART_NAME: Final = re.compile(r"years?|quarter|month|week|day")
+PART_NAME: Final = re.compile(r"year|quarter|month|week|day")
 #: Text that is a time under any name: a year between other numbers and words, or a time of day.
 TIME: Final = re.compile(r"(?<![\d.])(19|20)\d\d[\W_年]\d\d?[\W_月]|\b\d\d?\W\d\d?\W(19|20)\d\d\b|\b\d\d?:\d\d\b")
 #: Longer text that has a time is a message.
@@ -35,23 +35,28 @@ def refuse_unread_times(log: Table, taken: Collection[str], *, has_pace: bool) -
     """
     top = log.rows(slice(FIRST_ROWS))
     others = {*map(plain, taken)}
+    first_rows: dict[int, int] = {}
     for place, name in enumerate(map(plain, log.names)):
         if name in others or BIRTHDAY.search(name) or (has_pace and not name):
             continue
         if (row := _find_written_time(top, place)) is None and not has_pace:
             row = _find_part_of_date(top, place)
-        if row is None:
-            continue
-        if not name:
-            raise DataFileInvalid(
-                f"{log.cell(row, place)}, which looks like a time: expected a name for this column in the header, so that it "
-                f"can be the clock; or {option('rate')} if the rows are evenly spaced and begin with the oldest"
-            )
+        if row is not None:
+            first_rows[place] = row
+    if not first_rows:
+        return
+    place, row = next(iter(first_rows.items()))
+    if not log.names[place]:
         raise DataFileInvalid(
-            f"{log.cell(row, place)}, which looks like a time, but cannot be read as one: expected {EXPECTED_TIMES}; "
-            f"{option('time_column')} with the clock's columns, as in Year+Month; or "
-            f"{option('ignore_column', shlex.quote(log.names[place]))} if the rows are evenly spaced and begin with the oldest"
+            f"{log.cell(row, place)}, which looks like a time: expected a name for this column in the header, so that it "
+            f"can be the clock; or {option('rate')} if the rows are evenly spaced and begin with the oldest"
         )
+    ignoring = " and ".join(option("ignore_column", shlex.quote(log.names[at])) for at in first_rows if log.names[at])
+    raise DataFileInvalid(
+        f"{log.cell(row, place)}, which looks like a time, but cannot be the clock: expected {EXPECTED_TIMES}; "
+        f"{option('time_column')} with the clock's columns, as in Year+Month; or {ignoring} if the rows are evenly spaced "
+        "and begin with the oldest"
+    )
 
 
 def list_unread_times(log: Table) -> list[str]:
@@ -90,4 +95,7 @@ def _find_part_of_date(top: Table, place: int) -> int | None:
     values = top.numbers(place).values
     rows = np.flatnonzero(~np.isnan(values))
     steps = np.diff(values[rows])
-    return None if not steps.any() or (steps == 1).all() else int(rows[0])
+    is_measured = (values[rows] % 1).any()
+    if is_measured or not steps.any() or (steps == 1).all():
+        return None
+    return int(rows[0])

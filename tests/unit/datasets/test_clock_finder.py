@@ -178,6 +178,39 @@ def test_dates_without_a_name_are_refused_and_times_of_day_do_not_replace_unread
         generate(path, ahead="1h", label_column="heat")
 
 
+def test_the_remedy_for_parts_without_a_year_names_all_of_them(tmp_path):
+    path = tmp_path / "log.csv"
+    write_clock(path, "Month,Day", "D", "%m,%d")
+    with pytest.raises(DataFileInvalid, match="--ignore-column Month and --ignore-column Day"):
+        generate(path, ahead="1row", label_column="heat")
+    assert generate(path, ahead="1row", ignore_column=["Month", "Day"]).time_column is None
+
+
+def test_the_index_of_a_frame_is_the_clock_beside_columns_that_are_derived_from_it(tmp_path):
+    times = pd.date_range("2024-01-29", periods=ROWS, freq="h")
+    columns = {
+        "year": times.year,
+        "month": times.month,
+        "heat": np.sin(range(ROWS)),
+        "state": ["on", "off"] * (ROWS // 2),
+    }
+    options = DataOptions(window="12h", clients=2, label_column="state")
+    folder = open_named_data(options, frames={"one": pd.DataFrame(columns, times)})
+    request = TaskRequest(file=tmp_path / "task.py", folder=folder, options=options, say=print)
+    assert 'time_column="time"' in propose_task(request).source
+
+
+def test_several_sensors_share_a_clock_in_several_columns(tmp_path):
+    path = tmp_path / "log.csv"
+    times = pd.date_range("2024-01-31", periods=ROWS // 2, freq="h")
+    write_log(path, "Date,Time,sensor", [f"{time:%Y-%m-%d,%H:%M},{name}" for time in times for name in ("acc", "gyro")])
+    settings = generate(path, window="12h")
+    assert (settings.time_column, settings.channels) == ("Date+Time", ("acc.heat", "gyro.heat"))
+    parser = RowParser(settings, Counter())
+    seconds, _ = parser.order_whole(parser.spread_sensors(read_table(path, Reading())))
+    assert [*(START + pd.to_timedelta(seconds, "s"))] == [*times.repeat(2)]
+
+
 def test_an_impossible_date_in_digits_is_named_by_its_line(tmp_path):
     path = tmp_path / "log.csv"
     write_clock(path, "date", "D", "%Y%m%d")
