@@ -23,8 +23,9 @@ MAX_PUBLISHED_ROWS: Final = 30
 MAX_LISTED_CLIENTS: Final = 100
 #: The most forecasts that are plotted over time: a week of hours.
 MAX_TIMELINE_ANSWERS: Final = 168
-#: The naive answer that every forecast has.
+#: The naive answers that every forecast has.
 LAST_VALUE: Final = "the last value"
+LAST_CHANGE: Final = "the last change"
 
 #: Whole sentences that say why a figure may differ from what the served model does on new examples, each with its remedy.
 Caveats = Annotated[

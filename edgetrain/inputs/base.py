@@ -108,6 +108,10 @@ class InputSettings(Contract):
         """Return answers [examples] that need no model, by names such as "the last value". A regression has to beat them."""
         return {}
 
+    def name_summed_answers(self) -> list[str] | None:
+        """Return the naive answers whose errors owners send as sums; None for all of them."""
+        return None
+
     def estimate_times(self, _x: "Array", /) -> list[float] | None:
         """Return the seconds from the first of a client's consecutive examples to each; None if they have no order in time."""
         return None

@@ -129,6 +129,7 @@ def forecast(windows: "Windows", *, non_negative: bool = False) -> "keras.Model"
     """Return the whole model of a forecast, for an `input_kind` with `ahead`: fixed features, and a layer for `Linear`.
 
     The layer gives the change since the last reading, in units of the window's usual change. So series of any level learn together.
+    In steps of a week or more, it corrects exponential smoothing instead. A running total is not forecast below its last reading.
     With `non_negative`, a window without a negative reading gets no negative forecast.
 
     Raises:

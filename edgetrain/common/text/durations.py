@@ -1,4 +1,4 @@
-"""Read and write durations such as `90s`, `10m`, `2h` and `1d`."""
+"""Read and write durations such as `90s`, `10m`, `2h`, `1d` and `1w`."""
 
 import re
 from collections.abc import Mapping
@@ -27,6 +27,14 @@ SPELLINGS: Final[Mapping[TimeUnit, str]] = {
     "h": "h|hours?",
     "d": "d|days?",
 }
+DAY: Final = SECONDS["d"]
+WEEK: Final = 7 * DAY
+#: The mean year and month of the Gregorian calendar, which are whole seconds.
+YEAR: Final = 31_556_952
+MONTH: Final = YEAR // 12
+WEEKS: Final = re.compile("w|wks?|weeks?")
+#: The spellings of periods that have no fixed length -> their months.
+PERIODS: Final = {"mos?|months?": 1, "q|quarters?": 3, "y|yrs?|years?": 12}
 #: A description has fractions of minutes, hours or days only from this number on.
 MIN_FRACTIONAL: Final = 20
 #: A number and a word. A comma before three digits may separate thousands, so it is not read.
@@ -43,7 +51,15 @@ def find_seconds(given: object) -> float | None:
     """Return the seconds of a number with a unit of time, or None."""
     number, word = split_quantity(given)
     word = "min" if word == "m" else word
+    if WEEKS.fullmatch(word):
+        return number * WEEK
     return next((number * SECONDS[unit] for unit, pattern in SPELLINGS.items() if re.fullmatch(pattern, word)), None)
+
+
+def find_months(given: object) -> float | None:
+    """Return the months of a text such as `3months`, `1q` or `2 years`, or None."""
+    number, word = split_quantity(given)
+    return next((number * months for pattern, months in PERIODS.items() if re.fullmatch(pattern, word)), None)
 
 
 def parse_duration(given: object, name: str = "the duration", *, at_least: int = 0) -> float:

@@ -100,14 +100,18 @@ class ForecastSource(LogSource):
         self,
         client: str,  # noqa: ARG002 (only the times decide)
         batches: list[WindowBatch],
-        x: JoinedRows,  # noqa: ARG002
+        x: JoinedRows,
         persons: Array | None,  # noqa: ARG002
         remarks: Remarks,  # noqa: ARG002
     ) -> tuple[Array, Array]:
-        """Return which windows train, and which are the latest."""
+        """Return which windows train, and which are the latest. A running total does not learn from its resets."""
         is_default = isinstance(self._hold_out, ImportHoldOut) and self._hold_out.together
         share = TEST_SHARE if is_default else self._hold_out.share
-        return split_by_time(self._settings, np.concatenate([one.times for one in batches]), share)
+        trained, tested = split_by_time(self._settings, np.concatenate([one.times for one in batches]), share)
+        if self._settings.is_total:
+            labels = np.concatenate([one.y for one in batches])[:, 0]
+            trained &= labels >= np.array([window[-1, 0] for window in x])
+        return trained, tested
 
 
 def _join_logs(client: str, logs: list[_Log], remarks: Remarks) -> Iterator[_Log]:

@@ -9,10 +9,11 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.inputs.logs.forecast_cutter import NEAR, ForecastCutter, find_readings, mark_new_readings, mark_restarts
+from edgetrain.inputs.logs.forecast_cutter import ForecastCutter, mark_new_readings, mark_restarts
 from edgetrain.inputs.logs.ordering import RESTARTS
 from edgetrain.inputs.logs.reader import BATCH_NUMBERS
 from edgetrain.inputs.logs.spec import Windows
+from edgetrain.inputs.logs.timetable import NEAR, find_rows, skips_holidays
 
 #: Files of one series may overlap by this many readings that differ, as when an export ends with an incomplete one.
 MAX_CONFLICTS: Final = 2
@@ -67,8 +68,8 @@ def _find_labels(settings: Windows, seconds: Array, readings: Array) -> tuple[Ar
     rows = np.flatnonzero(mark_new_readings(seconds, readings))
     times = seconds[rows]
     wanted = times + settings.ahead * step
-    later = find_readings(times, wanted, step, len(times) - 1)
-    labelled = np.flatnonzero(np.abs(times[later] - wanted) < NEAR * step)
+    later = find_rows(times, wanted, step, or_later=skips_holidays(settings.calendar, settings.ahead))
+    labelled = np.flatnonzero(later >= 0)
     hops = ((times[labelled] - times[:1]) / step + NEAR) // settings.hop
     chosen = labelled[np.diff(hops, prepend=-1) > 0]
     return rows[chosen], readings[rows[later[chosen]]]

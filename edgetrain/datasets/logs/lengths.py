@@ -5,10 +5,10 @@ from itertools import count
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.common.text.durations import SECONDS, describe_duration
+from edgetrain.common.text.durations import DAY, WEEK, describe_duration
 from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
-from edgetrain.inputs.logs.spec import WEEK
+from edgetrain.inputs.logs.steps import Calendar
 from edgetrain.inputs.logs.units import parse_length
 
 #: A horizon may differ from a whole number of steps by this fraction, because a measured rate is not exact.
@@ -17,64 +17,98 @@ TOLERANCE: Final = 0.05
 MIN_SAMPLES: Final = 32
 MIN_HORIZONS: Final = 4
 MAX_SHARE: Final = 1 / 3
-#: From this horizon on, in seconds, the same time of earlier days tells something.
+#: From this horizon on, in seconds, the same time of earlier days tells something, and from that one the same time of a year.
 MIN_SEASONAL_HORIZON: Final = 300
+MIN_YEARLY_HORIZON: Final = 4 * WEEK
+#: The years of a window of weeks or months: at most, and if the logs' length is unknown.
+MAX_YEARS: Final = 6
+USUAL_YEARS: Final = 3
+#: Such a window shows the season itself, so its years may take this share of the rows.
+MAX_SHARE_FOR_YEARS: Final = 0.5
 #: A forecast's default hop keeps the numbers of all windows, and the windows in which a reading is, within these bounds.
 MAX_NUMBERS: Final = 2**26
 MAX_REPEATS: Final = 1024
 
 
-def count_window(given: object, rate: float) -> int:
+def count_window(given: object, calendar: Calendar) -> int:
     """Return the samples of `--window`, or raise `UsageError`."""
-    length = parse_length(given, "window").count_samples(rate)
-    fewest, most = limits.MIN_WINDOW_SAMPLES, limits.MAX_WINDOW_SAMPLES
-    if not fewest <= length <= most:
+    length = parse_length(given, "window").count_samples(calendar)
+    fewest = limits.MIN_WINDOW_SAMPLES
+    most = limits.MAX_WINDOW_SAMPLES
+    if fewest <= length <= most:
+        return length
+    if calendar.unit:
         raise UsageError(
-            f"--window {given} has {length:,} samples at {rate:g} Hz: expected {fewest} to {most:,}, which is "
-            f"{describe_duration(fewest / rate, '')} to {describe_duration(most / rate, '')}, or another --rate to resample to"
+            f"--window {given} has {length:,} steps of {calendar.describe(1)}: expected {fewest} to {most:,}"
         )
-    return length
+    rate = calendar.rate
+    raise UsageError(
+        f"--window {given} has {length:,} samples at {rate:g} Hz: expected {fewest} to {most:,}, which is "
+        f"{describe_duration(fewest / rate, '')} to {describe_duration(most / rate, '')}, or another --rate to resample to"
+    )
 
 
-def count_hop(given: object, rate: float) -> int:
+def count_hop(given: object, calendar: Calendar) -> int:
     """Return the samples of `--hop`, or raise `UsageError`."""
-    if not (hop := parse_length(given, "hop").count_samples(rate)):
-        raise UsageError(f"--hop is {given}: expected at least one sample, which is {describe_duration(1 / rate, '')}")
+    if not (hop := parse_length(given, "hop").count_samples(calendar)):
+        step = calendar.describe(1) if calendar.unit else describe_duration(1 / calendar.rate, "")
+        raise UsageError(f"--hop is {given}: expected at least one sample, which is {step}")
     return hop
 
 
-def fit_horizon(given: object, rate: float) -> tuple[int, float]:
-    """Return the samples of `--ahead`, and the nearest rate at which they are exact, or raise `UsageError`."""
+def fit_horizon(given: object, calendar: Calendar) -> tuple[int, Calendar]:
+    """Return the samples of `--ahead`, and the calendar with the nearest rate at which they are exact, or raise `UsageError`.
+
+    In steps of weeks or less, a month is the nearest whole number of them.
+    """
     horizon = parse_length(given, "ahead")
-    ahead = horizon.count_samples(rate)
-    exact = ahead / horizon.seconds if horizon.seconds else rate
-    if abs(exact / rate - 1) > TOLERANCE or ahead > limits.MAX_WINDOW_SAMPLES:
+    ahead = horizon.count_samples(calendar)
+    exact = ahead / horizon.seconds if horizon.seconds else calendar.rate
+    is_rounded = bool(horizon.months) and 1 / calendar.rate <= WEEK
+    is_whole = abs(exact / calendar.rate - 1) <= TOLERANCE
+    if calendar.working_days:
+        is_whole = horizon.seconds % DAY == 0
+    if not (is_whole or is_rounded) or not 0 < ahead <= limits.MAX_WINDOW_SAMPLES:
+        example = "1month" if calendar.unit == "months" and calendar.size == 1 else "1row"
         raise UsageError(
-            f"--ahead is {given}, and the logs have a row every {describe_duration(1 / rate)}: expected 1 to "
-            f"{limits.MAX_WINDOW_SAMPLES:,} whole steps, such as --ahead 1row; or another --rate to resample to"
+            f"--ahead is {given}, and the logs have a row every {calendar.describe(1)}: expected 1 to "
+            f"{limits.MAX_WINDOW_SAMPLES:,} whole steps, such as --ahead {example}; or another --rate to resample to"
         )
-    return ahead, rate if 1 / rate > WEEK else exact  # months have no exact length
+    if calendar.unit or is_rounded or 1 / calendar.rate > WEEK:
+        return ahead, calendar
+    return ahead, Calendar(exact)
 
 
 def choose_lengths(options: DataOptions, rate: float, *, may_be_private: bool = False) -> tuple[int, int]:
     """Return the window and the hop for labelled logs. Windows for private runs do not overlap, so a sample is in only one."""
-    length = count_window(options.window, rate)
+    length = count_window(options.window, Calendar(rate))
     if options.hop is not None:
-        return length, count_hop(options.hop, rate)
+        return length, count_hop(options.hop, Calendar(rate))
     return length, length if may_be_private else length // 2
 
 
-def choose_forecast_window(ahead: int, rate: float, rows: float = math.inf) -> int:
-    """Return a forecast's default window: a week, or as many days as fit into the limit and into a part of a client's `rows`."""
-    day = SECONDS["d"] * rate
+def choose_forecast_window(ahead: int, calendar: Calendar, rows: float = math.inf) -> int:
+    """Return a forecast's default window: whole seasons, as far as they fit into the limit and into a part of a client's `rows`."""
+    rate = calendar.rate
+    day = DAY * rate
     most = int(min(limits.MAX_WINDOW_SAMPLES, MAX_SHARE * rows))
     length = max(MIN_SAMPLES, MIN_HORIZONS * ahead)
     if ahead / rate >= MIN_SEASONAL_HORIZON:
         length = max(length, round(min(7, most // day) * day))
-    return max(limits.MIN_WINDOW_SAMPLES, min(length, most))
+    length = max(limits.MIN_WINDOW_SAMPLES, min(length, most))
+    year = calendar.count_year()
+    if calendar.unit is None or year <= 1:
+        return length
+    if not calendar.has_long_steps:
+        wants_year = ahead >= calendar.count_steps(MIN_YEARLY_HORIZON) and year + ahead < most
+        return max(length, year + ahead + 1) if wants_year else length
+    if math.isinf(rows):
+        return max(MIN_HORIZONS * ahead, USUAL_YEARS * year, limits.MIN_WINDOW_SAMPLES)
+    years = min(MAX_YEARS, int(MAX_SHARE_FOR_YEARS * rows / year))
+    return max(length, years * year)
 
 
-def choose_forecast_hop(length: int, rate: float, readings: int) -> int:
+def choose_forecast_hop(length: int, calendar: Calendar, readings: int) -> int:
     """Return a forecast's default hop for so many `readings` of all channels. Its windows end at every time of the week in turn."""
     least = math.ceil(max(length / MAX_REPEATS, readings * length / MAX_NUMBERS))
-    return next(hop for hop in count(least) if math.gcd(hop, max(1, round(WEEK * rate))) == 1)
+    return next(hop for hop in count(least) if math.gcd(hop, max(1, calendar.count_steps(WEEK))) == 1)

@@ -8,7 +8,7 @@ from typing import Any, cast
 
 from edgetrain import limits
 from edgetrain.common.options import list_texts
-from edgetrain.common.text.durations import describe_duration
+from edgetrain.common.text.durations import WEEK
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import TaskOrigin
@@ -25,6 +25,7 @@ from edgetrain.datasets.logs.lengths import (
 )
 from edgetrain.datasets.logs.opening import open_new_logs
 from edgetrain.datasets.logs.sensors import parse_sensors
+from edgetrain.datasets.logs.series_survey import survey_calendar, survey_total
 from edgetrain.datasets.logs.survey import (
     Clock,
     check_first_series,
@@ -45,7 +46,8 @@ from edgetrain.datasets.tables.samples import explain_columns, explain_label, su
 from edgetrain.datasets.tables.survey import TableSurvey, survey_tables
 from edgetrain.errors import UsageError
 from edgetrain.inputs.logs.sensors import Sensors
-from edgetrain.inputs.logs.spec import WEEK, Windows
+from edgetrain.inputs.logs.spec import Windows
+from edgetrain.inputs.logs.steps import WEEKDAYS, Calendar
 from edgetrain.inputs.logs.times import TEMPERATURE
 from edgetrain.inputs.logs.units import parse_length, parse_rate
 from edgetrain.inputs.tables.cells import quote_cell
@@ -70,9 +72,11 @@ def propose_task(request: TaskRequest) -> Proposal:
     _check_options(request, model, public)
     tables = None if request.folder is None else open_new_logs(request.folder)
     clock = _find_clock(tables, options, is_public=public is not None)
+    calendar = Calendar(clock.rate)
     if options.ahead is not None:
-        clock = replace(clock, rate=fit_horizon(options.ahead, clock.rate)[1])
-    if options.window is not None:
+        calendar = fit_horizon(options.ahead, _find_calendar(tables if public is None else None, clock, options))[1]
+        clock = replace(clock, rate=calendar.rate)
+    elif options.window is not None:
         choose_lengths(options, clock.rate)  # a refusal need not wait for the survey
     survey = _survey_columns(None if tables is None else _hide_clock(tables, clock), request, public)
     channels, left_out = _choose_channels(
@@ -81,10 +85,12 @@ def propose_task(request: TaskRequest) -> Proposal:
         [survey.label, *survey.declared, *(public.bounds if public else list_texts(options.keep_column))],
     )
     sensors = Sensors(parse_sensors(options.sensors) or ()) if tables is None else tables.sensors
-    cutting = _choose_cutting(options, clock, survey, len(channels), origin)
+    cutting = _choose_cutting(options, clock, calendar, survey, len(channels), origin)
     settings = _make_settings(clock, channels, survey, sensors, cutting)
     if tables is not None and settings.is_forecast:
         check_first_series(tables, settings)
+        if public is None:
+            settings = settings.model_copy(update={"is_total": survey_total(tables, settings)})
     elif tables is not None and public is None:
         settings = settings.model_copy(update={"slow_channels": find_slow_channels(tables, settings)})
     if tables is not None and options.label_column is None:
@@ -159,6 +165,13 @@ def _find_clock(logs: Logs | None, options: DataOptions, *, is_public: bool) -> 
     return clock
 
 
+def _find_calendar(logs: Logs | None, clock: Clock, options: DataOptions) -> Calendar:
+    """Return the steps of a forecast. Without logs that may be read, only the rate shows them."""
+    if logs is not None:
+        return survey_calendar(logs, clock, is_rate_given=options.rate is not None)
+    return Calendar.from_rate(clock.rate) if clock.is_dated else Calendar(clock.rate)
+
+
 def _survey_columns(logs: Logs | None, request: TaskRequest, public: PublicValues | None) -> TableSurvey:
     """Return what the logs show about their columns, or what follows from the public values and the columns' names."""
     options = request.options
@@ -216,26 +229,35 @@ def _show_word(logs: Logs | None, column: str) -> str:
 
 
 def _choose_cutting(
-    options: DataOptions, clock: Clock, survey: TableSurvey, channels: int, origin: TaskOrigin
+    options: DataOptions, clock: Clock, calendar: Calendar, survey: TableSurvey, channels: int, origin: TaskOrigin
 ) -> dict[str, Any]:
     """Return the fields of `Windows` that say where windows and their labels lie."""
     if options.ahead is None:
         length, hop = choose_lengths(options, clock.rate, may_be_private=origin.kind == "public")
         return {"length": length, "hop": hop, "label_at": "mean" if survey.classes else "end"}
-    ahead = fit_horizon(options.ahead, clock.rate)[0]
+    ahead = fit_horizon(options.ahead, calendar)[0]
     knows_rows = origin.kind == "clients" and not survey.is_sample
     if options.window is not None:
-        length = count_window(options.window, clock.rate)
+        length = count_window(options.window, calendar)
     elif not knows_rows:
-        length = choose_forecast_window(ahead, clock.rate)
+        length = choose_forecast_window(ahead, calendar)
     else:
-        length = choose_forecast_window(ahead, clock.rate, survey.rows / (1 if survey.is_divided else survey.clients))
+        length = choose_forecast_window(ahead, calendar, survey.rows / (1 if survey.is_divided else survey.clients))
     if options.hop is not None:
-        hop = count_hop(options.hop, clock.rate)
+        hop = count_hop(options.hop, calendar)
     else:
-        hop = choose_forecast_hop(length, clock.rate, survey.rows * (channels + 1) if knows_rows else 0)
-    has_calendar = clock.is_dated and 1 / clock.rate < WEEK
-    return {"length": length, "hop": hop, "max_gap": length // 2, "ahead": ahead, "has_calendar": has_calendar}
+        hop = choose_forecast_hop(length, calendar, survey.rows * (channels + 1) if knows_rows else 0)
+    has_months = calendar.unit == "months" and calendar.count_year() > 1
+    return {
+        "length": length,
+        "hop": hop,
+        "max_gap": length // 2,
+        "ahead": ahead,
+        "has_calendar": has_months or (clock.is_dated and 1 / clock.rate < WEEK),
+        "version": 2,
+        "steps": calendar.unit,
+        "working_days": tuple(WEEKDAYS[day] for day in calendar.working_days),
+    }
 
 
 def _make_settings(
@@ -283,14 +305,26 @@ def _explain_clock(settings: Windows) -> list[str]:
         )
     pace = f"the rate is {settings.rate:g} Hz"
     if settings.rate < 1:
-        pace = f"there is a sample every {describe_duration(1 / settings.rate)}"
+        pace = f"there is a sample every {settings.calendar.describe(1)}"
     return [*reasons, f"{clock}, and {pace} (use --time-column and --rate to change them)."]
 
 
 def _explain_forecast(settings: Windows) -> list[str]:
     ahead, window, hop = map(settings.describe_samples, (settings.ahead, settings.length, settings.hop))
-    calendar = ", and from the hour and the weekday" if settings.has_calendar else ""
+    seasons = "the month" if settings.steps == "months" else "the hour and the weekday"
+    calendar = f", and from {seasons}" if settings.has_calendar else ""
+    reasons = []
+    if settings.working_days:
+        reasons.append(
+            f"The working days are {', '.join(settings.working_days)}, and a working day without a row counts as a holiday "
+            "(see working_days in the task's file)."
+        )
+    if settings.is_total:
+        reasons.append(
+            f"{settings.channels[0]} is a running total, so no forecast is below the last reading (see is_total in the task's file)."
+        )
     return [
+        *reasons,
         f"It forecasts {settings.channels[0]} {ahead} ahead from the last {window} of {listed(settings.channels)}{calendar} "
         "(use --window to change it).",
         f"It learns from a window every {hop} (use --hop to change it), and is tested on each client's latest ones.",

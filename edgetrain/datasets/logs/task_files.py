@@ -116,6 +116,7 @@ def model():
 
 def _format_settings(settings: Windows) -> str:
     """Return the assignment of `input_kind`, with remarks."""
+    seasons = "the month is an input" if settings.steps == "months" else "the hour and the weekday are inputs"
     remarks = {
         "rate": "samples in a second; logs with another rate are resampled",
         "length": f"samples, which is {settings.describe_samples(settings.length)}",
@@ -124,7 +125,9 @@ def _format_settings(settings: Windows) -> str:
         "slow_channels": "the seconds for which a reading stays valid",
         "label_at": 'or "mean", for the mean of a window\'s labels',
         "ahead": f"samples, which is {settings.describe_samples(settings.ahead)}",
-        "has_calendar": "the hour and the weekday are inputs, so times have to be dates",
+        "has_calendar": f"{seasons}, so times have to be dates",
+        "steps": f"a step is {settings.describe_samples(1)} in the calendar",
+        "is_total": "a running total, which falls only when it is reset",
         "has_short_dates": "times may be written as in 1949-01, 1990 Q1 or 20210101",
     }
     values = {

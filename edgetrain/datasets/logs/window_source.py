@@ -111,8 +111,10 @@ class LogSource(RecordingSource):
         if task.kind == "multilabel":
             raise UsageError(f"task {task.name} has several labels for a window: expected one class, or numbers")
         for name, samples in (("window", settings.length), ("hop", settings.hop), ("ahead", settings.ahead)):
-            if name in given and parse_length(given[name], name).count_samples(settings.rate) != samples:
+            if name in given and parse_length(given[name], name).count_samples(settings.calendar) != samples:
                 own = describe_duration(samples / settings.rate, "") if samples else "none"
+                if settings.steps and samples:
+                    own = settings.describe_samples(samples)
                 raise UsageError(
                     f"{option(name)} is {given[name]}, and task {task.name} has {own}. {advise_generating(task)}"
                 )

@@ -1,4 +1,4 @@
-"""Read the hour of the week from a log's dates, and sort its rows by them."""
+"""Read the local times and the seasons from a log's dates, and sort its rows by them."""
 
 from dataclasses import replace
 from typing import Final
@@ -6,39 +6,60 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.durations import SECONDS
+from edgetrain.common.text.durations import DAY, MONTH, SECONDS, WEEK
 from edgetrain.errors import DataFileInvalid
-from edgetrain.inputs.logs.spec import WEEK
+from edgetrain.inputs.logs.spec import Windows
+from edgetrain.inputs.logs.steps import MONTHS_IN_YEAR
 from edgetrain.inputs.logs.times import Notation
+from edgetrain.inputs.logs.timetable import place_times
 from edgetrain.inputs.tables.clocks import UNITS, UNIX_TIMES
 from edgetrain.inputs.tables.dates import START
 from edgetrain.inputs.tables.table import Table
 
 HOUR: Final = SECONDS["h"]
-#: The days from Monday to 1 January 1970.
-UNIX_WEEKDAY: Final = 3
+#: The Unix time at which local times are 0.
+UNIX_START: Final = 946_684_800
 
 
-def read_week_hours(table: Table, place: int, day_first: bool | None, *, alone: bool) -> Array:
-    """Return the hours since Monday began, on the clock that each row shows; for Unix times in UTC.
+def read_local_times(table: Table, place: int, day_first: bool | None, *, alone: bool) -> Array:
+    """Return the seconds since the year 2000 on the clock that each row shows; for Unix times in UTC, and for other numbers NaN.
 
     Raises:
-        DataFileInvalid: a time is no date.
+        DataFileInvalid: a text is no date, or the column has only other numbers.
     """
     if Notation.detect(table, place) != Notation():
-        seconds = Notation("date").read_seconds(replace(table, notes=[]), place, day_first, alone=alone)
-        return np.asarray((seconds + START.weekday() * SECONDS["d"]) % WEEK / HOUR)
+        return Notation("date").read_seconds(replace(table, notes=[]), place, day_first, alone=alone)
     numbers = table.numbers(place).values
     seconds = np.full(len(numbers), np.nan)
     for unit in UNITS:
         fits = (UNIX_TIMES[0] < numbers / unit) & (numbers / unit < UNIX_TIMES[1])
         seconds[fits] = numbers[fits] / unit
-    for row in np.flatnonzero(np.isnan(seconds) & ~np.isnan(numbers))[:1]:
+    if np.isnan(seconds).all():
+        _refuse_numbers(table, place, seconds)
+    return seconds - UNIX_START
+
+
+def read_seasons(table: Table, place: int, settings: Windows, *, alone: bool) -> Array:
+    """Return the calendar's channel: the hours since Monday began, or in steps of months the month, from 0 for January.
+
+    Raises:
+        DataFileInvalid: a time is no date.
+    """
+    local = read_local_times(table, place, settings.day_first, alone=alone)
+    if Notation.detect(table, place) == Notation():
+        _refuse_numbers(table, place, local)
+    if settings.steps == "months":
+        return np.asarray(place_times(settings.calendar, local) // MONTH % MONTHS_IN_YEAR)
+    return np.asarray((local + START.weekday() * DAY) % WEEK / HOUR)
+
+
+def _refuse_numbers(table: Table, place: int, seconds: Array) -> None:
+    """Raise `DataFileInvalid` for the first number of a column that gave no `seconds`."""
+    for row in np.flatnonzero(np.isnan(seconds) & ~np.isnan(table.numbers(place).values))[:1]:
         raise DataFileInvalid(
             f"{table.cell(row, place)}, and the forecast needs its hour and weekday: expected a date such as 2024-12-31 14:30, "
             "or a Unix time"
         )
-    return np.asarray((seconds + UNIX_WEEKDAY * SECONDS["d"]) % WEEK / HOUR)
 
 
 def sort_dated_rows(seconds: Array, rows: Array, step: float) -> Array:

@@ -12,9 +12,8 @@ from edgetrain.common.text.durations import SECONDS
 from edgetrain.inputs.logs.cutter import FASTER, GAPS, OTHER_RATE, Cut
 from edgetrain.inputs.logs.ordering import MAX_DELAY, RESTARTS
 from edgetrain.inputs.logs.spec import Windows
+from edgetrain.inputs.logs.timetable import NEAR
 
-#: The tolerance, in steps, within which a reading matches the time of a sample.
-NEAR: Final = 0.49
 #: A window has an outlier if its range is so many times that without this share of its lowest and of its highest samples.
 OUTLYING: Final = 100
 TRIMMED: Final = 0.05
@@ -22,6 +21,7 @@ TRIMMED: Final = 0.05
 NOT_LATER: Final = "Skipped rows that repeat a time or come late"
 WITHOUT_READING: Final = "Rows without a value of {}, which give no forecast"
 HELD: Final = "Windows in which a missing reading was replaced by the one before it"
+ABSENT_DAYS: Final = "Windows in which a day without a reading repeats the one before it (if nothing was sold or counted on it, add a row with 0)"
 SPARSE: Final = "Windows that lack half of their readings or more"
 OUTLIER: Final = (
     "Windows with a reading far from the others, which can spoil a forecast (if it marks a gap, leave it empty)"
@@ -100,6 +100,8 @@ class ForecastCutter:
 
     def adopt_readings(self, earlier: Self) -> None:
         """Continue with the readings that a cutter with other settings has of the same channels."""
+        if earlier._settings.working_days != self._settings.working_days:  # their times are on other axes
+            return
         known = dict(zip(earlier._settings.channels, earlier._histories, strict=False))
         for at, name in enumerate(self._settings.channels):
             self._histories[at] = known.get(name, self._histories[at])
@@ -174,6 +176,7 @@ class ForecastCutter:
         length = self._settings.length
         held = (ages >= NEAR).sum(1)
         self.counts[OUTLIER] += _count_with_outliers(self._histories[0].values[places])
-        self.counts[HELD] += int((held > 0).sum())
+        may_count_days = self._settings.calendar.size == 1 and self._settings.steps == "days"
+        self.counts[ABSENT_DAYS if may_count_days and not self._settings.is_total else HELD] += int((held > 0).sum())
         self.counts[SPARSE] += int((held >= length // 2).sum())
         self.counts[FASTER] += int((places[:, -1] - places[:, 0] > length * OTHER_RATE).sum())

@@ -122,20 +122,32 @@ class LogReader:
 
     def format_spans(self, cut: Cut) -> tuple[Span, ...]:
         """Return the times of each window as the log writes them."""
-        columns = [cut.starts, cut.ends]
-        if self._settings.is_forecast:
-            columns.append(cut.ends + self._settings.ahead / self._settings.rate)
-        return tuple(tuple(map(self.format_time, times)) for times in zip(*columns, strict=True))
+        settings = self._settings
+        dates = self._parser.dates
+        if dates is not None and settings.steps:
+            columns = [dates.format_times(cut.ends, steps) for steps in (1 - settings.length, 0)]
+        else:
+            columns = [[*map(self.format_time, times)] for times in (cut.starts, cut.ends)]
+        if dates is not None:
+            columns.append(dates.format_times(cut.ends, settings.ahead))
+        elif settings.is_forecast:
+            columns.append([*map(self.format_time, cut.ends + settings.ahead / settings.rate)])
+        return tuple(zip(*columns, strict=True))
 
     def list_notes(self) -> list[str]:
         """Return a sentence about each kind of irregularity so far."""
-        return [f"{remark}: {count:,}" for remark, count in sorted(self.counts.items())]
+        return describe_irregularities(self.counts)
 
     def _cut(self, table: Table, seconds: Array, values: Array) -> Cut:
         try:
             return self._cutter.feed(seconds, values)
         except DataFileInvalid as error:
             raise DataFileInvalid(f"{table.where}: {error}") from None
+
+
+def describe_irregularities(counts: Counter[str]) -> list[str]:
+    """Return a sentence about each kind of irregularity in a log."""
+    return [f"{remark}: {count:,}" for remark, count in sorted(counts.items())]
 
 
 def explain_no_window(where: str, settings: Windows, seconds: Array, counts: Counter[str], further: str = "") -> str:
@@ -149,6 +161,11 @@ def explain_no_window(where: str, settings: Windows, seconds: Array, counts: Cou
         return (
             f"{where} has no whole window, because {channel} has too few readings: expected one at least every {step:.3g} s "
             "(`slow_channels` in the task's file allows longer)"
+        )
+    if settings.steps == "months" or settings.working_days:
+        return (
+            f"{where} has no whole window (rows: {len(seconds):,}): expected {settings.describe_samples(settings.length)} "
+            f"in which no readings are more than {settings.describe_samples(settings.max_gap)} apart{further}"
         )
     steps = measure_steps(seconds[:BATCH_NUMBERS])
     pace = f", about {_describe_roughly(float(np.median(steps)))} apart" if len(steps) else ""

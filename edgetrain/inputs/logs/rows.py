@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import Final, cast
 
 import numpy as np
@@ -13,9 +14,12 @@ from edgetrain.common.text.durations import SECONDS, TimeUnit
 from edgetrain.common.text.numbers import Mark
 from edgetrain.common.text.option_words import option
 from edgetrain.errors import DataFileInvalid
-from edgetrain.inputs.logs.calendar import read_week_hours, sort_dated_rows
+from edgetrain.inputs.logs.calendar import read_local_times, read_seasons, sort_dated_rows
+from edgetrain.inputs.logs.forecast_dates import ForecastDates, choose_calendar
 from edgetrain.inputs.logs.ordering import MAX_DELAY
 from edgetrain.inputs.logs.sensors import OTHER_SENSOR, Sensors
+from edgetrain.inputs.logs.series import list_present
+from edgetrain.inputs.logs.series_search import MAX_SIMULTANEOUS, find_series_columns, select_largest_series
 from edgetrain.inputs.logs.short_dates import expand_short_dates
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.split_clocks import join_clock, list_clock_columns
@@ -29,8 +33,6 @@ from edgetrain.inputs.tables.values import for_gaps, read_numbers
 
 #: A whole log is sorted if more than this share of its clock's changes go back. Fewer are restarts, or late rows.
 UNSORTED: Final = 0.1
-#: A forecast's log has several series if more than this share of its readings differ from another at the same time.
-MAX_SIMULTANEOUS: Final = 0.2
 #: Models square a window's values in float32.
 MAX_VALUE: Final = 1e18
 #: No counter of 64 bits reaches it.
@@ -59,10 +61,14 @@ class RowParser:
         self._waiting: list[tuple[Array, Array]] = []
         #: Whether the times of a whole log are dates or Unix times.
         self.is_dated = False
+        #: The dates of a forecast whose steps follow a calendar.
+        self.dates: ForecastDates | None = None
 
     def continue_with(self, settings: Windows, counts: Counter[str]) -> None:
         """Parse further rows for other settings. The log keeps its clock, or the rate at which its rows were counted."""
         self._rate = (self._rate or self.settings.rate) if self._rows.total() else None
+        if self.settings.steps and not settings.steps:  # the unit was that of the positions
+            self._unit = None
         self.settings, self.counts, self._waiting = settings, counts, []
 
     @property
@@ -83,14 +89,14 @@ class RowParser:
             DataFileInvalid: a column is missing, or a time is invalid.
         """
         self._find_channels(table)
-        times = self._read_times(table, alone=False)
+        times = self.read_times(table, alone=False)
         by_sensor = [own[order_rows(times[own])] for own in self.sensors.group_rows(table).values()]
         ordered = by_sensor or [order_rows(times)]
         self._choose_unit(times[max(ordered, key=len)[:PIECE_CELLS]])
         seconds = times * SECONDS[self.unit]
         kept = [drop_strays(self.settings, seconds, own) for own in ordered]
         rows = _interleave_sensors(times, kept) if by_sensor else kept[0]
-        self.is_dated = (self._notation or Notation()).has_dates(times[rows])
+        self.is_dated = bool(self.settings.steps) or (self._notation or Notation()).has_dates(times[rows])
         step = 1 / self.settings.rate
         if self.settings.is_forecast and self.is_dated:
             misplaced = [find_misplaced(seconds, own, every, step) for own, every in zip(kept, ordered, strict=True)]
@@ -111,11 +117,13 @@ class RowParser:
             first, second = table.lines[rows[clashes[0] :][:2]]
             raise DataFileInvalid(
                 f"{table.where} has several values of {self.settings.channels[0]} for the same time, as in {table.unit}s {first} and "
-                f"{second}: expected one series in a file, with exact times; or, to train or evaluate, {option('client_column')}"
+                f"{second}: expected one series in a file, with exact times, or a column that names each row's series"
             )
 
     def convert_to_utc(self, seconds: Array) -> Array:
         """Return the log's seconds without its time zone, so that they can be compared with those of another log."""
+        if self.settings.steps:  # they are on the log's own clock
+            return seconds
         return seconds - (parse_zone((self._notation or Notation()).zone) or 0)
 
     def read_values(self, table: Table, rows: Array) -> Iterator[tuple[slice, Array]]:
@@ -135,7 +143,7 @@ class RowParser:
         """Return the seconds and the values of further rows. If it raises `DataFileInvalid`, none of the rows was taken."""
         table = self.spread_sensors(table)
         values = self._read_values(table, alone=True)
-        times = self._read_times(table, alone=True)
+        times = self.read_times(table, alone=True)
         self._waiting.append((times[~np.isnan(times)], values[~np.isnan(times)]))
         return self.release(is_last=False)
 
@@ -203,7 +211,7 @@ class RowParser:
             named = list_named_clocks(table, self.settings.channels)
             if len(named) == 1:
                 place = named[0]
-            elif self.settings.has_calendar:
+            elif self.settings.needs_dates:
                 place = table.place(usual, f"one with the dates, or {option('time_column')} with its name")
             elif self._rate is None:
                 place = table.place(usual, f"one with the times, or {option('rate')} with the rows in a second")
@@ -224,11 +232,11 @@ class RowParser:
             raise DataFileInvalid(f"{table.cell(row, places[channel])}: expected at most {MAX_VALUE:g}{for_gaps()}")
         if self.settings.has_calendar:
             table, clock = self._prepare_clock(table)
-            hours = read_week_hours(table, cast("int", clock), self.settings.day_first, alone=alone)
-            return np.column_stack([values, hours])
+            return np.column_stack([values, read_seasons(table, cast("int", clock), self.settings, alone=alone)])
         return values
 
-    def _read_times(self, table: Table, *, alone: bool) -> Array:
+    def read_times(self, table: Table, *, alone: bool) -> Array:
+        """Return the next rows' times in the log's `unit`, with NaN for missing ones. Raises `DataFileInvalid`."""
         settings = self.settings
         table, place = self._prepare_clock(table)
         if place is None:
@@ -240,9 +248,30 @@ class RowParser:
             self._unit = self._unit or find_named_unit(table.names[place])
         else:
             times, self._unit = notation.read_seconds(table, place, settings.day_first, alone=alone), "s"
+        seconds = self._follow_calendar(table, place, notation, times, alone=alone)
         self._notation = notation
         self.counts[WITHOUT_TIME] += int(np.isnan(times).sum())
-        return times
+        return seconds
+
+    def _follow_calendar(
+        self, table: Table, place: int, notation: Notation | None, times: Array, *, alone: bool
+    ) -> Array:
+        """Remember a forecast's dates. Return the `times`, or for a task with `steps` their positions, which are in seconds."""
+        settings = self.settings
+        if notation is None or (calendar := choose_calendar(settings, notation)) is None:
+            self.dates = None
+            return times
+        local = read_local_times(table, place, settings.day_first, alone=alone)
+        readings = read_channel(table, self._find_channels(table)[0], settings.decimal, alone=alone)
+        if self.dates is None or self.dates.calendar != calendar:
+            self.dates = ForecastDates(calendar, notation)
+        self._unit = "s"
+        return self.dates.add(settings, times, local, readings, self.counts)
+
+    def read_local_times(self, table: Table) -> Array:
+        """Return the local time of each row of a whole log with dates, or raise `DataFileInvalid`."""
+        table, place = self._prepare_clock(table)
+        return read_local_times(table, cast("int", place), self.settings.day_first, alone=False)
 
     def _number_rows(self, table: Table) -> Array:
         """Return the position of each further row in the log, or among the rows of its sensor."""
@@ -251,6 +280,26 @@ class RowParser:
             numbers[rows] = self._rows[sensor] + np.arange(len(rows))
             self._rows[sensor] += len(rows)
         return numbers
+
+
+def choose_series_columns(
+    settings: Windows, table: Table, rate: float | None = None, time_column: str | None = None
+) -> list[str]:
+    """Return the columns that divide a table into series: the task's, and for a forecast any further ones that it shows.
+
+    Raises:
+        DataFileInvalid: the clock is missing, or a time is invalid.
+    """
+    known = list_present(table, getattr(settings, "series_columns", ()))
+    if not settings.is_forecast or settings.sensors or not len(table):
+        return known
+    parser = RowParser(settings, Counter(), rate, time_column)
+    clock = parser.find_clock_columns(table)
+    taken = {*clock, *map(table.find, [*known, *settings.channels])} - {None}
+    if not clock or len(taken) == len(table.names):
+        return known
+    log = replace(select_largest_series(table, known), notes=[])
+    return [*known, *find_series_columns(log, parser.read_times(log, alone=False), taken, has_exact_times=True)]
 
 
 def _interleave_sensors(times: Array, by_sensor: Sequence[Array]) -> Array:

@@ -3,19 +3,21 @@
 import math
 import re
 from dataclasses import replace
+from datetime import date, timedelta
 from itertools import accumulate, pairwise
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Self
 
 from pydantic import Field, PositiveFloat, model_validator
 
 from edgetrain import limits
-from edgetrain.common.text.durations import SECONDS, TimeUnit, describe_duration
+from edgetrain.common.text.durations import DAY, SECONDS, WEEK, TimeUnit, describe_duration
 from edgetrain.common.text.figures import counted
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_groups import READING
-from edgetrain.contracts.assessment import LAST_VALUE
+from edgetrain.contracts.assessment import LAST_CHANGE, LAST_VALUE
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.inputs.base import InputKind, InputSettings
+from edgetrain.inputs.logs.steps import UNIT_SECONDS, WEEKDAYS, Calendar, StepUnit, Weekday
 from edgetrain.inputs.tables.spec import CSV, ENDINGS
 
 if TYPE_CHECKING:
@@ -33,7 +35,8 @@ SPLIT_CLOCKS: Final = "split_clocks"
 SHORT_DATES: Final = "short_dates"
 #: The plus sign between the columns of a clock. That in `Time (UTC+1)` belongs to one column's name.
 BETWEEN_COLUMNS: Final = re.compile(r"(?<!utc)(?<!gmt)\+", re.IGNORECASE)
-WEEK: Final = 7 * SECONDS["d"]
+#: The feature for `version=2`, and for the fields that need it.
+CALENDAR_FORECASTS: Final = "calendar_forecasts"
 
 
 class Windows(InputSettings):
@@ -55,7 +58,12 @@ class Windows(InputSettings):
         slow_channels: the seconds for which a reading stays valid, for each channel that is too slow to be interpolated.
         label_at: which of a window's numbers is its label: their mean, or the one at its end.
         ahead: for a forecast, the samples from a window's last one to the reading of the first channel that is its label.
-        has_calendar: whether a forecast's windows have a further, last channel with the hours since Monday began.
+        has_calendar: whether a forecast's windows have a further, last channel with the hours since Monday began, or in steps
+            of months with the month, from 0 for January.
+        version: with 2, which generated forecasts have, the model knows the seasons of a year, and owners measure all naive answers.
+        steps: with "days" or "months", a forecast's step is a whole number of these on the log's own clock. `rate` says how many.
+        working_days: the weekdays, such as "Mon", from one of which a forecast's step leads to the next. By default all.
+        is_total: whether a forecast's first channel is a running total, which falls only when it is reset.
         has_short_dates: whether the clock has periods such as `1949-01`, or digits such as `20210101`, which otherwise are numbers.
     """
 
@@ -81,6 +89,26 @@ class Windows(InputSettings):
     ahead: int = Field(default=0, ge=0, le=limits.MAX_WINDOW_SAMPLES, exclude_if=lambda ahead: not ahead)
     has_calendar: bool = Field(default=False, exclude_if=lambda has_calendar: not has_calendar)
     has_short_dates: bool = Field(default=False, exclude_if=lambda has_short_dates: not has_short_dates)
+    version: Literal[1, 2] = Field(default=1, exclude_if=lambda version: version == 1)
+    steps: StepUnit | None = Field(default=None, exclude_if=lambda steps: steps is None)
+    working_days: tuple[Weekday, ...] = Field(default=(), exclude_if=lambda days: not days)
+    is_total: bool = Field(default=False, exclude_if=lambda is_total: not is_total)
+
+    @model_validator(mode="after")
+    def _check_calendar(self) -> Self:
+        if self.version == 1 and (self.steps or self.working_days or self.is_total):
+            raise ValueError("steps, working_days and is_total need version=2: add that")
+        if self.version > 1 and not self.ahead:
+            raise ValueError("version is for forecasts: expected ahead, too")
+        if self.steps and not self.time_column:
+            raise ValueError("steps are for logs with dates: expected a time_column, too")
+        if self.steps and Calendar.from_rate(self.rate) != Calendar(self.rate, self.steps):
+            raise ValueError(
+                f"steps are {self.steps}: expected a rate of 1 / ({UNIT_SECONDS[self.steps]:.0f} * n) for a step of n {self.steps}"
+            )
+        if self.working_days and (self.steps != "days" or self.rate != 1 / DAY):
+            raise ValueError(f'working_days are for daily logs: expected steps="days" and rate=1 / {DAY}')
+        return self
 
     @model_validator(mode="after")
     def _check_fields(self) -> Self:
@@ -117,35 +145,80 @@ class Windows(InputSettings):
         """The samples from one prediction to the next."""
         return 1 if self.is_forecast else self.hop
 
+    @property
+    def calendar(self) -> Calendar:
+        """The steps from one sample to the next."""
+        return Calendar(self.rate, self.steps, tuple(sorted({*map(WEEKDAYS.index, self.working_days)})))
+
+    @property
+    def needs_dates(self) -> bool:
+        """Whether a log's times have to be dates or Unix times."""
+        return self.has_calendar or self.steps is not None
+
     def count_samples(self, season: float) -> int:
         """Return the samples in a season of so many seconds; 0 unless it has several, and fits into a window."""
-        samples = round(season * self.rate)
+        return self._fit_season(self.calendar.count_steps(season))
+
+    def count_year(self) -> int:
+        """Do the same as `count_samples` for a year."""
+        return self._fit_season(self.calendar.count_year())
+
+    def _fit_season(self, samples: int) -> int:
         return samples if 1 < samples <= self.length else 0
 
     def describe_samples(self, samples: int) -> str:
         """Return the time that samples take, or their rows if these have neither a clock nor a rate."""
         if self.time_column is None and self.rate == 1:
             return counted(samples, "row")
-        return describe_duration(samples / self.rate)
+        return self.calendar.describe(samples)
 
     def compute_naive_answers(self, x: "Array", /) -> "dict[str, Array]":
-        """Return each channel's last value; for a forecast that of the first, and its latest at the same time of a day and a week."""
+        """Return each channel's last value; for a forecast that of the first, its last change, and its latest in each season."""
         if not self.is_forecast:
             return {f"the column {name}": x[:, -1, at] for at, name in enumerate(self.channels)}
-        answers = {LAST_VALUE: x[:, -1, 0]}
-        for noun, season in (("day", SECONDS["d"]), ("week", WEEK)):
-            if samples := self.count_samples(season):
-                seasons = math.ceil(self.ahead / samples)
-                distance = f"a {noun}" if seasons == 1 else f"{seasons} {noun}s"
-                answers[f"the same time {distance} before"] = x[:, self.ahead - seasons * samples - 1, 0]
+        series = x[..., 0]
+        answers = {LAST_VALUE: series[:, -1]}
+        for distance, lag in self._list_seasonal_lags(has_year=True).items():
+            if not self.is_total:
+                answers[f"the same time {distance} before"] = series[:, -1 - lag]
+            elif lag + self.ahead < self.length:
+                answers[f"the change {distance} before"] = self._repeat_change(series, lag, self.ahead)
+        answers[LAST_CHANGE] = self._repeat_change(series, 0, min(self.ahead, self.length - 1))
         return answers
+
+    def name_summed_answers(self) -> list[str] | None:
+        """Return the naive answers of a forecast of version 1, which are all that its earlier clients know."""
+        if self.version > 1:
+            return None
+        return [LAST_VALUE, *(f"the same time {one} before" for one in self._list_seasonal_lags(has_year=False))]
+
+    def _list_seasonal_lags(self, *, has_year: bool) -> dict[str, int]:
+        """Return how far before a window's end the time that is forecast last recurred, by distances such as "a week"."""
+        seasons = {"day": self.count_samples(DAY), "week": self.count_samples(WEEK)}
+        if has_year:
+            seasons["year"] = self.count_year()
+        lags = {}
+        for noun, samples in seasons.items():
+            if samples:
+                count = math.ceil(self.ahead / samples)
+                lags[f"a {noun}" if count == 1 else f"{count} {noun}s"] = count * samples - self.ahead
+        return lags
+
+    def _repeat_change(self, series: "Array", lag: int, samples: int) -> "Array":
+        """Return the last values, continued at the pace of some samples that ended `lag` before them. A reset is no change."""
+        change = series[:, -1 - lag].astype(float) - series[:, -1 - lag - samples]
+        if self.is_total:
+            change = change.clip(min=0)
+        repeated: Array = series[:, -1] + change * (self.ahead / samples)
+        return repeated
 
     def estimate_times(self, x: "Array", /) -> list[float] | None:
         """Return the seconds from a forecast's first window to each. Only a calendar shows gaps, and only their part of a week."""
         if not self.is_forecast:
             return None
-        if not self.has_calendar or self.hop / self.rate >= WEEK:
-            return [at * self.hop / self.rate for at in range(len(x))]
+        if not self.has_calendar or self.hop / self.rate >= WEEK or 0 < len(self.working_days) <= self.hop:
+            days_per_step = len(WEEKDAYS) / len(self.working_days or WEEKDAYS)
+            return [at * self.hop / self.rate * days_per_step for at in range(len(x))]
         steps = ((later - earlier) * SECONDS["h"] % WEEK for earlier, later in pairwise(x[:, -1, -1].tolist()))
         return [*accumulate(steps, initial=0.0)]
 
@@ -155,6 +228,7 @@ class Windows(InputSettings):
             SEVERAL_SENSORS: self.joins_sensors,
             FORECASTS: self.is_forecast,
             LABEL_AT_END: self.label_at == "end",
+            CALENDAR_FORECASTS: self.version > 1,
             SPLIT_CLOCKS: not self.is_forecast and BETWEEN_COLUMNS.search(self.time_column or "") is not None,
             SHORT_DATES: self.has_short_dates,
         }
@@ -182,7 +256,8 @@ class Windows(InputSettings):
 
     def describe_meaning(self) -> dict[str, Any]:
         """Return the settings that give a window's numbers their meaning."""
-        return self.model_dump(mode="json", include={"channels", "rate", "length", "ahead", "has_calendar"})
+        fields = {"channels", "rate", "length", "ahead", "has_calendar", "steps", "working_days"}
+        return self.model_dump(mode="json", include=fields)
 
     def name_protected(self) -> str:
         """Return the noun for an example."""
@@ -220,8 +295,10 @@ class Windows(InputSettings):
     def make_example(self) -> dict[str, Any]:
         """Return one row of a log."""
         row: dict[str, Any] = dict.fromkeys(filter(None, (self.time_column, *self.channels)), 0)
-        if self.has_calendar and self.time_column:
-            row[self.time_column] = "2024-12-31 14:00"
+        if self.needs_dates and self.time_column:
+            # 30 December 2024 was a Monday.
+            weekday = min(self.calendar.working_days, key=lambda day: abs(day - 1), default=1)
+            row[self.time_column] = f"{date(2024, 12, 30) + timedelta(days=weekday)} 14:00"
         return row
 
     def convert_examples(self, stored: Self, x: "Array", /) -> "Array | None":
@@ -229,7 +306,11 @@ class Windows(InputSettings):
         places = {plain(name): at for at, name in enumerate(stored.channels)}
         if (stored.rate, stored.length) != (self.rate, self.length) or self._list_new_channels(stored):
             return None
-        if (stored.ahead, stored.has_calendar) != (self.ahead, self.has_calendar):
+        if (stored.ahead, stored.has_calendar, stored.working_days) != (
+            self.ahead,
+            self.has_calendar,
+            self.working_days,
+        ):
             return None
         chosen = [places[plain(name)] for name in self.channels]
         if self.has_calendar:
@@ -248,7 +329,7 @@ class Windows(InputSettings):
             f"needs the rate of a log that is not at {self.rate:g} Hz": not self.time_column
             and (old.time_column or old.rate != self.rate),
             f"needs readings at most {self.max_gap / self.rate:g} s apart": self.rate > self.max_gap * old.rate,
-            "needs times that are dates": self.has_calendar and not old.has_calendar,
+            "needs times that are dates": self.needs_dates and not old.needs_dates,
             "no longer reads digits such as 20210101 as dates": old.has_short_dates and not self.has_short_dates,
             f"no longer reads {listed(lost)} as a gap": lost,
         }
@@ -283,7 +364,7 @@ LOGS: Final = InputKind(
     media_types=("text/csv",),
     can_be_followed=True,
     has_summaries=True,
-    features=(SEVERAL_SENSORS, FORECASTS, LABEL_AT_END, SPLIT_CLOCKS, SHORT_DATES),
+    features=(SEVERAL_SENSORS, FORECASTS, CALENDAR_FORECASTS, LABEL_AT_END, SPLIT_CLOCKS, SHORT_DATES),
     noun="logs",
     reading_options=(*READING, "rate", "time_column"),
 )

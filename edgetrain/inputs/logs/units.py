@@ -4,24 +4,37 @@ import re
 from typing import Final, NamedTuple
 
 from edgetrain import limits
-from edgetrain.common.text.durations import SPELLINGS, TimeUnit, find_seconds, parse_duration, split_quantity
+from edgetrain.common.text.durations import (
+    DAY,
+    MONTH,
+    SPELLINGS,
+    TimeUnit,
+    find_months,
+    find_seconds,
+    parse_duration,
+    split_quantity,
+)
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.option_words import option
 from edgetrain.errors import UsageError
+from edgetrain.inputs.logs.steps import Calendar
 
 HERTZ: Final = {"": 1, "hz": 1, "khz": 1000}
 ROWS: Final = re.compile("(row|sample|step)s?")
 
 
 class Length(NamedTuple):
-    """A stretch of a log, either in `seconds` or in `rows`. The other is 0."""
+    """A stretch of a log, either in `seconds` or in `rows`. The other is 0. `months` are given as mean ones in `seconds`, too."""
 
     seconds: float = 0
     rows: int = 0
+    months: float = 0
 
-    def count_samples(self, rate: float) -> int:
-        """Return its samples at a rate."""
-        return self.rows or round(self.seconds * rate)
+    def count_samples(self, calendar: Calendar) -> int:
+        """Return its samples in a calendar. In steps below a day, months have whole days, so that the time of day stays."""
+        if self.months and calendar.rate * DAY > 1:
+            return calendar.count_steps(round(self.seconds / DAY) * DAY)
+        return self.rows or calendar.count_steps(self.seconds)
 
 
 def parse_length(given: object, name: str) -> Length:
@@ -29,10 +42,12 @@ def parse_length(given: object, name: str) -> Length:
     number, word = split_quantity(given)
     if ROWS.fullmatch(word) and number >= 1 and number == int(number):
         return Length(rows=int(number))
+    if months := find_months(given):
+        return Length(seconds=months * MONTH, months=months)
     try:
         return Length(seconds=parse_duration(given, option(name)))
     except UsageError as error:
-        raise UsageError(f"{error}; or whole rows, such as 30rows") from None
+        raise UsageError(f"{error}; or 1w, 1month, or whole rows, such as 30rows") from None
 
 
 def find_named_unit(name: str) -> TimeUnit | None:
@@ -49,7 +64,8 @@ def parse_rate(given: object) -> float | None:
     number, word = split_quantity(rows)
     rate = number * HERTZ.get(word, 0)
     if slash:
-        seconds = find_seconds(time if time.strip()[:1].isdigit() else f"1{time}")
+        period = time if time.strip()[:1].isdigit() else f"1{time}"
+        seconds = find_seconds(period) or MONTH * (find_months(period) or 0)
         rate = number / seconds if seconds and not word else 0
     if not 0 < rate <= limits.MAX_LOG_RATE:
         raise UsageError(

@@ -10,10 +10,12 @@ import numpy as np
 from keras import Input, Model, layers, ops
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.durations import SECONDS
+from edgetrain.common.text.durations import SECONDS, WEEK
 from edgetrain.federated.learners.linear.relative import MAX_CHANGE, compress_change, compute_forecast
-from edgetrain.inputs.logs.spec import WEEK, Windows
+from edgetrain.inputs.logs.spec import Windows
+from edgetrain.inputs.logs.steps import MONTHS_IN_YEAR
 from edgetrain.tasks.pretrained.motion import apply_fixed
+from edgetrain.tasks.pretrained.smoothing import MIN_DIVISOR, apply_filters, smooth_series
 
 #: The latest samples that are features one by one, in a window with whole days or weeks, and in any other.
 RECENT: Final = 12
@@ -24,39 +26,98 @@ MAX_SEASONS: Final = 8
 DEVIATION_SHARE: Final = 0.02
 #: Features that are not compressed are clipped at this many usual changes.
 MAX_PLAIN: Final = 9.0
-MIN_DIVISOR: Final = 1e-20
 #: By this factor, any negative reading in a window moves the bound at zero out of reach.
 UNBOUNDED: Final = 1e9
 #: The days that differ most from the day before: Monday, Saturday and Sunday.
 SPECIAL_DAYS: Final = [0, 5, 6]
+#: The days on each side of the same time a year before that are averaged.
+AROUND_YEAR: Final = 3
+#: A fall of a running total is at least this large.
+MIN_FALL: Final = 2.0**-40
+#: The size of the month's waves. The penalty of `Linear` then trusts them less than the other features.
+MONTH_WEIGHT: Final = 0.3
 
 
 def build_network(settings: Windows, *, non_negative: bool) -> Model:
-    """Return the model from a window to the first channel's later reading. Untrained, it repeats the last one."""
+    """Return the model from a window to the first channel's later reading.
+
+    Untrained, it repeats the last reading, or the last rise of a running total. In steps of a week or more, it smooths these.
+    """
     window = Input(settings.shape)
     channels = window[:, :, : len(settings.channels)]
+    if settings.is_total:
+        rises = _measure_rises(channels[:, :, :1], settings.ahead)
+        channels = ops.concatenate([rises, channels[:, :, 1:]], 2) if len(settings.channels) > 1 else rises
     last = channels[:, -1:]
     usual_change = _measure_usual_change(channels - last, min(settings.ahead, settings.length // 2))
     relative = (channels - last) / ops.maximum(usual_change, MIN_DIVISOR)
 
     filters = _Filters(settings)
-    series = layers.Flatten()(relative[:, :, :1])
-    lags = _apply_filters(series, filters.list_lags())
-    main = compress_change(_apply_filters(series, filters.list_main()), ops)
-    main = ops.concatenate([main, compress_change(ops.min(series, 1, keepdims=True), ops)], 1)
-    parts = [compress_change(lags, ops), ops.minimum(ops.maximum(lags, -MAX_PLAIN), MAX_PLAIN), main, ops.abs(main)]
+    if settings.calendar.has_long_steps:
+        smoothed = smooth_series(layers.Flatten()(channels[:, :, :1]), settings.ahead, settings.count_year())
+        last = ops.expand_dims(smoothed.forecast, 1)
+        usual_change = ops.expand_dims(smoothed.usual_change, 1)
+        main = smoothed.features
+        parts = [main]
+    else:
+        parts, main = _apply_lags(layers.Flatten()(relative[:, :, :1]), filters)
     if len(settings.channels) > 1:
         parts.append(compress_change(_filter_channels(relative[:, :, 1:], filters.list_for_others()), ops))
     if settings.has_calendar:
-        parts += _apply_calendar(layers.Flatten()(window[:, -1:, -1:]), main, settings.ahead / settings.rate)
+        season = layers.Flatten()(window[:, -1:, -1:])
+        parts += [_apply_month(season)] if settings.steps == "months" else _apply_calendar(season, main, settings)
 
-    features = layers.Concatenate()([layers.Flatten()(part) for part in parts])
+    features = layers.Concatenate()([layers.Flatten()(part) for part in parts]) if len(parts) > 1 else main
     output = layers.Dense(1, kernel_initializer="zeros", name="change")(features)
-    lowest = last - MAX_CHANGE * usual_change
-    if non_negative:
-        lowest = ops.maximum(lowest, UNBOUNDED * ops.minimum(ops.min(channels, 1, keepdims=True), 0.0))
+    if settings.is_total:
+        lowest = window[:, -1:, :1]
+        last = last + lowest
+    else:
+        lowest = last - MAX_CHANGE * usual_change
+        if non_negative:
+            lowest = ops.maximum(lowest, UNBOUNDED * ops.minimum(ops.min(channels, 1, keepdims=True), 0.0))
     forecast = compute_forecast(output, usual_change[:, 0, :1], last[:, 0, :1], lowest[:, 0, :1], ops)
     return Model(window, forecast, name="forecast")
+
+
+def _apply_lags(series: Any, filters: "_Filters") -> tuple[list[Any], Any]:
+    """Return the features of the series that is forecast, and the main ones among them."""
+    lags = apply_filters(series, filters.list_lags())
+    main = compress_change(apply_filters(series, filters.list_main()), ops)
+    main = ops.concatenate([main, compress_change(ops.min(series, 1, keepdims=True), ops)], 1)
+    parts = [compress_change(lags, ops), ops.minimum(ops.maximum(lags, -MAX_PLAIN), MAX_PLAIN), main, ops.abs(main)]
+    return parts, main
+
+
+def _measure_rises(total: Any, ahead: int) -> Any:
+    """Return for each sample of a running total [length, 1] how much it has risen over the horizon before it.
+
+    The step of a reset repeats the one before it. So does the step back from a single reading that was too low.
+    """
+    steps = total[:, 1:] - total[:, :-1]
+    falls = _mark_falls(steps)
+    recovers = _delay(falls) * (1.0 - _mark_falls(steps + _delay(steps)))
+    is_unknown = ops.maximum(falls, recovers)
+    known = steps * (1.0 - is_unknown)
+    once = known + is_unknown * _delay(known)
+    filled = known + is_unknown * _delay(once)
+
+    length = total.shape[1]
+    span = min(ahead, length // 2)
+    layer = layers.Conv2D(1, (span, 1), use_bias=False, trainable=False)
+    sums = apply_fixed(layer, layers.Reshape((length - 1, 1, 1))(filled), np.full((span, 1, 1, 1), ahead / span))
+    sums = layers.Reshape((length - span, 1))(sums)
+    return ops.concatenate([sums[:, :1] + 0.0 * total[:, :span], sums], 1)
+
+
+def _mark_falls(steps: Any) -> Any:
+    """Return 1 for each negative step, and 0 for the others."""
+    return ops.minimum(ops.maximum(-steps, 0.0), MIN_FALL) / MIN_FALL
+
+
+def _delay(samples: Any) -> Any:
+    """Return the sample before each of [length, 1], and 0 for the first."""
+    return ops.concatenate([0.0 * samples[:, :1], samples[:, :-1]], 1)
 
 
 def _measure_usual_change(channels: Any, distance: int) -> Any:
@@ -64,11 +125,6 @@ def _measure_usual_change(channels: Any, distance: int) -> Any:
     change = ops.mean(ops.abs(channels[:, distance:] - channels[:, :-distance]), 1, keepdims=True)
     deviation = ops.mean(ops.abs(channels - ops.mean(channels, 1, keepdims=True)), 1, keepdims=True)
     return change + DEVIATION_SHARE * deviation
-
-
-def _apply_filters(x: Any, filters: list[Array]) -> Any:
-    """Return the weighted sum of the last axis for each filter."""
-    return apply_fixed(layers.Dense(len(filters), use_bias=False, trainable=False), x, np.stack(filters, 1))
 
 
 def _filter_channels(x: Any, filters: list[Array]) -> Any:
@@ -83,6 +139,7 @@ class _Filters:
     def __init__(self, settings: Windows) -> None:
         self._length = settings.length
         self._ahead = settings.ahead
+        self._year = settings.count_year() if settings.version > 1 else 0
         self._season = settings.count_samples(SECONDS["d"]) or settings.count_samples(WEEK)
         #: The lags of the time that is forecast in earlier seasons, and those of them whose whole horizon is in the window.
         self._same_times: list[int] = []
@@ -124,6 +181,11 @@ class _Filters:
             change = average(*lags) - origin
             step = origin - average(*(lag + self._ahead + 1 for lag in lags))
             main += [change, step, change - step - average(1)]
+        if self._year:
+            lag = -self._ahead % self._year
+            around = average(*range(lag - AROUND_YEAR, lag + AROUND_YEAR + 1))
+            origin = average(*range(lag + self._ahead, lag + self._ahead + 2 * AROUND_YEAR + 1))
+            main += [average(lag), around, around - origin]
         return main
 
     def list_for_others(self) -> list[Array]:
@@ -132,13 +194,23 @@ class _Filters:
         return [*map(self._average, sorted(lags)), *(one for one in self._average_blocks(6) if one.max() < 1)]
 
 
-def _apply_calendar(week_hour: Any, main: Any, ahead: float) -> list[Any]:
-    """Return the hour and the weekday of the time that is `ahead` seconds later, and their products with the main features."""
+def _apply_calendar(week_hour: Any, main: Any, settings: Windows) -> list[Any]:
+    """Return the hour and the weekday of the time that is forecast, and their products with the main features."""
     knots = np.arange(7 * 24 + 1, dtype=np.float32)
     shares = ops.maximum(1.0 - ops.abs(week_hour - knots), 0.0)
+    ahead = settings.ahead / settings.rate
     days, hours = np.divmod((knots + ahead / SECONDS["h"]).round().astype(int), 24)
+    if settings.working_days:
+        days = np.array([settings.calendar.shift_weekday(int(knot) // 24 % 7, settings.ahead) for knot in knots])
     weekdays = np.eye(7)[days % 7].T
     waves = [wave(2 * np.pi * hours / period) for period in (24, 12) for wave in (np.sin, np.cos)]
-    alone = _apply_filters(shares, [*np.eye(24)[hours].T, *weekdays, *(day * one for day in weekdays for one in waves)])
-    factors = _apply_filters(shares, [*waves, *weekdays[SPECIAL_DAYS]])
+    alone = apply_filters(shares, [*np.eye(24)[hours].T, *weekdays, *(day * one for day in weekdays for one in waves)])
+    factors = apply_filters(shares, [*waves, *weekdays[SPECIAL_DAYS]])
     return [alone, ops.expand_dims(main, 2) * ops.expand_dims(factors, 1)]
+
+
+def _apply_month(month: Any) -> Any:
+    """Return two waves over the year for a month [1], which is 0 for January."""
+    knots = np.arange(MONTHS_IN_YEAR, dtype=np.float32)
+    shares = ops.maximum(1.0 - ops.abs(month - knots), 0.0)
+    return apply_filters(shares, [MONTH_WEIGHT * wave(2 * np.pi * knots / MONTHS_IN_YEAR) for wave in (np.sin, np.cos)])

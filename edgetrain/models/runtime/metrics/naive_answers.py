@@ -32,10 +32,13 @@ def join_naive_answers(parts: Sequence[Mapping[str, Array]]) -> dict[str, Array]
 
 
 def name_naive_forecasts(spec: TaskSpec) -> list[str]:
-    """Return the names of a forecast's naive answers; none for any other task."""
+    """Return the names of the naive answers in a forecast's tally; none for any other task."""
     if not is_forecast(spec):
         return []
-    shape = find_encoding_settings(spec).shape or spec.x.shape
+    settings = find_encoding_settings(spec)
+    if (names := settings.name_summed_answers()) is not None:
+        return names
+    shape = settings.shape or spec.x.shape
     return [*compute_naive_answers(spec, np.zeros((1, *shape), np.float32))]
 
 

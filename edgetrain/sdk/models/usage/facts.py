@@ -46,6 +46,7 @@ def collect_facts(spec: TaskSpec, files: ModelFiles) -> dict[str, Any]:
             "hop": settings.answer_hop,
             "ahead": settings.ahead,
             "has_calendar": settings.has_calendar,
+            **settings.model_dump(mode="json", include={"steps", "working_days"}),
         }
         facts["example"] = [interface.example]
     return facts

@@ -80,8 +80,13 @@ def _describe_input(spec: TaskSpec, facts: Facts) -> Iterator[str]:
             channels=_list(windows["channels"]),
             hop=windows["hop"],
         )
+        has_months = windows.get("steps") == "months"
+        if has_months:
+            yield wording.MONTHS
+        if "working_days" in windows:
+            yield wording.WORKING_DAYS.format(days=", ".join(windows["working_days"]))
         if windows["has_calendar"]:
-            yield wording.CALENDAR
+            yield wording.MONTH if has_months else wording.CALENDAR
         if windows["ahead"]:
             yield wording.FORECAST.format(**windows)
         yield wording.IRREGULAR_LOGS

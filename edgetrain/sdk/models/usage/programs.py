@@ -169,7 +169,8 @@ def encode(rows):
     if windows["has_calendar"]:
         for sample, row in zip(samples, rows):
             moment = read_moment(str(row[windows["time_column"]]))
-            sample.append(24 * moment.weekday() + moment.hour + moment.minute / 60 + moment.second / 3600)
+            hours = 24 * moment.weekday() + moment.hour + moment.minute / 60 + moment.second / 3600
+            sample.append(moment.month - 1 if windows.get("steps") == "months" else hours)
     starts = range(0, len(samples) - windows["length"] + 1, windows["hop"])
     return np.array([samples[start : start + windows["length"]] for start in starts], np.float32)
 

@@ -77,6 +77,9 @@ CALENDAR: Final = """
 A further, last channel has the hours since Monday 00:00 on the clock of the reading's time, from 0 to below 168. For a Unix time, that
 clock is UTC.
 """
+MONTHS: Final = "Those seconds are a mean: the readings are whole months of the calendar apart."
+MONTH: Final = "A further, last channel has the month of the reading's time, from 0 for January to 11."
+WORKING_DAYS: Final = "Only these days have readings: {days}. A holiday repeats the row before it."
 FORECAST: Final = "The answer is a forecast of the first channel, {ahead} readings after the window's last one."
 IRREGULAR_LOGS: Final = """
 The code takes rows that are in order, at this rate and without gaps. `predict` and `edgetrain.encode` also sort, resample and fill

@@ -1,0 +1,69 @@
+"""Read a forecast's dates in the steps of its calendar, and write the times of its answers as the log has them."""
+
+from collections import Counter
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.durations import TimeUnit
+from edgetrain.inputs.logs.calendar import UNIX_START
+from edgetrain.inputs.logs.spec import Windows
+from edgetrain.inputs.logs.steps import Calendar
+from edgetrain.inputs.logs.strays import STRAYS
+from edgetrain.inputs.logs.times import Notation
+from edgetrain.inputs.logs.timetable import Timetable, place_times, skips_holidays
+from edgetrain.inputs.tables.clocks import UNITS
+from edgetrain.inputs.tables.dates import choose_zone, parse_zone
+
+DAYS_OFF: Final = "Skipped rows on a weekday that is not among the task's working_days"
+UNIX_UNITS: Final[dict[float, TimeUnit]] = dict(zip(UNITS, ("s", "ms", "us", "ns"), strict=True))
+
+
+def choose_calendar(settings: Windows, notation: Notation | None) -> Calendar | None:
+    """Return the calendar for a log in this notation, or None if fixed seconds give the right times.
+
+    A forecast without `steps` is cut in fixed seconds. Its rate may still show that the time that is forecast follows a calendar.
+    """
+    if settings.steps is not None:
+        return settings.calendar
+    if not settings.is_forecast or notation is None or notation.form != "date":
+        return None
+    calendar = Calendar.from_rate(settings.rate)
+    return calendar if calendar.unit == "months" or (calendar.unit and notation.zone) else None
+
+
+class ForecastDates:
+    """The dates of one log."""
+
+    def __init__(self, calendar: Calendar, notation: Notation) -> None:
+        self.calendar = calendar
+        self._notation = notation
+        self._timetable = Timetable(calendar)
+        self._unix_unit: TimeUnit = "s"
+
+    def add(self, settings: Windows, times: Array, local: Array, readings: Array, counts: Counter[str]) -> Array:
+        """Remember rows with `times` in the log's notation, and return the seconds by which they are cut; NaN to skip one."""
+        offsets = np.zeros(len(times))
+        if self._notation.form != "number":
+            offsets = local - times + (parse_zone(self._notation.zone) or 0)
+        elif len(dated := np.flatnonzero(~np.isnan(local))):
+            factor = times[dated[0]] / (local[dated[0]] + UNIX_START)
+            self._unix_unit = UNIX_UNITS[min(UNITS, key=lambda unit: abs(unit - factor))]
+        seconds = times
+        if settings.steps is not None:
+            seconds = place_times(self.calendar, local)
+            counts[STRAYS] += int((np.isnan(local) & ~np.isnan(times)).sum())
+            counts[DAYS_OFF] += int((np.isnan(seconds) & ~np.isnan(local) & ~np.isnan(readings)).sum())
+        is_holiday = np.isnan(readings) & skips_holidays(self.calendar, settings.ahead)
+        self._timetable.add(np.where(is_holiday, np.nan, seconds), local, offsets)
+        return seconds
+
+    def format_times(self, ends: Array, steps: int) -> list[float | str]:
+        """Return the times that are some steps after the rows with the seconds `ends`. Each has the zone of its row."""
+        return [self._format(local, offset) for local, offset in self._timetable.find_times(ends, steps)]
+
+    def _format(self, local: float, offset: float) -> float | str:
+        if self._notation.form == "number":
+            return self._notation.format(local + UNIX_START, self._unix_unit)
+        return Notation("date", self._notation.zone and choose_zone([offset])).format(local, "s")

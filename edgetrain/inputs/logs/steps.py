@@ -1,0 +1,79 @@
+"""The steps of a log: fixed seconds, local days, working days or months (ADR 81)."""
+
+from dataclasses import dataclass
+from typing import Final, Literal, get_args
+
+from edgetrain.common.text.durations import DAY, MONTH, WEEK, describe_duration
+from edgetrain.common.text.figures import counted
+
+StepUnit = Literal["days", "months"]
+Weekday = Literal["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"]
+WEEKDAYS: Final[tuple[Weekday, ...]] = get_args(Weekday)
+UNIT_SECONDS: Final[dict[StepUnit, float]] = {"days": DAY, "months": MONTH}
+MONTHS_IN_YEAR: Final = 12
+#: A year of shorter steps than months has whole weeks, so that the same time a year before is on the same weekday.
+WEEKS_IN_YEAR: Final = 52
+#: The fraction by which a rate that was measured on months differs from that of mean months.
+MONTH_TOLERANCE: Final = 0.01
+EXACT: Final = 1e-9
+
+
+@dataclass(frozen=True)
+class Calendar:
+    """Steps at a `rate`. With a `unit`, each is a whole number of these on the log's own clock, whatever seconds that takes.
+
+    With `working_days`, which count from 0 for Monday, a step leads to the next of them.
+    """
+
+    rate: float
+    unit: StepUnit | None = None
+    working_days: tuple[int, ...] = ()
+
+    @classmethod
+    def from_rate(cls, rate: float) -> "Calendar":
+        """Return the calendar of dates at this rate: that of whole days or months if they fit, or else one without a unit."""
+        days = 1 / rate / DAY
+        if abs(round(days) / days - 1) < EXACT:
+            return cls(1 / (round(days) * DAY), "days")
+        months = 1 / rate / MONTH
+        if abs(round(months) / months - 1) < MONTH_TOLERANCE:
+            return cls(1 / (round(months) * MONTH), "months")
+        return cls(rate)
+
+    @property
+    def size(self) -> int:
+        """The days or months of a step; 0 without a unit."""
+        return 0 if self.unit is None else round(1 / self.rate / UNIT_SECONDS[self.unit])
+
+    @property
+    def has_long_steps(self) -> bool:
+        """Whether a step is a week or more in the calendar, so that a year is the only season."""
+        return self.unit == "months" or self.size >= len(WEEKDAYS)
+
+    def count_steps(self, seconds: float) -> int:
+        """Return the steps in a duration. Less than a week counts working days, and a week has only as many as there are."""
+        steps = seconds * self.rate
+        if self.working_days and seconds >= WEEK:
+            steps *= len(self.working_days) / len(WEEKDAYS)
+        return round(steps)
+
+    def count_year(self) -> int:
+        """Return the steps from a time to the same one a year later; 0 for months that do not divide a year."""
+        usual = Calendar.from_rate(self.rate)
+        if usual.unit != "months":
+            return self.count_steps(WEEKS_IN_YEAR * WEEK)
+        return 0 if MONTHS_IN_YEAR % usual.size else MONTHS_IN_YEAR // usual.size
+
+    def shift_weekday(self, weekday: int, steps: int) -> int:
+        """Return the working day that is some steps after a weekday, or after the last working day before it."""
+        passed = sum(day <= weekday for day in self.working_days)
+        return self.working_days[(passed - 1 + steps) % len(self.working_days)]
+
+    def describe(self, steps: int) -> str:
+        """Return the time that steps take, such as `15 min`, `3 months` or `1 working day`."""
+        if self.working_days:
+            return counted(steps, "working day")
+        if self.unit != "months":
+            return describe_duration(steps / self.rate)
+        years, months = divmod(steps * self.size, MONTHS_IN_YEAR)
+        return counted(steps * self.size, "month") if months else counted(years, "year")

@@ -1,0 +1,145 @@
+"""Place a log's dates on an axis on which the steps of a calendar are equally long, and find the dates that forecasts are for.
+
+Local times are seconds since the year 2000 on the clock that a row shows. Positions are seconds on that even axis.
+"""
+
+from calendar import monthrange
+from collections.abc import Callable, Sequence
+from datetime import MAXYEAR, MINYEAR, date, timedelta
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.durations import DAY, MONTH
+from edgetrain.inputs.logs.steps import MONTHS_IN_YEAR, WEEKDAYS, Calendar
+from edgetrain.inputs.tables.dates import START
+
+#: The tolerance, in steps, within which a reading matches the time of a sample.
+NEAR: Final = 0.49
+#: So many working days in a row may be holidays.
+MAX_HOLIDAYS: Final = 7
+#: The earlier steps that show on which day of its month a row is due.
+SHOWN_STEPS: Final = 12
+#: The rows of earlier pieces of a log that are remembered.
+REMEMBERED_ROWS: Final = 8192
+FRIDAY: Final = 4
+
+
+def place_times(calendar: Calendar, local: Array) -> Array:
+    """Return the positions of local times; NaN for a missing one, and for one on a day off."""
+    is_known = ~np.isnan(local)
+    days, seconds = np.divmod(np.where(is_known, local, 0), DAY)
+    if calendar.unit == "months":
+        first = np.datetime64(START, "D")
+        dates = first + days.astype(np.int64)
+        months = dates.astype("M8[M]")
+        passed = (dates - months).astype(np.int64) + seconds / DAY
+        lengths = ((months + 1).astype("M8[D]") - months).astype(np.int64)
+        positions = ((months - first.astype("M8[M]")).astype(np.int64) + passed / lengths) * MONTH
+    elif calendar.working_days:
+        weeks, weekdays = np.divmod(days.astype(np.int64) + START.weekday(), len(WEEKDAYS))
+        ranks = np.full(len(WEEKDAYS), np.nan)
+        ranks[[*calendar.working_days]] = range(len(calendar.working_days))
+        positions = (weeks * len(calendar.working_days) + ranks[weekdays]) * DAY + seconds
+    else:
+        positions = local
+    return np.where(is_known, positions, np.nan)
+
+
+def skips_holidays(calendar: Calendar, ahead: int) -> bool:
+    """Return whether a forecast for an absent day is for the next row instead. Further ahead, that has a forecast of its own."""
+    return bool(calendar.working_days) and ahead == 1
+
+
+def find_rows(positions: Array, wanted: Array, step: float, *, or_later: bool = False) -> Array:
+    """Return for each wanted position the nearest of the rising `positions`, or -1 if none is `NEAR`.
+
+    With `or_later`, it is then the first one after some holidays.
+    """
+    if not len(positions):
+        return np.full(len(wanted), -1)
+    after = np.minimum(np.searchsorted(positions, wanted, side="right"), len(positions) - 1)
+    before = np.maximum(np.searchsorted(positions, wanted, side="right") - 1, 0)
+    nearest = np.where(positions[after] - wanted < wanted - positions[before], after, before)
+    delays = (positions[after] - wanted) / step
+    later = np.where(or_later & (delays > 0) & (delays < MAX_HOLIDAYS + NEAR), after, -1)
+    return np.where(np.abs(positions[nearest] - wanted) < NEAR * step, nearest, later)
+
+
+class Timetable:
+    """The recent rows of a log. A time for which it has a row is that of the row, so that the two can be joined."""
+
+    def __init__(self, calendar: Calendar) -> None:
+        self.calendar = calendar
+        #: For each row, in the order of arrival: the seconds by which it is cut, its local time, and its offset from UTC.
+        self._arrived: Array = np.empty((0, 3))
+        self._seconds, self._local, self._offsets = self._arrived.T
+        self._positions: Array = np.empty(0)
+
+    def add(self, seconds: Array, local: Array, offsets: Array) -> None:
+        """Remember rows. Those whose `seconds` are NaN are ignored."""
+        rows = np.column_stack([seconds, local, offsets])[~np.isnan(seconds)]
+        self._arrived = np.concatenate([self._arrived[-REMEMBERED_ROWS:], rows])
+        firsts = np.unique(self._arrived[:, 0], return_index=True)[1]
+        self._seconds, self._local, self._offsets = self._arrived[firsts].T
+        self._positions = place_times(self.calendar, self._local)
+
+    def find_times(self, ends: Array, steps: int) -> list[tuple[float, float]]:
+        """Return the local time and the offset from UTC that are some steps after the rows with the seconds `ends`."""
+        step = 1 / self.calendar.rate
+        rows = find_rows(self._seconds, ends, np.inf)
+        wanted = self._positions[rows] + steps * step
+        found = find_rows(self._positions, wanted, step, or_later=skips_holidays(self.calendar, steps))
+        return [
+            (self._shift(row, steps), self._offsets[row]) if other < 0 else (self._local[other], self._offsets[other])
+            for row, other in zip(rows.tolist(), found.tolist(), strict=True)
+        ]
+
+    def _shift(self, row: int, steps: int) -> float:
+        """Return the local time that is some steps after a row, at the same time of day."""
+        calendar = self.calendar
+        days, seconds = divmod(float(self._local[row]), DAY)
+        if calendar.unit == "months":
+            step = 1 / calendar.rate
+            shown = find_rows(self._positions, self._positions[row] - np.arange(SHOWN_STEPS) * step, step)
+            dates = [START.date() + timedelta(days=local // DAY) for local in self._local[shown[shown >= 0]].tolist()]
+            days = (_add_months(dates, steps * calendar.size) - START.date()).days
+        elif calendar.working_days:
+            weeks, rank = divmod(int(self._positions[row] // DAY) + steps, len(calendar.working_days))
+            days = weeks * len(WEEKDAYS) + calendar.working_days[rank] - START.weekday()
+        else:
+            days += steps * calendar.size
+        return days * DAY + seconds
+
+
+def _add_months(dates: Sequence[date], months: int) -> date:
+    """Return the date some months after the first of the `dates`, on the day of the month that most of them keep."""
+    latest = dates[0]
+    # 28 February may stand for the 30th of each month.
+    usual = max(one.day for one in dates) if latest.day == _find_last_day(latest.year, latest.month) else latest.day
+
+    def find_usual_day(year: int, month: int) -> int:
+        return min(usual, _find_last_day(year, month))
+
+    def count_fits(rule: Callable[[int, int], int]) -> int:
+        return sum(rule(one.year, one.month) == one.day for one in dates)
+
+    rule = max(find_usual_day, _find_last_day, _find_last_weekday, _find_first_weekday, key=count_fits)
+    year, month = divmod(latest.year * MONTHS_IN_YEAR + latest.month - 1 + months, MONTHS_IN_YEAR)
+    year = min(max(year, MINYEAR), MAXYEAR)
+    return date(year, month + 1, rule(year, month + 1))
+
+
+def _find_last_day(year: int, month: int) -> int:
+    return monthrange(year, month)[1]
+
+
+def _find_last_weekday(year: int, month: int) -> int:
+    last = _find_last_day(year, month)
+    return last - max(0, date(year, month, last).weekday() - FRIDAY)
+
+
+def _find_first_weekday(year: int, month: int) -> int:
+    weekday = date(year, month, 1).weekday()
+    return 1 if weekday <= FRIDAY else 1 + len(WEEKDAYS) - weekday

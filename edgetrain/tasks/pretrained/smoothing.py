@@ -1,0 +1,178 @@
+"""Forecast weeks, months or years by exponential smoothing within one window (ADR 81).
+
+Such logs are too short to learn a season and a trend from many features. So a layer only corrects this forecast, from a few.
+"""
+
+from typing import Any, Final, NamedTuple
+
+import numpy as np
+from keras import layers, ops
+
+from edgetrain.common.array_types import Array
+from edgetrain.federated.learners.linear.relative import compress_change
+from edgetrain.tasks.pretrained.motion import apply_fixed
+
+MIN_DIVISOR: Final = 1e-20
+#: The share of its weight that a sample keeps with each step of its age: in the level, and in a quicker and a slower one.
+LEVEL_DECAY: Final = 0.5
+OTHER_LEVEL_DECAYS: Final = (0.0, 0.85)
+#: The same for the slope and for a quicker one, and with each year for the season.
+SLOPE_DECAY: Final = 0.9
+QUICK_SLOPE_DECAY: Final = 0.5
+SEASON_DECAY: Final = 0.8
+#: The share of the slope that the forecast continues. The layer learns how much more of it holds.
+DAMPING: Final = 0.5
+#: A season is a factor if the lowest reading is above this share of the window's range. From a further share below, it is added.
+POSITIVE: Final = 0.03
+TRANSITION: Final = 0.01
+#: A series is moved so many ranges above zero to make the factors of its season as good as additive.
+FAR: Final = 10.0
+MIN_FACTOR: Final = 0.05
+#: The least usual change as a share of the range, because a series may repeat exactly.
+MIN_CHANGE: Final = 1e-3
+
+
+class Smoothed(NamedTuple):
+    """A `forecast` [n, 1], the `usual_change` [n, 1] of its series without the season, and `features` in that unit."""
+
+    forecast: Any
+    usual_change: Any
+    features: Any
+
+
+def apply_filters(x: Any, filters: list[Array]) -> Any:
+    """Return the weighted sum of the last axis for each filter."""
+    return apply_fixed(layers.Dense(len(filters), use_bias=False, trainable=False), x, np.stack(filters, 1))
+
+
+def smooth_series(series: Any, ahead: int, year: int) -> Smoothed:
+    """Return the forecast for series [n, length]. `year` is the samples of a year, or 0 if none fits into a window."""
+    length = series.shape[1]
+    last = series[:, -1:]
+    lowest = ops.min(series, 1, keepdims=True)
+    extent = ops.max(series, 1, keepdims=True) - lowest
+    divisor = ops.maximum(extent, MIN_DIVISOR)
+    floor = _choose_floor(lowest, divisor)
+    positive = (series - lowest) / divisor + floor
+
+    has_season = 0 < 2 * year <= length
+    year_before = length - 1 - (-ahead % year if year else 0)
+    adjusted = positive
+    factor: Any = 1.0
+    if has_season:
+        factors, residuals = _measure_season(positive, floor, year)
+        adjusted = positive / factors
+        factor = factors[:, year_before : year_before + 1]
+
+    slope = _weigh_slope(length, SLOPE_DECAY)
+    level_filter = _weigh_level(length, LEVEL_DECAY, slope, ahead)
+    level = apply_filters(adjusted, [level_filter])
+    others = [_weigh_level(length, decay, slope, ahead) - level_filter for decay in OTHER_LEVEL_DECAYS]
+    slopes = [ahead * slope, ahead * (_weigh_slope(length, QUICK_SLOPE_DECAY) - slope)]
+    differences = [apply_filters(adjusted, [*others, *slopes]) * factor]
+    forecast = level * factor
+    if year:
+        to_year_before = positive[:, year_before : year_before + 1] - forecast
+        differences.append(to_year_before)
+    if has_season:
+        differences += [level * (1.0 - factor), level * residuals[:, year_before : year_before + 1]]
+        forecast = forecast + _weigh_year_before(positive, factors, ahead, year) * to_year_before
+
+    distance = min(ahead, length // 2)
+    change = ops.mean(ops.abs(adjusted[:, distance:] - adjusted[:, :-distance]), 1, keepdims=True)
+    usual_change = change / ops.mean(adjusted, 1, keepdims=True) * ops.maximum(level, floor) * factor + MIN_CHANGE
+    return Smoothed(
+        last + (forecast - positive[:, -1:]) * extent,
+        usual_change * extent,
+        compress_change(ops.concatenate(differences, 1) / usual_change, ops),
+    )
+
+
+def _choose_floor(lowest: Any, extent: Any) -> Any:
+    """Return how many ranges above zero a window's lowest reading is placed: where it is, unless that is near zero or `FAR`."""
+    own = ops.minimum(ops.maximum(lowest, 0.0), FAR * extent) / extent
+    is_additive = ops.minimum(ops.maximum((POSITIVE - own) / TRANSITION, 0.0), 1.0)
+    return own + is_additive * (FAR - own)
+
+
+def _measure_season(positive: Any, floor: Any, year: int) -> tuple[Any, Any]:
+    """Return the season's factor at each sample, and the share of the trend that it leaves unexplained there.
+
+    Factors that noise could explain shrink towards 1.
+    """
+    length = positive.shape[1]
+    trend = ops.maximum(apply_filters(positive, [*_weigh_trend(length, year)]), floor)
+    shares = positive / trend - 1.0
+    season = apply_filters(shares, [*_weigh_season(length, year)])
+    residuals = shares - season
+    noise = _measure_mean_square(residuals) / (length / year - 1)
+    signal = ops.maximum(_measure_mean_square(season), MIN_DIVISOR)
+    trust = ops.maximum(signal - noise, 0.0) / signal
+    return ops.maximum(1.0 + trust * season, MIN_FACTOR), residuals
+
+
+def _weigh_year_before(positive: Any, factors: Any, ahead: int, year: int) -> Any:
+    """Return the share of the reading a year before in the forecast. It and smoothing count inversely to their errors in the last year."""
+    length = positive.shape[1]
+    distance = min(ahead, length - year)
+    filters = np.zeros((year, length))
+    for row, known in enumerate(range(length - year - distance + 1, length - distance + 1)):
+        weights = _decay(known, LEVEL_DECAY)
+        filters[row, :known] = weights / weights.sum()
+    recent = positive[:, -year:]
+    smoothed = apply_filters(positive / factors, [*filters]) * factors[:, -year:]
+    # The factors were fitted to these readings, and so flatter smoothing.
+    flattery = (length + year) / (length - year)
+    of_smoothing = flattery * _measure_mean_square(recent - smoothed)
+    of_year_before = _measure_mean_square(recent - positive[:, -2 * year : -year])
+    return of_smoothing / ops.maximum(of_smoothing + of_year_before, MIN_DIVISOR)
+
+
+def _measure_mean_square(x: Any) -> Any:
+    return ops.mean(x * x, 1, keepdims=True)
+
+
+def _weigh_trend(length: int, year: int) -> Array:
+    """Return a filter for each sample: the mean of the year around it, which is continued in a straight line at both ends."""
+    half = year // 2
+    mean = np.ones(2 * half + 1) / year
+    if year % 2 == 0:
+        mean[[0, -1]] /= 2
+    filters = np.zeros((length, length))
+    first = half
+    last = length - 1 - half
+    for at in range(first, last + 1):
+        filters[at, at - half : at + half + 1] = mean
+    reach = min(year, last - first)
+    for distance in range(1, half + 1):
+        filters[first - distance] = filters[first] + distance / reach * (filters[first] - filters[first + reach])
+        filters[last + distance] = filters[last] + distance / reach * (filters[last] - filters[last - reach])
+    return filters
+
+
+def _weigh_season(length: int, year: int) -> Array:
+    """Return a filter for each sample: the mean at its time of the year, minus the mean of all times."""
+    samples = np.arange(length)
+    weights = (samples % year == np.arange(year)[:, None]) * _decay(length, SEASON_DECAY)[-1 - (samples[::-1] // year)]
+    weights /= weights.sum(1, keepdims=True)
+    return np.asarray((weights - weights.mean(0))[samples % year])
+
+
+def _weigh_level(length: int, decay: float, slope: Array, ahead: int) -> Array:
+    """Return the filter for a weighted mean, which a share of the `slope` carries to the time that is forecast."""
+    weights = _decay(length, decay)
+    weights /= weights.sum()
+    age = (weights * np.arange(length)[::-1]).sum()
+    return np.asarray(weights + DAMPING * (age + ahead) * slope)
+
+
+def _weigh_slope(length: int, decay: float) -> Array:
+    """Return the filter for the slope of a weighted regression on time."""
+    weights = _decay(length, decay)
+    times = np.arange(length) - (weights * np.arange(length)).sum() / weights.sum()
+    return np.asarray(weights * times / (weights * times * times).sum())
+
+
+def _decay(length: int, share: float) -> Array:
+    """Return weights that end with 1, and of which each is a share of the next. Unlike powers, products have the same bits everywhere."""
+    return np.cumprod([1.0, *[share] * (length - 1)])[::-1].copy()
