@@ -47,6 +47,18 @@ def expect_forecasts(meter, length=12, ahead=2):
     return expected
 
 
+def make_long_table(hours):
+    """Return two meters' rows in the order of their times, and each one's name with each result of `expect_forecasts`."""
+    meters = {7: make_meter(hours), 12: make_meter(hours, seed=1, level=100)}
+    table = pd.concat(meter.assign(meter=name) for name, meter in meters.items()).sort_values("time", kind="stable")
+    return table, [(str(name), one) for name, meter in meters.items() for one in expect_forecasts(meter)]
+
+
+def list_named_forecasts(documents):
+    """Return the series of each answer of the API or a device, with its result of `list_forecasts`."""
+    return [*zip((one["series"] for one in documents), list_forecasts(documents), strict=True)]
+
+
 def list_forecasts(documents):
     """Return the same from the answers of the API or a device."""
     return [(one["start"], one["end"], one["at"], one["values"]["kwh"]) for one in documents]

@@ -42,13 +42,13 @@ class ForecastSource(LogSource):
         """Keep the test on each client's latest period."""
 
     def _cut_logs(self, remarks: Remarks) -> Iterator[WindowBatch]:
-        """Yield all windows. Logs without dates are placed in time one after the other."""
+        """Yield all windows. Logs without dates are placed in time one after the other, unless they are a long table's."""
         settings = self._settings
         spool = Spool()
         cut = Counter[str]()
         lack = ""
         self.origins = {"train": [], "test": []}
-        for (client, person), logs in self._read_logs(remarks).items():
+        for (client, person, series), logs in self._read_logs(remarks).items():
             for log in _join_logs(client, logs, remarks):
                 counts = Counter[str]()
                 before = cut[client]
@@ -56,7 +56,9 @@ class ForecastSource(LogSource):
                 self._check_size(client, rows // settings.hop + (before if self.has_owners else cut.total()))
                 for windows, labels, ends in cut_examples(settings, log.series, counts):
                     x, y = checked_examples(self._task, f"client {client}", windows, labels)
-                    times = ends if log.is_dated else (cut[client] + np.arange(len(x))) * settings.hop / settings.rate
+                    times = ends
+                    if not log.is_dated and series is None:
+                        times = (cut[client] + np.arange(len(x))) * settings.hop / settings.rate
                     cut[client] += len(x)
                     yield WindowBatch(client, person, log.file, spool.put(x), y, times=times)
                 if cut[client] == before:
@@ -74,14 +76,14 @@ class ForecastSource(LogSource):
         further = f", and a reading {horizon} later; or a task with a shorter window"
         return explain_no_window(log.where, self._settings, log.series.seconds, counts, further)
 
-    def _read_logs(self, remarks: Remarks) -> dict[tuple[str, int], list[_Log]]:
-        """Return the logs of each client and person."""
+    def _read_logs(self, remarks: Remarks) -> dict[tuple[str, int, str | None], list[_Log]]:
+        """Return the logs of each client, person and series."""
         tables = self._tables
-        logs = defaultdict[tuple[str, int], list[_Log]](list)
+        logs = defaultdict[tuple[str, int, str | None], list[_Log]](list)
         first_files: dict[str, str] = {}
         for owner, table in tables.read(self._form.adapt_reading(tables.options.reading), remarks):
             counts = Counter[str]()
-            for client, person, log in self._split_logs(owner, table):
+            for client, person, part, log in self._split_series(owner, table):
                 parser = RowParser(self._settings, counts, self._rate, self._time_column)
                 seconds, rows = parser.order_whole(log)
                 self._note_unused(log, parser, ())
@@ -89,8 +91,10 @@ class ForecastSource(LogSource):
                     values = np.concatenate([piece for _, piece in parser.read_values(log, rows)])
                     series = Series(parser.convert_to_utc(seconds), values)
                     name = table.name if client == owner else client
+                    if part is not None:
+                        name += f" ({part})"
                     origin = tables.find_origin(table)
-                    logs[client, person].append(
+                    logs[client, person, part].append(
                         _Log(series, log.where, name, origin, tables.last_file, parser.is_dated)
                     )
             self._add_remarks(table, counts, first_files, remarks)

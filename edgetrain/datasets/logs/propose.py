@@ -25,6 +25,7 @@ from edgetrain.datasets.logs.lengths import (
 )
 from edgetrain.datasets.logs.opening import open_new_logs
 from edgetrain.datasets.logs.sensors import parse_sensors
+from edgetrain.datasets.logs.series import survey_series, survey_zones
 from edgetrain.datasets.logs.series_survey import survey_calendar, survey_total
 from edgetrain.datasets.logs.survey import (
     Clock,
@@ -71,6 +72,9 @@ def propose_task(request: TaskRequest) -> Proposal:
     model = request.model or LINEAR
     _check_options(request, model, public)
     tables = None if request.folder is None else open_new_logs(request.folder)
+    about_series = []
+    if tables is not None:
+        about_series = survey_series(tables, options.time_column, is_forecast=options.ahead is not None)
     clock = _find_clock(tables, options, is_public=public is not None)
     calendar = Calendar(clock.rate)
     if options.ahead is not None:
@@ -85,12 +89,14 @@ def propose_task(request: TaskRequest) -> Proposal:
         [survey.label, *survey.declared, *(public.bounds if public else list_texts(options.keep_column))],
     )
     sensors = Sensors(parse_sensors(options.sensors) or ()) if tables is None else tables.sensors
-    cutting = _choose_cutting(options, clock, calendar, survey, len(channels), origin)
+    cutting = _choose_cutting(options, clock, calendar, survey, len(channels), origin, tables)
+    cutting["series_columns"] = () if tables is None else tables.series_columns
     settings = _make_settings(clock, channels, survey, sensors, cutting)
     if tables is not None and settings.is_forecast:
         check_first_series(tables, settings)
         if public is None:
             settings = settings.model_copy(update={"is_total": survey_total(tables, settings)})
+            settings = settings.model_copy(update={"zones": survey_zones(tables, settings)})
     elif tables is not None and public is None:
         settings = settings.model_copy(update={"slow_channels": find_slow_channels(tables, settings)})
     if tables is not None and options.label_column is None:
@@ -98,7 +104,7 @@ def propose_task(request: TaskRequest) -> Proposal:
 
     label, content, *others = explain_settings(survey, can_learn=public is None, can_keep=public is None)
     others += [f"The column {name} is left out, because {reason}." for name, reason in left_out.items()]
-    others += _explain_clock(settings)
+    others += [*about_series, *_explain_clock(settings)]
     if settings.is_forecast:
         bounds = None if public is None else public.find_bounds(survey.label)
         source = write_forecast_task(settings, origin, non_negative=(bounds or survey.numbers).low >= 0)
@@ -195,12 +201,13 @@ def _survey_columns(logs: Logs | None, request: TaskRequest, public: PublicValue
 
 
 def _hide_clock(logs: Logs, clock: Clock) -> Logs:
-    """Return the same logs, in which a survey ignores the clock and the sensors' names."""
+    """Return the same logs, in which a survey ignores the clock and the names of sensors and series."""
     ignored = [*logs.options.ignored]
     if clock.column is not None:
         ignored.extend(clock.parts or [clock.column])
     if logs.sensors.names:
         ignored.append(logs.sensors.column)
+    ignored.extend(name for name in logs.series_columns if name != logs.options.client_column)
     hidden = copy(logs)
     hidden.options = replace(logs.options, ignored=tuple(ignored))
     return hidden
@@ -229,7 +236,13 @@ def _show_word(logs: Logs | None, column: str) -> str:
 
 
 def _choose_cutting(
-    options: DataOptions, clock: Clock, calendar: Calendar, survey: TableSurvey, channels: int, origin: TaskOrigin
+    options: DataOptions,
+    clock: Clock,
+    calendar: Calendar,
+    survey: TableSurvey,
+    channels: int,
+    origin: TaskOrigin,
+    logs: Logs | None,
 ) -> dict[str, Any]:
     """Return the fields of `Windows` that say where windows and their labels lie."""
     if options.ahead is None:
@@ -242,7 +255,8 @@ def _choose_cutting(
     elif not knows_rows:
         length = choose_forecast_window(ahead, calendar)
     else:
-        length = choose_forecast_window(ahead, calendar, survey.rows / (1 if survey.is_divided else survey.clients))
+        series = (1 if survey.is_divided else survey.clients) * (1 if logs is None else logs.series_per_client)
+        length = choose_forecast_window(ahead, calendar, survey.rows / series)
     if options.hop is not None:
         hop = count_hop(options.hop, calendar)
     else:

@@ -1,4 +1,4 @@
-"""Find the series in the logs from which a task is generated."""
+"""Find the series and the time zones of the logs from which a task is generated."""
 
 from collections.abc import Collection
 from dataclasses import replace
@@ -10,10 +10,13 @@ from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.clock_finder import find_log_clock
 from edgetrain.datasets.logs.files import Logs
+from edgetrain.datasets.logs.survey import read_first_logs
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.logs.series import list_present, split_series
 from edgetrain.inputs.logs.series_search import find_series_columns, select_largest_series
+from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.times import Notation
+from edgetrain.inputs.logs.zones import list_zones
 from edgetrain.inputs.tables.table import Table
 
 
@@ -52,9 +55,20 @@ def survey_series(logs: Logs, time_column: str | None, *, is_forecast: bool) -> 
     return []
 
 
+def survey_zones(logs: Logs, settings: Windows) -> tuple[str, ...]:
+    """Return the zones of the first logs' times, if a forecast learns the hour of the day from them."""
+    if not settings.has_calendar or settings.steps is not None:
+        return ()
+    zones = set[str]()
+    for log in read_first_logs(logs):
+        if (clock := find_log_clock(log, given=settings.time_column)) is not None:
+            zones |= list_zones(*clock.join(log))
+    return tuple(sorted(zones))
+
+
 def _explain_series(columns: tuple[str, ...], count: int, *, has_clients: bool) -> str:
     remedies = [] if has_clients else [f"{option('client_column', columns[0])} makes each {columns[0]} a client"]
-    remedies.append(f"{option('ignore_column', columns[0])} mixes them")
+    remedies.append(f"{option('ignore_column', columns[0])} if they are one series")
     return (
         f"The rows are several series, one for each {listed(columns)} ({counted(count, 'value')}), because these overlap in time. "
         f"No window spans two, and each answer names its own ({'; '.join(remedies)})."

@@ -122,6 +122,8 @@ def _format_settings(settings: Windows) -> str:
         "length": f"samples, which is {settings.describe_samples(settings.length)}",
         "hop": "samples from one window to the next",
         "max_gap": "no window spans a longer step between two readings, in samples",
+        "series_columns": "they name each row's series in a long table",
+        "zones": "of the training logs; times in another get a note",
         "slow_channels": "the seconds for which a reading stays valid",
         "label_at": 'or "mean", for the mean of a window\'s labels',
         "ahead": f"samples, which is {settings.describe_samples(settings.ahead)}",

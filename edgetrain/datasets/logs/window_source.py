@@ -47,7 +47,8 @@ from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.declarations import require_settings
 from edgetrain.inputs.logs.ordering import COPIES, ClockStandsStill
 from edgetrain.inputs.logs.reader import explain_no_window
-from edgetrain.inputs.logs.rows import RowParser
+from edgetrain.inputs.logs.rows import RowParser, choose_series_columns
+from edgetrain.inputs.logs.series import split_series
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.units import parse_length, parse_rate
 from edgetrain.inputs.tables.columns import Columns, Number
@@ -104,6 +105,8 @@ class LogSource(RecordingSource):
         channels = Columns(*map(Number, settings.channels), missing=settings.missing)
         self._form = Form.create(task.name, task.kind, task.labels, label, channels)
         self._clients, self.has_owners = options.clients or len(tables), options.clients is None
+        #: The columns that divide the log that was read last.
+        self._series_columns: list[str] = []
         self._kept: tuple[list[WindowBatch], Remarks] | None = None
         if settings.is_forecast:
             _check_forecast(task, settings, label)
@@ -194,7 +197,7 @@ class LogSource(RecordingSource):
         self.has_traced_sides = {one.missing for one in self._earlier} == {settings.missing}
         for client, table in self._tables.read(self._form.adapt_reading(self._tables.options.reading), remarks):
             counts, before = Counter[str](), total
-            for name, person, log in self._split_logs(client, table):
+            for name, person, _, log in self._split_series(client, table):
                 parser = RowParser(settings, counts, self._rate, self._time_column)
                 skipped = Counter[str]()
                 labels, learned = self._read_labels(log, skipped)
@@ -246,7 +249,9 @@ class LogSource(RecordingSource):
     def _note_unused(self, log: Table, parser: RowParser, learned: Iterable[int]) -> None:
         """Note the columns of a log that have no role. `learned` are the positions of its labels."""
         options = self._tables.options
-        named = filter(None, (*self._settings.list_columns(), options.client_column, options.person_column))
+        named = filter(
+            None, (*self._settings.list_columns(), *self._series_columns, options.client_column, options.person_column)
+        )
         note_unused(log, [*learned, *parser.find_clock_columns(log), *map(log.find, named)])
 
     @staticmethod
@@ -304,6 +309,17 @@ class LogSource(RecordingSource):
         """Return the client if only its own earlier examples may decide its sides."""
         is_apart = isinstance(self._hold_out, ImportHoldOut) and self._hold_out.is_apart
         return client if is_apart and self.has_owners else None
+
+    def _split_series(self, client: str, table: Table) -> Iterator[tuple[str, int, str | None, Table]]:
+        """Yield each series of the logs in a table, with its client, its person, and its name if the client may have several."""
+        client_column = plain(self._tables.options.client_column or "")
+        for name, person, log in self._split_logs(client, table):
+            columns = choose_series_columns(
+                self._settings, log, self._rate, self._time_column, self._tables.options.ignored
+            )
+            self._series_columns = columns
+            for series, own in split_series(log, [one for one in columns if plain(one) != client_column]):
+                yield name, person, series, own
 
     def _split_logs(self, client: str, table: Table) -> Iterator[tuple[str, int, Table]]:
         """Yield the logs in a table, each with its client and its person."""

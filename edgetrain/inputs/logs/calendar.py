@@ -46,8 +46,6 @@ def read_seasons(table: Table, place: int, settings: Windows, *, alone: bool) ->
         DataFileInvalid: a time is no date.
     """
     local = read_local_times(table, place, settings.day_first, alone=alone)
-    if Notation.detect(table, place) == Notation():
-        _refuse_numbers(table, place, local)
     if settings.steps == "months":
         return np.asarray(place_times(settings.calendar, local) // MONTH % MONTHS_IN_YEAR)
     return np.asarray((local + START.weekday() * DAY) % WEEK / HOUR)

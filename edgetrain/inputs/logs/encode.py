@@ -1,7 +1,7 @@
 """Turn a log into the windows that want predictions."""
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 from pathlib import Path
 from typing import BinaryIO, Final
@@ -9,13 +9,17 @@ from typing import BinaryIO, Final
 import numpy as np
 
 from edgetrain import limits
+from edgetrain.common.text.names import listed
 from edgetrain.common.text.remarks import Remarks
-from edgetrain.inputs.examples import ExampleBatch, InputOrigin
+from edgetrain.inputs.examples import ExampleBatch, InputOrigin, NoWindow, add_series
 from edgetrain.inputs.logs.cutter import Cut
 from edgetrain.inputs.logs.files import LogFiles, LogFolder, read_log
-from edgetrain.inputs.logs.reader import LogReader, make_reading
-from edgetrain.inputs.logs.rows import RowParser
+from edgetrain.inputs.logs.reader import LogReader, describe_irregularities, make_reading
+from edgetrain.inputs.logs.rows import RowParser, choose_series_columns
 from edgetrain.inputs.logs.sensors import Sensors
+from edgetrain.inputs.logs.series import split_series
+from edgetrain.inputs.logs.series_readers import SeriesReaders
+from edgetrain.inputs.logs.series_search import select_largest_series
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.units import parse_rate
 from edgetrain.inputs.tables.line_limits import read_piped_text
@@ -36,9 +40,11 @@ def encode_file(settings: Windows, file: BinaryIO, origin: InputOrigin) -> Itera
         return encode_table(settings, table, origin)
     if path.stat().st_size > WHOLE_FILE_BYTES and reading.totals in (None, "keep") and not settings.sensors:
         first = next(pieces := read_pieces(path, reading))
-        order = RowParser(settings, Counter(), *_read_clock_options(origin)).order_whole(first)[1]
+        options = _read_clock_options(origin)
+        columns = choose_series_columns(settings, first, *options)
+        order = RowParser(settings, Counter(), *options).order_whole(select_largest_series(first, columns))[1]
         if (np.diff(order) > 0).all():
-            return _encode_pieces(settings, chain([first], pieces), origin)
+            return _encode_pieces(settings, chain([first], pieces), columns, origin)
     return encode_table(settings, read_table(path, reading), origin)
 
 
@@ -57,28 +63,61 @@ def encode_files(settings: Windows, files: LogFiles, origin: InputOrigin) -> Ite
 
 
 def encode_table(settings: Windows, table: Table, origin: InputOrigin) -> Iterator[ExampleBatch]:
-    """Yield the windows of a whole log, and then an empty batch with the notes. Raises as `encode_file` does."""
+    """Yield the windows of a whole log, series by series, and then an empty batch with the notes. Raises as `encode_file` does."""
     table = make_reading(settings, origin.reading or Reading()).apply(table)
-    reader = LogReader(settings, *_read_clock_options(origin))
-    yield from (_make_batch(reader, cut) for cut in reader.read(table))
-    yield from _report_notes(settings, table.notes, reader.list_notes())
+    options = _read_clock_options(origin)
+    counts = Counter[str]()
+    lacking: list[str] = []
+    first_refusal = None
+    has_windows = False
+    for series, log in split_series(table, choose_series_columns(settings, table, *options)):
+        reader = LogReader(settings, *options)
+        try:
+            for cut in reader.read(log):
+                has_windows = True
+                yield ExampleBatch(cut.x, add_series(reader.format_spans(cut), series))
+        except NoWindow as refusal:
+            if series is None:
+                raise
+            lacking.append(series)
+            first_refusal = first_refusal or NoWindow(f"{refusal}. This is its series {series}, and no other has one")
+        counts.update(reader.counts)
+    if first_refusal is not None and not has_windows:
+        raise first_refusal
+    yield from _report_notes(settings, table.notes, _list_notes(counts, lacking))
 
 
-def _encode_pieces(settings: Windows, pieces: Iterable[Table], origin: InputOrigin) -> Iterator[ExampleBatch]:
-    reader = LogReader(settings, *_read_clock_options(origin))
+def _encode_pieces(
+    settings: Windows, pieces: Iterable[Table], columns: Sequence[str], origin: InputOrigin
+) -> Iterator[ExampleBatch]:
+    """Yield the windows of a log in order, whose series these `columns` name."""
+    readers = SeriesReaders(settings, *_read_clock_options(origin))
+    answered = set[str | None]()
+
+    def make_batch(series: str | None, cut: Cut) -> ExampleBatch:
+        if len(cut):
+            answered.add(series)
+        return ExampleBatch(cut.x, readers.format_spans(series, cut))
+
     for table in pieces:
-        yield from (_make_batch(reader, cut) for cut in reader.feed_in_batches(table))
+        for series, log in split_series(table, columns) if len(table) else ():
+            yield from (make_batch(series, cut) for cut in readers.open(series).feed_in_batches(log))
         yield from _report_notes(settings, table.notes, ())
-    yield _make_batch(reader, reader.finish())
-    yield from _report_notes(settings, (), reader.list_notes())
+    yield from (make_batch(series, readers.open(series).finish()) for series in readers)
+    lacking = [series for series in readers if series is not None and series not in answered]
+    yield from _report_notes(settings, (), _list_notes(readers.count_irregularities(), lacking))
+
+
+def _list_notes(counts: Counter[str], lacking: Sequence[str]) -> list[str]:
+    """Return a sentence about each kind of irregularity, and one with the series that are `lacking` a window."""
+    notes = describe_irregularities(counts)
+    if lacking:
+        notes.append(f"Skipped series without a whole window: {len(lacking):,} ({listed(lacking)})")
+    return notes
 
 
 def _read_clock_options(origin: InputOrigin) -> tuple[float | None, str | None]:
     return parse_rate(origin.options.get("rate")), origin.options.get("time_column")
-
-
-def _make_batch(reader: LogReader, cut: Cut) -> ExampleBatch:
-    return ExampleBatch(cut.x, reader.format_spans(cut))
 
 
 def _report_notes(

@@ -19,6 +19,9 @@ from edgetrain.inputs.logs.forecast_cutter import WITHOUT_READING
 from edgetrain.inputs.logs.ordering import RESTARTS
 from edgetrain.inputs.logs.reader import LogReader, make_reading
 from edgetrain.inputs.logs.rows import WITHOUT_TIME, RowParser
+from edgetrain.inputs.logs.series import split_series
+from edgetrain.inputs.logs.series_readers import SeriesReaders
+from edgetrain.inputs.logs.series_search import select_largest_series
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.strays import STRAYS
 from edgetrain.inputs.logs.units import find_named_unit, parse_rate
@@ -38,66 +41,100 @@ HEAD_BYTES: Final = 1 << 14
 MAX_LATE_ROWS: Final = 10
 #: The jumps back of its clock with which a forecast's log still counts as growing. One with the newest day first has more.
 MAX_RESTARTS: Final = 2
+#: The most series of one stream whose latest rows are kept.
+MAX_SERIES: Final = 10_000
 
 
 class LogStream:
-    """The `Cutter` of a log. A bad row is skipped, like a reading that was lost."""
+    """The `Cutter` of a log, or of the series of a long table. A bad row is skipped, like a reading that was lost."""
 
     def __init__(self, settings: Windows, origin: InputOrigin) -> None:
-        self._where, self._reader = origin.where, LogReader(settings, *_parse_options(origin))
-        self._told = Counter[str]()
+        self._where = origin.where
+        self._readers = SeriesReaders(settings, *_parse_options(origin))
+        #: The irregularities that have occurred in any series.
+        self._told = set[str]()
         self._losses = _list_losses(settings)
-        #: The end of the window that was answered before the next row could confirm its time.
-        self._previewed: Array = np.empty(0)
+        #: For some series, the end of the window that was answered before the next row could confirm its time.
+        self._previewed: dict[str | None, float] = {}
         self._first_notes = (_explain_wait(origin.where, settings),) if settings.is_forecast else ()
 
     def continue_with(self, settings: Windows) -> None:
         """Cut the windows of another model from the next row on."""
-        self._reader.continue_with(settings)
+        self._readers.continue_with(settings)
         self._losses.update(_list_losses(settings))
 
     def feed(self, table: Table) -> ExampleBatch:
         """Return the windows that further rows complete, or raise `DataFileInvalid` if a column is missing."""
-        outcomes = [*self._try_rows(table)]
-        # The first reading after a short gap gets its forecast at once, although it may turn out to be a stray.
-        preview = self._reader.preview()
-        batch = self._make_batch([*outcomes, preview], f"{self._where}, up to {table.unit} {table.lines[-1]}")
-        self._previewed = preview.ends
-        return batch
+        batches = []
+        for series, log in split_series(table, self._readers.settings.series_columns):
+            if series not in self._readers and len(self._readers) >= MAX_SERIES:
+                fault = f"{self._where} has more than {MAX_SERIES:,} series, so {series} is skipped: divide it into several inputs"
+                batches.append(ExampleBatch(np.empty((0, *self._readers.settings.shape), np.float32), faults=(fault,)))
+                continue
+            reader = self._readers.open(series)
+            before = reader.counts
+            outcomes = [*_try_rows(reader, log)]
+            # The first reading after a short gap gets its forecast at once, although it may turn out to be a stray.
+            preview = reader.preview()
+            place = f"up to {log.unit} {log.lines[-1]}"
+            batches.append(self._make_batch(series, [*outcomes, preview], reader.counts - before, place))
+            if len(preview):
+                self._previewed[series] = float(preview.ends[-1])
+        return self._join_batches(batches)
 
     def finish(self) -> ExampleBatch:
         """Return the last windows."""
-        return self._make_batch([self._reader.finish()], f"{self._where}, at its end")
+        batches = []
+        for series in self._readers:
+            reader = self._readers.open(series)
+            before = reader.counts
+            cut = reader.finish()
+            batches.append(self._make_batch(series, [cut], reader.counts - before, "at its end"))
+        return self._join_batches(batches)
 
-    def _try_rows(self, table: Table, *, has_columns: bool = False) -> Iterator[Cut | str]:
-        """Yield the windows of the valid rows, and a message for each other row, which is found by halving."""
-        try:
-            yield self._reader.feed(table)
-        except DataFileInvalid as error:
-            if not has_columns:
-                yield self._reader.feed(table.rows(slice(0)))  # this raises if no row is at fault
-            if half := len(table) // 2:
-                yield from self._try_rows(table.rows(slice(half)), has_columns=True)
-                yield from self._try_rows(table.rows(slice(half, None)), has_columns=True)
-            else:
-                yield str(error)
-
-    def _make_batch(self, outcomes: list[Cut | str], where: str) -> ExampleBatch:
+    def _make_batch(self, series: str | None, outcomes: list[Cut | str], new: Counter[str], place: str) -> ExampleBatch:
         """Return the windows with their times. Every loss is counted, and other irregularities are named when they first occur."""
-        cut, counts = Cut.join([one for one in outcomes if isinstance(one, Cut)]), self._reader.counts
-        if len(cut) and cut.ends[0] in self._previewed:
+        cut = Cut.join([one for one in outcomes if isinstance(one, Cut)])
+        previewed = self._previewed.pop(series, None)
+        if len(cut) and cut.ends[0] == previewed:
             cut = Cut(cut.x[1:], cut.starts[1:], cut.ends[1:])
-        told, self._told = self._told, counts
-        news = [f"{remark}: first in {where}" for remark in counts if remark not in (*told, *self._losses)]
-        notes = tuple(news) if len(cut) else (*self._first_notes, *news)
-        self._first_notes = ()
+        where = f"{self._where}, {place}" if series is None else f"{self._where}, series {series}, {place}"
+        notes = [f"{remark}: first in {where}" for remark in new if remark not in (*self._told, *self._losses)]
+        self._told.update(new)
         return ExampleBatch(
             cut.x,
-            self._reader.format_spans(cut),
-            notes=notes,
+            self._readers.format_spans(series, cut),
+            notes=tuple(notes),
             faults=tuple(one for one in outcomes if isinstance(one, str)),
-            gaps=tuple(f"{remark}: {where}" for remark in (counts - told).elements() if remark in self._losses),
+            gaps=tuple(f"{remark}: {where}" for remark in new.elements() if remark in self._losses),
         )
+
+    def _join_batches(self, batches: list[ExampleBatch]) -> ExampleBatch:
+        """Return the batches of several series as one. If the very first has no forecast, it says why."""
+        x = np.concatenate([np.empty((0, *self._readers.settings.shape), np.float32), *(one.x for one in batches)])
+        first_notes = () if len(x) else self._first_notes
+        self._first_notes = ()
+        return ExampleBatch(
+            x,
+            tuple(span for one in batches for span in one.spans),
+            notes=(*first_notes, *(note for one in batches for note in one.notes)),
+            faults=tuple(fault for one in batches for fault in one.faults),
+            gaps=tuple(gap for one in batches for gap in one.gaps),
+        )
+
+
+def _try_rows(reader: LogReader, table: Table, *, has_columns: bool = False) -> Iterator[Cut | str]:
+    """Yield the windows of the valid rows, and a message for each other row, which is found by halving."""
+    try:
+        yield reader.feed(table)
+    except DataFileInvalid as error:
+        if not has_columns:
+            yield reader.feed(table.rows(slice(0)))  # this raises if no row is at fault
+        if half := len(table) // 2:
+            yield from _try_rows(reader, table.rows(slice(half)), has_columns=True)
+            yield from _try_rows(reader, table.rows(slice(half, None)), has_columns=True)
+        else:
+            yield str(error)
 
 
 class LogFollower(Follower):
@@ -127,6 +164,7 @@ class LogFollower(Follower):
         reading = replace(make_reading(self.settings, origin.reading or Reading()), encoding=None)
         try:
             table = read_table(path, reading, "\n".join(lines).encode())
+            table = select_largest_series(table, self.settings.series_columns)
             parser = RowParser(self.settings, Counter(), *_parse_options(origin))
             _, rows = parser.order_whole(parser.sensors.spread_rows(table))
         except DataFileInvalid:  # its lines are then named one by one

@@ -26,6 +26,7 @@ from edgetrain.inputs.logs.split_clocks import join_clock, list_clock_columns
 from edgetrain.inputs.logs.strays import STRAYS, drop_strays, find_misplaced
 from edgetrain.inputs.logs.times import FIRST_STEPS, Notation, choose_unit, list_named_clocks, measure_steps
 from edgetrain.inputs.logs.units import find_named_unit
+from edgetrain.inputs.logs.zones import describe_other_zone, name_zone
 from edgetrain.inputs.tables.dates import parse_zone
 from edgetrain.inputs.tables.marks import MarkRule
 from edgetrain.inputs.tables.table import Table
@@ -117,7 +118,8 @@ class RowParser:
             first, second = table.lines[rows[clashes[0] :][:2]]
             raise DataFileInvalid(
                 f"{table.where} has several values of {self.settings.channels[0]} for the same time, as in {table.unit}s {first} and "
-                f"{second}: expected one series in a file, with exact times, or a column that names each row's series"
+                f"{second}: expected one series in a file, with exact times, or a column that names each row's "
+                f"series, which {option('client_column')} can choose to train or evaluate"
             )
 
     def convert_to_utc(self, seconds: Array) -> Array:
@@ -129,9 +131,6 @@ class RowParser:
     def read_values(self, table: Table, rows: Array) -> Iterator[tuple[slice, Array]]:
         """Yield the values of these rows in pieces, each after its place among them. Raises `DataFileInvalid` for an invalid cell."""
         size = PIECE_CELLS // len(self.settings.channels)
-        if len(table) <= size and self.counts[STRAYS]:  # the time of a stray may be no date, which has no weekday
-            yield slice(None), self._read_values(table.rows(rows), alone=False)
-            return
         if len(table) <= size:
             yield slice(None), self._read_values(table, alone=False)[rows]
             return
@@ -251,6 +250,8 @@ class RowParser:
         seconds = self._follow_calendar(table, place, notation, times, alone=alone)
         self._notation = notation
         self.counts[WITHOUT_TIME] += int(np.isnan(times).sum())
+        if notation is not None and (remark := describe_other_zone(name_zone(notation), settings.zones)):
+            self.counts[remark] += int((~np.isnan(times)).sum())
         return seconds
 
     def _follow_calendar(
@@ -283,19 +284,23 @@ class RowParser:
 
 
 def choose_series_columns(
-    settings: Windows, table: Table, rate: float | None = None, time_column: str | None = None
+    settings: Windows,
+    table: Table,
+    rate: float | None = None,
+    time_column: str | None = None,
+    ignored: Sequence[str] = (),
 ) -> list[str]:
-    """Return the columns that divide a table into series: the task's, and for a forecast any further ones that it shows.
+    """Return the columns that divide a table into series: the task's, and for a forecast any further ones that are not `ignored`.
 
     Raises:
         DataFileInvalid: the clock is missing, or a time is invalid.
     """
-    known = list_present(table, getattr(settings, "series_columns", ()))
+    known = list_present(table, settings.series_columns)
     if not settings.is_forecast or settings.sensors or not len(table):
         return known
     parser = RowParser(settings, Counter(), rate, time_column)
     clock = parser.find_clock_columns(table)
-    taken = {*clock, *map(table.find, [*known, *settings.channels])} - {None}
+    taken = {*clock, *map(table.find, [*known, *settings.channels, *ignored])} - {None}
     if not clock or len(taken) == len(table.names):
         return known
     log = replace(select_largest_series(table, known), notes=[])

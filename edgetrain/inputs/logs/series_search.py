@@ -112,11 +112,11 @@ def _separate_simultaneous(candidates: list[_Candidate], times: Array) -> tuple[
             if math.prod(int(one.codes.max()) + 1 for one in chosen) < needed:
                 continue
             steps = _measure_own_steps(combine_numbers([one.codes[tried] for one in chosen]), ticks)
+            if len(steps) <= len(tried) / 2 or (steps == 0).mean() > MAX_REPEATED:
+                continue
             # A measurement with many values tells rows apart, too, but its groups skip most times.
-            is_dense = (steps == 1).mean() > 1 / 2 if len(steps) else False
-            if len(steps) > len(tried) / 2 and (steps == 0).mean() <= MAX_REPEATED:
-                if is_dense or all(one.is_id for one in chosen):
-                    return chosen
+            if (steps == 1).mean() > 1 / 2 or all(one.is_id for one in chosen):
+                return chosen
     return ()
 
 

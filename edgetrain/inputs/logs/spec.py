@@ -5,7 +5,7 @@ import re
 from dataclasses import replace
 from datetime import date, timedelta
 from itertools import accumulate, pairwise
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Self
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Final, Literal, Self
 
 from pydantic import Field, PositiveFloat, model_validator
 
@@ -35,8 +35,12 @@ SPLIT_CLOCKS: Final = "split_clocks"
 SHORT_DATES: Final = "short_dates"
 #: The plus sign between the columns of a clock. That in `Time (UTC+1)` belongs to one column's name.
 BETWEEN_COLUMNS: Final = re.compile(r"(?<!utc)(?<!gmt)\+", re.IGNORECASE)
+#: The feature for `series_columns`.
+SERIES_COLUMNS: Final = "series_columns"
 #: The feature for `version=2`, and for the fields that need it.
 CALENDAR_FORECASTS: Final = "calendar_forecasts"
+
+Zone = Annotated[str, Field(pattern=r"^(local|[+-]\d\d:\d\d)$")]
 
 
 class Windows(InputSettings):
@@ -64,6 +68,8 @@ class Windows(InputSettings):
         steps: with "days" or "months", a forecast's step is a whole number of these on the log's own clock. `rate` says how many.
         working_days: the weekdays, such as "Mon", from one of which a forecast's step leads to the next. By default all.
         is_total: whether a forecast's first channel is a running total, which falls only when it is reset.
+        series_columns: the columns that name a row's series in a long table. A log without them is one series.
+        zones: those in which a forecast has learned its hours, such as "+01:00" or "local". Other times get a note.
         has_short_dates: whether the clock has periods such as `1949-01`, or digits such as `20210101`, which otherwise are numbers.
     """
 
@@ -89,6 +95,8 @@ class Windows(InputSettings):
     ahead: int = Field(default=0, ge=0, le=limits.MAX_WINDOW_SAMPLES, exclude_if=lambda ahead: not ahead)
     has_calendar: bool = Field(default=False, exclude_if=lambda has_calendar: not has_calendar)
     has_short_dates: bool = Field(default=False, exclude_if=lambda has_short_dates: not has_short_dates)
+    series_columns: tuple[str, ...] = Field(default=(), exclude_if=lambda columns: not columns)
+    zones: tuple[Zone, ...] = Field(default=(), exclude_if=lambda zones: not zones)
     version: Literal[1, 2] = Field(default=1, exclude_if=lambda version: version == 1)
     steps: StepUnit | None = Field(default=None, exclude_if=lambda steps: steps is None)
     working_days: tuple[Weekday, ...] = Field(default=(), exclude_if=lambda days: not days)
@@ -96,8 +104,8 @@ class Windows(InputSettings):
 
     @model_validator(mode="after")
     def _check_calendar(self) -> Self:
-        if self.version == 1 and (self.steps or self.working_days or self.is_total):
-            raise ValueError("steps, working_days and is_total need version=2: add that")
+        if self.version == 1 and (self.steps or self.working_days or self.is_total or self.zones):
+            raise ValueError("steps, working_days, is_total and zones need version=2: add that")
         if self.version > 1 and not self.ahead:
             raise ValueError("version is for forecasts: expected ahead, too")
         if self.steps and not self.time_column:
@@ -116,6 +124,8 @@ class Windows(InputSettings):
             raise ValueError(f"max_gap is {self.max_gap}: expected less than the length, {self.length}")
         if len({*self.channels} - {self.time_column}) < len(self.channels):
             raise ValueError("expected each of the channels once, and the time_column not among them")
+        if {*map(plain, self.series_columns)} & {*map(plain, (*self.channels, self.time_column or ""))}:
+            raise ValueError("expected series_columns that are neither channels nor the time_column")
         if unknown := [name for name in self.slow_channels if name not in self.channels]:
             raise ValueError(f"slow_channels has {listed(unknown)}: expected only some of the channels")
         if self.has_calendar and not (self.ahead and self.time_column):
@@ -227,6 +237,7 @@ class Windows(InputSettings):
         needed = {
             SEVERAL_SENSORS: self.joins_sensors,
             FORECASTS: self.is_forecast,
+            SERIES_COLUMNS: bool(self.series_columns),
             LABEL_AT_END: self.label_at == "end",
             CALENDAR_FORECASTS: self.version > 1,
             SPLIT_CLOCKS: not self.is_forecast and BETWEEN_COLUMNS.search(self.time_column or "") is not None,
@@ -364,7 +375,7 @@ LOGS: Final = InputKind(
     media_types=("text/csv",),
     can_be_followed=True,
     has_summaries=True,
-    features=(SEVERAL_SENSORS, FORECASTS, CALENDAR_FORECASTS, LABEL_AT_END, SPLIT_CLOCKS, SHORT_DATES),
+    features=(SEVERAL_SENSORS, FORECASTS, CALENDAR_FORECASTS, LABEL_AT_END, SPLIT_CLOCKS, SHORT_DATES, SERIES_COLUMNS),
     noun="logs",
     reading_options=(*READING, "rate", "time_column"),
 )

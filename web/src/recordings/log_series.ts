@@ -52,8 +52,7 @@ export function* joinSeries(
   for (const [at, { name, parts }] of all.entries()) {
     try {
       for (const { windows, done } of parts) {
-        const named = name === undefined ? windows : windows.map((window) => ({ ...window, series: name }));
-        yield { windows: named, done: (at + (done ?? 0)) / all.length };
+        yield { windows: windows.map((window) => ({ ...window, series: name })), done: (at + (done ?? 0)) / all.length };
       }
     } catch (error) {
       if (!(error instanceof NoWindow)) {

@@ -15,7 +15,15 @@ from edgetrain.errors import UsageError
 from edgetrain.sdk.fleet.devices import list_devices
 from tests.helpers.fakes.pipes import Pipe
 from tests.helpers.fakes.predictors import use_matrices
-from tests.helpers.meters import FORECAST, expect_forecasts, list_forecasts, make_forecaster, make_meter
+from tests.helpers.meters import (
+    FORECAST,
+    expect_forecasts,
+    list_forecasts,
+    list_named_forecasts,
+    make_forecaster,
+    make_long_table,
+    make_meter,
+)
 
 METER = make_meter(20)
 EXPECTED = expect_forecasts(METER)
@@ -70,6 +78,23 @@ def test_each_row_of_a_pipe_is_answered_before_the_next(forecaster, machine, for
     assert [len(forecaster.answer(source)) for _ in rows] == [0] * 11 + [*range(1, 10)]
     assert forecaster.answer(source, is_last=True) == EXPECTED
     assert sum("needs a whole window of 12 h" in message for message in machine.messages) == 1
+
+
+@pytest.mark.parametrize("form", ["csv", "json"])
+def test_each_series_of_a_long_table_has_its_own_history(forecaster, form):
+    forecaster.update(2, series_columns=("meter",))
+    table, expected = make_long_table(16)
+    text = table.to_csv(index=False)
+    if form == "json":
+        text = table.astype({"time": str}).to_json(orient="records", lines=True)
+    forecaster.listen(*text.splitlines(keepends=True))
+    assert sorted(list_named_forecasts(forecaster.lines), key=lambda one: int(one[0])) == expected
+
+
+@pytest.mark.parametrize("year", ["1970", "2099"])
+def test_a_wrong_time_costs_one_forecast(forecaster, year):
+    rows = [*ROWS[:14], year + ROWS[14][4:], *ROWS[15:]]
+    assert forecaster.listen(HEADER, *rows) == EXPECTED[:3] + EXPECTED[4:]
 
 
 def test_a_version_with_another_window_keeps_the_history(forecaster):

@@ -26,7 +26,9 @@ from tests.helpers.meters import (
     describe_forecaster,
     expect_forecasts,
     list_forecasts,
+    list_named_forecasts,
     make_forecaster,
+    make_long_table,
     make_meter,
 )
 
@@ -76,6 +78,29 @@ def test_the_api_and_the_endpoint_name_the_time_that_is_forecast(api):
         reply = api.ask("POST", "/predictions?task=pumps", headers={"content-type": kind}, body=body).json
         Draft202012Validator(schema_of("POST /predictions", 200)).validate(reply)
         assert list_forecasts(reply["predictions"]) == EXPECTED
+
+
+def test_every_entrance_names_the_series_of_a_long_table(api):
+    settings = FORECAST.model_copy(update={"series_columns": ("meter",)})
+    save_model(settings)
+    table, expected = make_long_table(24)
+    table.to_csv("log.csv", index=False)
+    api.endpoints.predictors["pumps"], api.endpoints.version = Predictor(MODEL), "1"
+    api.versions.publish("pumps", 1, make_forecaster(settings))
+    api.versions.promote("pumps", 1)
+    names = [name for name, _ in expected]
+
+    at_endpoint = predict_at_endpoint(api.versions, api.endpoints, "pumps", "log.csv")
+    for found in (edgetrain.predict(MODEL, "log.csv"), edgetrain.predict(MODEL, table.set_index("time")), at_endpoint):
+        assert [*zip(found.series, list_rows(found), strict=True)] == expected
+        assert found.to_frame().series.tolist() == names
+    assert [line.split(",")[0] for line in run_predict().split()] == ["series", *names]
+    assert json.loads(run_predict("--json"))["series"] == names
+    rows = table.astype({"time": str}).to_dict("records")
+    for kind, body in {"text/csv": Path("log.csv").read_bytes(), "application/json": sent(instances=rows)}.items():
+        reply = api.ask("POST", "/predictions?task=pumps", headers={"content-type": kind}, body=body).json
+        Draft202012Validator(schema_of("POST /predictions", 200)).validate(reply)
+        assert list_named_forecasts(reply["predictions"]) == expected
 
 
 @pytest.mark.parametrize(("label", "column"), [("kwh", "kwh"), ("at", "prediction")])

@@ -1,0 +1,99 @@
+"""The task that is generated from a long table, and its examples. A reading's thousands show its series."""
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from edgetrain import DataOptions
+from edgetrain.datasets.from_options import open_named_data
+from edgetrain.datasets.kinds import TaskRequest
+from edgetrain.datasets.logs.propose import propose_task
+from edgetrain.datasets.one_client import make_reader_task
+from tests.helpers.meters import describe_forecaster
+
+TIMES = pd.date_range("2024-03-01", periods=120, freq="h")
+
+
+def make_sales():
+    index = pd.MultiIndex.from_product([[1, 2, 3], [10, 20], TIMES], names=["store", "item", "time"])
+    rows = np.arange(len(index))
+    return index.to_frame(index=False).assign(sold=rows // len(TIMES) * 1000 + rows % len(TIMES) % 17)
+
+
+@pytest.fixture
+def generate(tmp_path):
+    """Return a function from a table and data options to the settings of its new task, and a function that opens it."""
+
+    def run(frame, **given):
+        frame.to_csv(tmp_path / "sales.csv", index=False)
+        options = DataOptions(csv=tmp_path / "sales.csv", **given)
+        request = TaskRequest(file=tmp_path / "sales.py", folder=open_named_data(options), options=options, say=print)
+        exec(propose_task(request).source, names := {})  # noqa: S102
+        task = make_reader_task(describe_forecaster(names["input_kind"]))
+        return names["input_kind"], lambda: [*open_named_data(options).source(task)]
+
+    return run
+
+
+@pytest.mark.parametrize("order", [["store", "item"], ["time"]], ids=["by series", "by time"])
+@pytest.mark.parametrize("client_column", [None, "store"])
+def test_no_example_spans_two_series_and_each_is_tested_on_its_end(generate, order, client_column):
+    frame = make_sales().sort_values(order, kind="stable")
+    settings, read = generate(frame, ahead="1h", client_column=client_column)
+    assert (settings.series_columns, settings.channels, settings.rate) == (("store", "item"), ("sold",), 1 / 3600)
+    assert settings.length <= len(TIMES) / 3
+    assert "series_columns" in settings.list_features()
+    parts = read()
+    assert len(parts) == (6 if client_column else 2)
+    for part in parts:
+        series = np.column_stack([part.x[:][..., 0], part.y[:]]) // 1000
+        assert (series == series[:, :1]).all()
+        counts = np.unique(series[:, 0], return_counts=True)[1]
+        assert len(counts) == (2 if client_column else 6)
+        assert len({*counts}) == 1
+
+
+def test_sensors_with_times_of_their_own_keep_their_rate(generate):
+    rooms = {"sensor.temperature_hall": 20, "sensor.temperature_attic": 200}
+    times = pd.date_range("2024-03-01", periods=200, freq="10min", tz="UTC")
+    frame = pd.concat(
+        pd.DataFrame({"entity_id": name, "state": np.sin(range(200)), "last_changed": times + pd.Timedelta(delay, "s")})
+        for name, delay in rooms.items()
+    )
+    settings = generate(frame, ahead="1h", label_column="state")[0]
+    assert (settings.series_columns, settings.rate, settings.zones) == (("entity_id",), 1 / 600, ("+00:00",))
+
+
+@pytest.mark.parametrize("length", [{"ahead": "1d"}, {"window": "8rows", "clients": 2}], ids=["forecast", "windows"])
+def test_weekdays_are_neither_series_nor_sensors(generate, length):
+    days = pd.date_range("2024-03-01", periods=200)
+    frame = pd.DataFrame(
+        {"date": days, "weekday": days.day_name(), "heat": np.cos(range(200)), "sold": np.sin(range(200))}
+    )
+    settings = generate(frame, label_column="sold", **length)[0]
+    assert (settings.series_columns, settings.sensors) == ((), ())
+
+
+def test_a_task_records_the_zones_of_winter_and_summer(generate):
+    times = pd.date_range("2024-03-28", periods=150, freq="h", tz="Europe/Berlin")
+    assert generate(pd.DataFrame({"time": times, "sold": np.sin(range(150))}), ahead="1h")[0].zones == (
+        "+01:00",
+        "+02:00",
+    )
+
+
+def test_a_unix_time_of_zero_leaves_a_new_task_its_calendar(generate):
+    seconds = np.where(np.arange(120) == 50, 0, TIMES.map(pd.Timestamp.timestamp))
+    settings = generate(pd.DataFrame({"time": seconds, "sold": np.sin(range(120))}), ahead="1h")[0]
+    assert (settings.rate, settings.has_calendar) == (1 / 3600, True)
+
+
+@pytest.mark.parametrize("wrong", ["1970-01-01", "2099-01-01", "2024-03-04 23:00"])
+@pytest.mark.parametrize("row", [0, 50, 119])
+def test_a_wrong_time_costs_training_only_its_row(generate, row, wrong):
+    log = make_sales()[["time", "sold"]][: len(TIMES)]
+    expected = generate(log.drop(row), ahead="1h", window="12h")[1]()
+    log.loc[row, "time"] = pd.Timestamp(wrong)
+    for part, other in zip(generate(log, ahead="1h", window="12h")[1](), expected, strict=True):
+        np.testing.assert_array_equal(part.x[:], other.x[:])
+        np.testing.assert_array_equal(part.y[:], other.y[:])
