@@ -25,6 +25,8 @@ CLOCKS = {
         *(("Month", form) for form in ("%Y-%m", "%Y/%m", "%m/%Y", "%b %Y", "%Y %B", "%YM%m", "%Y%m")),
         ("Year+Month", "%Y,%m"),
         ("Year+Month", "%Y,%b"),
+        ("Year+Month", "%Y.0,%m.0"),
+        ("Month", "%Y%m.0"),
     ),
     YEAR / 4: (*(("Quarter", form) for form in ("%Y Q{q}", "%YQ{q}", "Q{q} %Y")), ("Year+Quarter", "%Y,{q}")),
     YEAR: (("Year", "%Y"),),

@@ -14,7 +14,13 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.option_words import option
-from edgetrain.inputs.logs.short_dates import expand_short_date, expand_short_dates, find_month, starts_with_short_date
+from edgetrain.inputs.logs.short_dates import (
+    drop_zero_fraction,
+    expand_short_date,
+    expand_short_dates,
+    find_month,
+    starts_with_short_date,
+)
 from edgetrain.inputs.logs.spec import BETWEEN_COLUMNS
 from edgetrain.inputs.logs.split_clocks import (
     PARTS,
@@ -250,13 +256,13 @@ class _Search:
     def _list_values(self, place: int) -> list[str]:
         """Return the different texts in the first rows of a column, without gaps."""
         cells = distinct(self.top.columns[place])[0]
-        return [read_cell_text(cell) for cell in cells if not is_gap(cell, self.top.missing)]
+        return [drop_zero_fraction(read_cell_text(cell)) for cell in cells if not is_gap(cell, self.top.missing)]
 
 
 def _has_neighbours(values: Array) -> bool:
     """Return whether most of the different numbers are 1 apart, as years are and milliseconds seldom."""
     steps = np.diff(np.unique(values[~np.isnan(values)]))
-    return 2 * np.count_nonzero(steps == 1) > len(steps)
+    return bool(2 * np.count_nonzero(steps == 1) > len(steps))
 
 
 def _is_valid_date(digits: str, first_year: int) -> bool:

@@ -107,6 +107,8 @@ def survey_series_clock(tables: Logs, rate: float | None, column: str | None, *,
                 f"or {option('ahead', '1row')}"
             )
         clocks.append(clock)
+    if not clocks:
+        raise DataFileInvalid(f"no log has two readings of {label}: expected numbers in the column to forecast")
     return _combine_clocks(clocks, rate)
 
 

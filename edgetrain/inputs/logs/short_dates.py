@@ -41,6 +41,7 @@ FORMS: Final = tuple(
 
 def expand_short_date(text: str) -> str | None:
     """Return a short date in ISO 8601, or None for any other text. The result may be impossible, as that of `20210230` is."""
+    text = drop_zero_fraction(text)
     match = next(filter(None, (form.fullmatch(text) for form in FORMS)), None)
     if match is None:
         return None
@@ -53,6 +54,12 @@ def expand_short_date(text: str) -> str | None:
     if "hour" in parts:
         return f"{day} {parts['hour']}:{parts.get('minute', '00')}:{parts.get('second', '00')}{parts.get('zone', '').upper()}"
     return f"{day} {parts.get('time', '00:00:00')}"
+
+
+def drop_zero_fraction(text: str) -> str:
+    """Return `1990` for `1990.0`, as pandas writes the whole numbers of a column with gaps, and any other text as it is."""
+    whole = text.removesuffix(".0")
+    return whole if whole.isdecimal() else text
 
 
 def starts_with_short_date(table: Table, place: int, *, reads_digits: bool) -> bool:

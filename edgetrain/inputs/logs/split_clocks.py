@@ -8,6 +8,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.text.names import plain
+from edgetrain.inputs.logs.short_dates import drop_zero_fraction
 from edgetrain.inputs.logs.spec import BETWEEN_COLUMNS
 from edgetrain.inputs.tables.cells import distinct, is_gap, read_cell_text
 from edgetrain.inputs.tables.table import Table
@@ -39,7 +40,8 @@ def join_columns(table: Table, name: str, places: Sequence[int]) -> Table:
     columns = []
     for place in places:
         cells, codes = distinct(table.columns[place])
-        columns.append(np.array(["" if is_gap(cell, ()) else read_cell_text(cell) for cell in cells], object)[codes])
+        texts = ["" if is_gap(cell, ()) else drop_zero_fraction(read_cell_text(cell)) for cell in cells]
+        columns.append(np.array(texts, object)[codes])
     letter = PERIODS.get(plain(table.names[places[1]]), "M")
     rows = zip(*columns, strict=True)
     times = np.array([_write_time(row, letter) if all(row) else "" for row in rows], np.dtypes.StringDType())

@@ -46,6 +46,8 @@ SHORT_CLOCKS = [
     ("Year,Month", "MS", "%Y,%B"),
     ("Year,Period", "MS", "%Y,M%m"),
     ("year,quarter", "QS", "%Y,{q}"),
+    ("Year,Quarter", "QS", "%Y.0,{q}.0"),
+    ("date", "D", "%Y%m%d.0"),
     ("Year,Qtr", "QS", "%Y,Q{q}"),
     ("Year,Week", "W-MON", "%G,%V"),
     ("year,month,day", "D", "%Y,%b,%d"),
@@ -82,6 +84,8 @@ def generate(path, **given):
 
 
 def read_times(settings, path):
+    """Return a log's times from the oldest on. With `steps`, they would be spaced evenly after they are read."""
+    settings = settings.model_copy(update={"steps": None})
     seconds, _ = RowParser(settings, Counter()).order_whole(read_table(path, Reading()))
     return [*(START + pd.to_timedelta(seconds, "s"))]
 
@@ -209,6 +213,12 @@ def test_several_sensors_share_a_clock_in_several_columns(tmp_path):
     parser = RowParser(settings, Counter())
     seconds, _ = parser.order_whole(parser.spread_sensors(read_table(path, Reading())))
     assert [*(START + pd.to_timedelta(seconds, "s"))] == [*times.repeat(2)]
+
+
+def test_an_empty_series_is_named(tmp_path):
+    (tmp_path / "log.csv").write_text("Month,sales\n" + "".join(f"2024-{month:02},\n" for month in range(1, 13)))
+    with pytest.raises(DataFileInvalid, match="no log has two readings of sales"):
+        generate(tmp_path / "log.csv", ahead="1row", label_column="sales")
 
 
 def test_an_impossible_date_in_digits_is_named_by_its_line(tmp_path):

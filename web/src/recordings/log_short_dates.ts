@@ -32,9 +32,14 @@ export function expandShortDates(cells: readonly string[], { missing, has_short_
   return cells.map((cell) => (isShort && !isEmpty(cell) ? (expandShortDate(cell) ?? cell) : cell));
 }
 
+/** Return `1990` for `1990.0`, as pandas writes the whole numbers of a column with gaps, and any other text as it is. */
+export function dropZeroFraction(text: string): string {
+  return text.replace(/^(\d+)\.0$/, "$1");
+}
+
 /** Return a short date in ISO 8601, or null for any other text. The result may be impossible, as that of `20210230` is. */
 function expandShortDate(cell: string): string | null {
-  const text = stripped(cell);
+  const text = dropZeroFraction(stripped(cell));
   const parts = FORMS.find((form) => form.test(text))?.exec(text)?.groups;
   if (parts === undefined) {
     return null;

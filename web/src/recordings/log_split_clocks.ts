@@ -4,6 +4,7 @@ import { isGap } from "../tables/cells";
 import { placeOf, type Table } from "../tables/table";
 import { plain, stripped } from "../tables/text";
 import type { LogSettings } from "./log_cutter";
+import { dropZeroFraction } from "./log_short_dates";
 
 const DATE_PARTS = 3;
 const MAX_PARTS = 6;
@@ -39,7 +40,7 @@ export function joinClock(table: Table, settings: LogSettings): Table {
   }
   const letter = PERIODS.get(plain(names[1] ?? "")) ?? "M";
   const rows = table.rows.map((cells) => {
-    const parts = places.map((place) => stripped(cells[place] ?? ""));
+    const parts = places.map((place) => dropZeroFraction(stripped(cells[place] ?? "")));
     return [parts.some((part) => isGap(part, [])) ? "" : writeTime(parts, letter), ...cells];
   });
   return { ...table, names: [settings.time_column, ...table.names], rows };
