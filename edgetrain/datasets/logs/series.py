@@ -11,6 +11,7 @@ from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.clock_finder import find_log_clock
 from edgetrain.datasets.logs.files import Logs
 from edgetrain.datasets.logs.survey import read_first_logs
+from edgetrain.datasets.logs.unread_times import list_unread_times
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.logs.series import list_present, split_series
 from edgetrain.inputs.logs.series_search import find_series_columns, select_largest_series
@@ -36,6 +37,9 @@ def find_further_series(
         except DataFileInvalid:  # the survey of the clock follows, and names the cell
             return ()
     roles = {*clock.places, *map(log.find, [*known, *taken])}
+    if is_forecast and time_column is None and not notation.has_dates(times):
+        # The days of one series overlap in their times of day. The survey of the clock refuses dates that cannot be read.
+        roles |= {*map(log.find, list_unread_times(log))}
     return find_series_columns(log, times, roles, has_exact_times=is_forecast)
 
 
