@@ -22,6 +22,7 @@ MONTH_NAME: Final = r"(?P<name>[a-z]{3,9})\.?"
 QUARTER: Final = r"(?:q|qtr|quarter) ?(?P<quarter>[1-4])"
 #: A date in digits. With a time, it is from 1900 on, because today's Unix times begin with 17 or 18.
 DIGITS: Final = rf"{YEAR}(?P<month>\d\d)(?P<day>\d\d)"
+#: In turn: 2021010114, 20210101, 202101 and 2021, 1949-01 and 1949M01, 01/1949, Jan 1949, 1949 Jan, 1990Q1, Q1 1990, 2020-W05.
 FORMS: Final = tuple(
     re.compile(form, re.IGNORECASE | re.ASCII)
     for form in (
