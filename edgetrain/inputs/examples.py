@@ -28,9 +28,14 @@ def add_series(spans: tuple[Span, ...], series: str | None) -> tuple[Span, ...]:
     return tuple((start, end, forecast[0] if forecast else None, series) for start, end, *forecast in spans)
 
 
+def get_series(span: Span) -> float | str | None:
+    """Return the name of a span's series, if it has one."""
+    return name_times(span).get("series")
+
+
 def describe_start(span: Span) -> str:
     """Return where a window begins, for a message."""
-    series = name_times(span).get("series")
+    series = get_series(span)
     return f"{span[0]}" if series is None else f"{span[0]} in the series {series}"
 
 

@@ -16,7 +16,7 @@ from edgetrain.errors import DataFileInvalid, InputInvalid, UsageError
 from edgetrain.inputs.base import InputSettings
 from edgetrain.inputs.declarations import find_served_kind, find_served_settings
 from edgetrain.inputs.encoders import Inputs, Recordings
-from edgetrain.inputs.examples import ExampleBatch, InputOrigin, Span
+from edgetrain.inputs.examples import ExampleBatch, InputOrigin, Span, get_series
 from edgetrain.inputs.following import Cutter, Follower
 from edgetrain.inputs.refusals import make_wrong_input_error
 from edgetrain.inputs.tables.examples import Form
@@ -114,8 +114,9 @@ class Cutting:
             self._count += is_new.count(False)
             early, self._early = self._early, self._early - {*batch.spans}
             batch = replace(batch, x=batch.x[is_new], spans=tuple(one for one in batch.spans if one not in early))
-        if any(is_new):
-            self._early = set()
+        # A series that has a new window has completed all of its earlier ones.
+        advanced = {get_series(span) for span in batch.spans}
+        self._early = {span for span in self._early if get_series(span) not in advanced}
         self._count += len(batch.x)
         return list_parts(batch, self._origin.where, self._count - len(batch.x))
 
