@@ -42,6 +42,8 @@ MAX_SEARCHED_ROWS: Final = 10_000
 MAX_MEASURED_ROWS: Final = 2_000_000
 #: About so many rows of a log show whether its dates begin with the day.
 MAX_ORDER_ROWS: Final = 1000
+#: The share of the earliest times, and of the latest, that does not decide whether numbers are Unix times.
+MAX_STRAY_SHARE: Final = 0.05
 #: A slow channel's reading stays valid for this many of its usual steps.
 VALID_STEPS: Final = 3
 #: A step of this many times the usual one is a gap.
@@ -236,7 +238,9 @@ def _measure_clock(
         ):
             day_first = True in shown
     times = times[order_rows(times)]
-    is_dated = notation.has_dates(times)
+    # A device that has not yet set its clock writes a few Unix times of 0.
+    strays = int(MAX_STRAY_SHARE * len(times))
+    is_dated = notation.has_dates(np.sort(times)[strays : len(times) - strays])
     measure = _measure_series_period if is_series else measure_period
     if is_series:
         times = np.unique(times) if is_dated else times[np.diff(times, prepend=np.nan) != 0]
