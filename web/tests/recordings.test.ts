@@ -34,6 +34,11 @@ function expectWindows(windows: readonly Window[], expected: Expected): void {
   );
 }
 
+test("no stretch of equal answers spans two series", () => {
+  const entries = ["a", "a", "b"].map((series, start) => ({ ...makeWindow(start), series, answer: makeAnswer(1) }));
+  expect(findStretches(TASK, entries).map((stretch) => stretch.entries.length)).toEqual([2, 1]);
+});
+
 test.each(cases<SoundCase>("sounds"))(
   "$count samples at $rate Hz, whole and in pieces",
   ({ settings, rate, count, expected }) => {

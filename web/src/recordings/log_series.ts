@@ -52,7 +52,10 @@ export function* joinSeries(
   for (const [at, { name, parts }] of all.entries()) {
     try {
       for (const { windows, done } of parts) {
-        yield { windows: windows.map((window) => ({ ...window, series: name })), done: (at + (done ?? 0)) / all.length };
+        yield {
+          windows: windows.map((window) => ({ ...window, series: name })),
+          done: (at + (done ?? 0)) / all.length,
+        };
       }
     } catch (error) {
       if (!(error instanceof NoWindow)) {

@@ -82,8 +82,8 @@ MONTH: Final = "A further, last channel has the month of the reading's time, fro
 WORKING_DAYS: Final = "Only these days have readings: {days}. A holiday repeats the row before it."
 FORECAST: Final = "The answer is a forecast of the first channel, {ahead} readings after the window's last one."
 IRREGULAR_LOGS: Final = """
-The code takes rows that are in order, at this rate and without gaps. `predict` and `edgetrain.encode` also sort, resample and fill
-other logs, and begin anew after a long gap. Without them, do that first.
+The code takes the rows of one series, in order, at this rate and without gaps. `predict` and `edgetrain.encode` also divide, sort,
+resample and fill other logs, and begin anew after a long gap. Without them, do that first.
 """
 
 #: A kind of input -> what an example is.
