@@ -4,7 +4,9 @@ from collections.abc import Callable, Iterable, Iterator
 from datetime import UTC, datetime, timedelta, timezone
 
 import numpy as np
+import pandas as pd
 
+from edgetrain.common.text.durations import DAY, MONTH
 from edgetrain.inputs import Windows
 
 STEP = timedelta(minutes=15)
@@ -27,10 +29,36 @@ def write_forecast_logs() -> Iterator[tuple[Windows, str, str]]:
         settings = METER.model_copy(update={"time_column": clock, "rate": 1 / 3600})
         text = _write_log(range(0, 40, 4), _make_speller(form), clock.replace("+", ","))
         yield settings, f"a forecast with the clock {clock}", text
+    yield from _write_calendar_logs()
     counted = METER.model_copy(update={"has_calendar": False})
     yield counted, "a forecast with a restart", _write_log([*EVEN, *EVEN], lambda step: 900 * step)
     yield counted, "a forecast with a late row", _write_log([*range(9), 10, 9, 11, 12], lambda step: 900_000 * step)
     yield counted.model_copy(update={"time_column": None}), "a forecast without times", _write_log(EVEN, str, "other")
+
+
+def _write_calendar_logs() -> Iterator[tuple[Windows, str, str]]:
+    def write(times: pd.Index) -> str:
+        return _write_log(range(len(times)), lambda row: times[int(row)])
+
+    daily = METER.model_copy(update={"rate": 1 / DAY, "version": 2, "steps": "days", "ahead": 1})
+    monthly = daily.model_copy(update={"rate": 1 / MONTH, "steps": "months", "ahead": 2})
+    for frequency in ("MS", "ME", "BME", "BMS"):
+        months = pd.date_range("1999-01-01", periods=14, freq=frequency).delete(3)
+        yield monthly, f"a forecast of months, {frequency}", write(months.strftime("%Y-%m-%d"))
+    starts = pd.date_range("2023-01-01", periods=14, freq="MS")
+    yield monthly, "a forecast of months in Unix time", write(starts.as_unit("ms").astype("int64"))
+    yield monthly, "a forecast of months on the 30th", write(starts.map(lambda one: one + pd.DateOffset(day=30)))
+    stored = METER.model_copy(update={"rate": 1 / 2_629_000, "has_calendar": False})
+    yield stored, "a forecast of months without steps", write(starts)
+    quarterly = monthly.model_copy(update={"rate": 1 / (3 * MONTH)})
+    yield quarterly, "a forecast of quarters", write(pd.date_range("1960", periods=10, freq="QE")[::-1])
+    local = pd.date_range("2024-03-21", periods=14, tz="America/St_Johns") - pd.DateOffset(days=20)
+    yield daily, "a forecast of local days", write(local.delete(4))
+    yield METER.model_copy(update={"rate": 1 / DAY}), "a forecast of local days without steps", write(local)
+    working = daily.model_copy(update={"working_days": ("Mon", "Tue", "Wed", "Thu", "Fri")})
+    days = pd.bdate_range("2024-03-11", periods=20).delete([14, 15]).union([pd.Timestamp("2024-03-16")])
+    yield working, "a forecast of working days", write(days)
+    yield working.model_copy(update={"ahead": 5}), "a forecast of working days, a week ahead", write(days)
 
 
 def _write_dated_logs() -> Iterator[tuple[str, str]]:

@@ -3,9 +3,11 @@
 FOLDER has homes.csv (home, time, kwh: CityLearn Challenge 2022, Nweye, Nagy and others), grid.csv (zone, time, mw: PJM Interconnection,
 January to June 2017), transformers.csv (station, time, six loads, OT: ETTh1 and ETTh2, Zhou et al. 2021),
 and engines.csv with engines_test.csv (unit, cycle, 24 channels, rul up to 125: C-MAPSS FD001, Saxena et al. 2008).
+It also has the files of MONTHLY (Month, and a column of numbers: Time Series Data Library, Hyndman, from github.com/jbrownlee/Datasets).
 """
 
 import argparse
+import math
 from contextlib import chdir
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -26,6 +28,7 @@ FORECASTS: Final = (
     ("transformers", "station", "OT", 1),
     ("transformers", "station", "OT", 24),
 )
+MONTHLY: Final = ("monthly_champagne_sales", "monthly-car-sales", "monthly-robberies", "monthly-mean-temp")
 TEST_SHARE: Final = 0.2
 WEEK: Final = 168
 CYCLES: Final = 30
@@ -64,6 +67,18 @@ def measure_forecast(file: Path, client: str, label: str, ahead: int) -> list[fl
     return [compute_error(table.answer), naive, compute_error(last + scale * trees.predict(x))]
 
 
+def measure_months(file: Path) -> list[float]:
+    """Return the errors of Edgetrain, of the month before, and of the same month a year before, on the last fifth of the forecasts."""
+    name = file.stem.replace("-", "_")
+    data = edgetrain.DataOptions(csv=file, ahead="1month")
+    edgetrain.simulate(name, data=data, baselines=False, save=f"{name}-model")
+    series = pd.read_csv(file, index_col="Month", parse_dates=True).iloc[:, 0]
+    answers = edgetrain.predict(f"{name}-model", file).to_frame()
+    own = answers.prediction.set_axis(pd.to_datetime(answers["at"]))
+    table = pd.concat([own, series.shift(1), series.shift(12)], axis=1, sort=True).sub(series, axis=0).dropna()
+    return [*table.tail(math.ceil(TEST_SHARE * len(table))).abs().mean()]
+
+
 def summarize_engines(engines: pd.DataFrame) -> pd.DataFrame:
     """Return each channel's mean over the last cycles, and by how much the later half exceeds it."""
     channels = engines.drop(columns=["unit", "cycle", "rul"])
@@ -96,11 +111,17 @@ def main() -> None:
         for name, client, label, ahead in FORECASTS:
             errors[f"{name}, {ahead} h ahead"] = measure_forecast(options.folder / f"{name}.csv", client, label, ahead)
         errors["engines' remaining cycles"] = measure_engines(options.folder)
+        monthly = {name: measure_months(options.folder / f"{name}.csv") for name in MONTHLY}
     rows = [
         [name, f"{own:.3g}", f"{own / naive:.2f}", f"{own / peer:.2f}"] for name, (own, naive, peer) in errors.items()
     ]
     head = ["data", "mean absolute error", "relative to the best naive answer", "relative to scikit-learn's trees"]
     show(markdown(head, rows), "series", options.write)
+    rows = [
+        [name, f"{own:.4g}", f"{own / last:.2f}", f"{own / year:.2f}"] for name, (own, last, year) in monthly.items()
+    ]
+    head = ["data", "mean absolute error", "relative to the month before", "relative to a year before"]
+    show(markdown(head, rows), "months", options.write)
 
 
 if __name__ == "__main__":

@@ -310,7 +310,7 @@ class DataOptions:
         str | None,
         Option(
             RECORDINGS,
-            "For a new task: forecast the label column of logs this far ahead, such as 1h or 3rows.",
+            "For a new task: forecast the label column of logs this far ahead, such as 1h, 1w, 1month or 3rows.",
             metavar="TIME",
         ),
     ] = None

@@ -20,9 +20,9 @@ MAX_SHARE: Final = 1 / 3
 #: From this horizon on, in seconds, the same time of earlier days tells something, and from that one the same time of a year.
 MIN_SEASONAL_HORIZON: Final = 300
 MIN_YEARLY_HORIZON: Final = 4 * WEEK
-#: The years of a window of weeks or months: at most, and if the logs' length is unknown.
+#: The years of a window of weeks or months: at most, and by its unit if the logs' length is unknown.
 MAX_YEARS: Final = 6
-USUAL_YEARS: Final = 3
+USUAL_YEARS: Final = {"days": 1, "months": 3}
 #: Such a window shows the season itself, so its years may take this share of the rows.
 MAX_SHARE_FOR_YEARS: Final = 0.5
 #: A forecast's default hop keeps the numbers of all windows, and the windows in which a reading is, within these bounds.
@@ -103,7 +103,7 @@ def choose_forecast_window(ahead: int, calendar: Calendar, rows: float = math.in
         wants_year = ahead >= calendar.count_steps(MIN_YEARLY_HORIZON) and year + ahead < most
         return max(length, year + ahead + 1) if wants_year else length
     if math.isinf(rows):
-        return max(MIN_HORIZONS * ahead, USUAL_YEARS * year, limits.MIN_WINDOW_SAMPLES)
+        return max(MIN_HORIZONS * ahead, USUAL_YEARS[calendar.unit] * year, limits.MIN_WINDOW_SAMPLES)
     years = min(MAX_YEARS, int(MAX_SHARE_FOR_YEARS * rows / year))
     return max(length, years * year)
 

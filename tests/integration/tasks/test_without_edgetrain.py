@@ -105,6 +105,8 @@ def saved(tmp_path_factory):
         cases["windows"] = moving, record_log(95, "100ms")
         forecast = edgetrain.simulate("load", data=record_log(1500, "h"), label_column="load", ahead="2h", **QUICKLY)
         cases["forecast"] = forecast, record_log(400, "h")
+        totals = record_log(150, "MS").assign(load=lambda log: log.load.abs().cumsum())
+        cases["totals"] = edgetrain.simulate("total", data=totals, label_column="load", ahead="1q", **QUICKLY), totals
         for name, (result, _) in cases.items():
             result.save(name, format="onnx")
             if not name.startswith("trees"):  # the description has to keep the format that is there

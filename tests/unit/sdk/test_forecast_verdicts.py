@@ -6,6 +6,7 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.common.reporter import SILENT
+from edgetrain.common.text.durations import MONTH
 from edgetrain.contracts import Manifest, TensorSpec
 from edgetrain.contracts.metrics import MAE, RMSE
 from edgetrain.contracts.tasks import INPUT_KIND
@@ -16,6 +17,7 @@ from edgetrain.federated.weights import decode
 from edgetrain.inputs import Windows
 from edgetrain.models.evaluation.verdicts import verdict_of
 from edgetrain.models.runtime.metrics.assessing import assess_answers
+from edgetrain.models.runtime.metrics.naive_answers import name_naive_forecasts
 from edgetrain.models.runtime.metrics.tallies import assess_tally, metrics_of, tally_of, tally_size
 from edgetrain.sdk.data.client_data import import_clients
 from edgetrain.sdk.data.side_history import LONGER_TEST
@@ -72,6 +74,33 @@ def test_the_naive_errors_are_those_of_the_shifted_series(is_from_sums):
     assert verdict_of(metrics, found, is_federated=True).warning == (
         "Warning: this model is no better than copying the same time a day before (mean absolute error 0.750 and 0.375)."
     )
+
+
+@pytest.mark.parametrize("is_total", [False, True])
+def test_owners_send_the_errors_of_the_year_before_and_of_the_last_change(is_total):
+    windows = Windows(channels=("kwh",), rate=1 / MONTH, length=48, hop=1, ahead=1, version=2, is_total=is_total)
+    spec = LOAD.model_copy(
+        update={"x": TensorSpec(name="x", shape=windows.shape), "preprocessing": {INPUT_KIND: windows.to_json()}}
+    )
+    series = pd.Series(READINGS[:200])
+    x = np.lib.stride_tricks.sliding_window_view(READINGS[:199], 48)[..., None]
+    y = READINGS[48:200, None]
+    total = sum(tally_of(TwoDaysBefore(spec), {}, x[rows], {"y": y[rows]}) for rows in (slice(9), slice(9, None)))
+
+    changes = series.diff().clip(lower=0 if is_total else None)
+    answers = {"the last value": series.shift(1), "the last change": series.shift(1) + changes.shift(1)}
+    if is_total:
+        answers["the change a year before"] = series.shift(1) + changes.shift(12)
+    else:
+        answers["the same time a year before"] = series.shift(12)
+    found = {name: errors[MAE] for name, errors in assess_tally(spec, total).naive.items()}
+    assert found == pytest.approx({name: (one - series)[48:].abs().mean() for name, one in answers.items()})
+
+
+def test_a_stored_forecast_keeps_the_tally_of_earlier_clients_and_a_new_one_needs_a_feature():
+    assert name_naive_forecasts(LOAD) == [*LAGS]
+    assert WINDOWS.list_features() == ("forecasts",)
+    assert WINDOWS.model_copy(update={"version": 2}).list_features() == ("forecasts", "calendar_forecasts")
 
 
 def test_other_regressions_keep_the_tally_of_earlier_clients():

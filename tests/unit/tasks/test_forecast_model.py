@@ -7,6 +7,7 @@ import pandas as pd
 import pytest
 
 import edgetrain
+from edgetrain.common.text.durations import MONTH
 from edgetrain.errors import InvalidRunInput
 
 pytestmark = pytest.mark.tensorflow
@@ -79,3 +80,47 @@ def test_a_forecast_is_negative_only_if_readings_can_be(non_negative, first, sig
     model = edgetrain.backbones.forecast(windows, non_negative=non_negative)
     model.get_layer("change").bias.assign([-2])
     assert np.sign(model(np.array([first, 7, 6, 5, 4, 3, 2, 1.0])[None, :, None])) == sign
+
+
+@pytest.mark.parametrize(("step", "year"), [("MS", 12), ("QE", 4)])
+def test_a_short_series_with_a_trend_and_a_growing_season_is_forecast_near_its_noise(tmp_path, step, year):
+    rng = np.random.default_rng(0)
+    rows = np.arange(140)
+    usual = (100 + 2 * rows) * rng.uniform(0.6, 1.4, year)[rows % year]
+    sales = usual * rng.normal(1, 0.02, len(rows))
+    log = pd.DataFrame({"time": pd.date_range("1980-01-01", periods=len(rows), freq=step), "sales": sales})
+    with chdir(tmp_path):
+        result = edgetrain.simulate(f"sales{year}", data=log, ahead="1row", baselines=False, save="model")
+    answers = edgetrain.predict(tmp_path / "model", log).to_frame()
+    joined = answers.assign(time=pd.to_datetime(answers["at"])).merge(log, on="time")
+    assert len(joined) == len(answers) - 1
+    tested = result.verdict.assessment.examples
+    error = (joined.prediction - joined.sales).abs().tail(tested).mean()
+    assert error == pytest.approx(result.verdict.assessment.scores["mean_absolute_error"], rel=1e-4)
+    assert error < 1.6 * np.abs(sales - usual)[-tested:].mean()
+
+
+@pytest.mark.parametrize("reading", [0, -3.5, 1e12])
+def test_months_that_stand_still_are_forecast_to_stay(reading):
+    windows = edgetrain.inputs.Windows(
+        channels=("sales",), rate=1 / MONTH, length=24, hop=1, ahead=1, version=2, steps="months"
+    )
+    assert edgetrain.backbones.forecast(windows)(np.full((1, 24, 1), reading)) == np.float32(reading)
+
+
+@pytest.mark.parametrize(
+    ("readings", "expected"),
+    [
+        ([10, 12, 14, 16, 18, 20, 22, 25], 30),
+        ([90, 92, 94, 96, 98, 100, 102, 1], 5),
+        ([90, 92, 94, 96, 98, 100, 1, 4], 9),
+        ([90, 92, 94, 96, 98, 100, 0, 104], 108),
+    ],
+)
+def test_a_running_total_continues_its_last_rise_and_never_falls(readings, expected):
+    windows = edgetrain.inputs.Windows(channels=("kwh",), rate=1, length=8, hop=1, ahead=2, version=2, is_total=True)
+    model = edgetrain.backbones.forecast(windows)
+    x = np.array(readings, np.float32)[None, :, None]
+    assert model(x) == expected
+    model.get_layer("change").bias.assign([-50])
+    assert readings[-1] <= model(x) <= expected

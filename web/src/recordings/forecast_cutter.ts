@@ -1,15 +1,19 @@
 /** Cuts the window that ends at each reading of a series, like `edgetrain/inputs/logs/forecast_cutter.py`. */
 
+import { DAY } from "../tables/dates";
+import type { ForecastDates } from "./forecast_dates";
 import { HOUR } from "./log_calendar";
 import { FASTER, GAPS, joinsSensors, type LogSettings, OTHER_RATE, type Row } from "./log_cutter";
 import { MAX_DELAY, RESTARTS } from "./log_ordering";
+import { NEAR } from "./log_timetable";
 import type { Remarks, Span, Window } from "./recording";
 
-/** A reading stands for a time if it is less than this part of a step away. */
-const NEAR = 0.49;
 /** A window has an outlier if its range is so many times that without this share of its lowest and of its highest samples. */
 const OUTLYING = 100;
 const TRIMMED = 0.05;
+const HELD = "Windows in which a missing reading was replaced by the one before it";
+const ABSENT_DAYS =
+  "Windows in which a day without a reading repeats the one before it (if nothing was sold or counted on it, add a row with 0)";
 const OUTLIER =
   "Windows with a reading far from the others, which can spoil a forecast (if it marks a gap, leave it empty)";
 
@@ -91,6 +95,7 @@ export class ForecastCutter {
     private readonly settings: LogSettings,
     private readonly remarks: Remarks,
     private readonly formatTime: (seconds: number) => Span["start"],
+    private readonly dates: ForecastDates | null = null,
   ) {
     this.#step = 1 / settings.rate;
     this.#beginAnew();
@@ -142,7 +147,7 @@ export class ForecastCutter {
   }
 
   #cut(end: number): Window[] {
-    const { length, max_gap, ahead, rate } = this.settings;
+    const { length, max_gap } = this.settings;
     const wanted = Array.from({ length }, (_, at) => end + (at + 1 - length) * this.#step);
     const places = this.#series.findReadings(wanted);
     const ages = wanted.map((time, at) => (time - this.#series.getTime(places[at] as number)) / this.#step);
@@ -159,8 +164,18 @@ export class ForecastCutter {
         x[sample * width + channel] = history.getValue(place);
       }
     }
-    const start = this.formatTime(wanted[0] as number);
-    return [{ x, start, end: this.formatTime(end), at: this.formatTime(end + ahead / rate) }];
+    return [{ x, ...this.#formatSpan(wanted[0] as number, end) }];
+  }
+
+  /** Return the times of a window's first and last sample, and the time that is forecast. */
+  #formatSpan(start: number, end: number): Span {
+    const { dates } = this;
+    const { length, ahead, rate, steps } = this.settings;
+    const at = dates?.format(end, ahead) ?? this.formatTime(end + ahead / rate);
+    if (dates === null || steps === null) {
+      return { start: this.formatTime(start), end: this.formatTime(end), at };
+    }
+    return { start: dates.format(end, 1 - length), end: dates.format(end, 0), at };
   }
 
   /** Return the positions of a further channel's samples. Those before its first reading in a window repeat that reading. */
@@ -177,10 +192,11 @@ export class ForecastCutter {
 
   /** Count a window with too few, too many or outlying readings, from the positions and ages of those that it uses. */
   #countWindow(places: readonly number[], ages: readonly number[]): void {
-    const { length } = this.settings;
+    const { length, steps, rate, is_total } = this.settings;
+    const mayCountDays = steps === "days" && rate === 1 / DAY && !is_total;
     const held = ages.filter((age) => age >= NEAR).length;
     this.remarks.count(OUTLIER, hasOutlier(places.map((place) => this.#series.getValue(place))));
-    this.remarks.count("Windows in which a missing reading was replaced by the one before it", held > 0);
+    this.remarks.count(mayCountDays ? ABSENT_DAYS : HELD, held > 0);
     this.remarks.count("Windows that lack half of their readings or more", held >= Math.floor(length / 2));
     this.remarks.count(FASTER, (places.at(-1) as number) - (places[0] as number) > length * OTHER_RATE);
   }

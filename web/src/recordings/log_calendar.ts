@@ -1,20 +1,21 @@
-/** What forecasts take from a log's dates: the hour of the week, and the order of rows, like `edgetrain/inputs/logs/calendar.py`. */
+/** What forecasts take from a log's dates: local times, seasons and the order of rows, like `edgetrain/inputs/logs/calendar.py`. */
 
 import { inputFailure } from "../failures";
 import { DAY, START } from "../tables/dates";
 import type { Row } from "./log_cutter";
 import type { Clock } from "./log_times";
+import { type Calendar, MONTH, MONTHS_IN_YEAR, modulo, placeTime, START_WEEKDAY } from "./log_timetable";
 
 export const HOUR = 3600;
 const WEEK = 7 * DAY;
-/** The days from Monday to 1 January 1970. */
-const UNIX_WEEKDAY = 3;
+/** The Unix time at which local times are 0. */
+export const UNIX_START = START / 1000;
 /** `UNIX_TIMES` and `UNITS` in `edgetrain/inputs/tables/clocks.py`. */
 const MIN_UNIX_SECONDS = 6.3e8;
 const MAX_UNIX_SECONDS = 2.2e9;
 const UNIX_UNITS = [1, 1e3, 1e6, 1e9];
 
-function findUnixUnit(time: number): number | undefined {
+export function findUnixUnit(time: number): number | undefined {
   return UNIX_UNITS.find((unit) => MIN_UNIX_SECONDS < time / unit && time / unit < MAX_UNIX_SECONDS);
 }
 
@@ -24,23 +25,28 @@ export function isDated({ times, readLocalDates }: Clock): boolean {
   return readLocalDates !== undefined || (units.size === 1 && !units.has(undefined));
 }
 
-/** Return the hours since Monday began, on the clock that each row shows; for Unix times in UTC. Throws `Failure`. */
-export function readWeekHours({ times, readLocalDates }: Clock): number[] {
-  const since1970 = readLocalDates?.().map((seconds) => seconds + START / 1000) ?? times.map(convertUnixTime);
-  return since1970.map((seconds) => {
-    const sinceMonday = seconds + UNIX_WEEKDAY * DAY;
-    return (sinceMonday - WEEK * Math.floor(sinceMonday / WEEK)) / HOUR;
-  });
-}
-
-function convertUnixTime(time: number): number {
-  const unit = findUnixUnit(time);
-  if (unit === undefined && !Number.isNaN(time)) {
+/** Return the seconds since the year 2000 on the clock that each row shows; for Unix times in UTC. Throws `Failure`. */
+export function readLocalTimes({ times, readLocalDates }: Clock): readonly number[] {
+  if (readLocalDates !== undefined) {
+    return readLocalDates();
+  }
+  const local = times.map((time) => time / (findUnixUnit(time) ?? Number.NaN) - UNIX_START);
+  if (local.every(Number.isNaN) && !times.every(Number.isNaN)) {
     throw inputFailure(
       "the forecast needs the hour and weekday of each row: expected dates such as 2024-12-31 14:30, or Unix times",
     );
   }
-  return time / (unit ?? 1);
+  return local;
+}
+
+/** Return the calendar's channel: the hours since Monday began, or in steps of months the month. Throws `Failure`. */
+export function readSeasons(clock: Clock, calendar: Calendar | null): number[] {
+  return readLocalTimes(clock).map((local) => {
+    if (calendar?.unit === "months") {
+      return modulo(Math.floor(placeTime(calendar, local) / MONTH), MONTHS_IN_YEAR);
+    }
+    return modulo(local + START_WEEKDAY * DAY, WEEK) / HOUR;
+  });
 }
 
 /** Sort rows that are usually a `step` apart. The hour that repeats when summer time ends stays behind its first occurrence. */

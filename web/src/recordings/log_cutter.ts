@@ -2,8 +2,10 @@
 
 import { flag, number } from "../checks";
 import { anyText, listOf, mapOf, oneOf, optional, orElse, type Read, record } from "../console/readers";
+import { counted } from "../page/words";
 import { countInside, LOBES, type Reading, resample } from "./log_resampling";
 import { describeSeconds } from "./log_times";
+import { MONTH } from "./log_timetable";
 import type { Remarks, Span, Window } from "./recording";
 
 /** Positions are rounded to this part of a sample. */
@@ -34,6 +36,9 @@ export const LogSettings = record({
   zones: orElse(listOf(anyText), []),
   ahead: orElse(number, 0),
   has_calendar: orElse(flag, false),
+  steps: optional(oneOf("days", "months")),
+  working_days: orElse(listOf(anyText), []),
+  is_total: orElse(flag, false),
   has_short_dates: orElse(flag, false),
 });
 export type LogSettings = Read<typeof LogSettings>;
@@ -154,6 +159,12 @@ export class LogCutter {
 }
 
 /** Say what a window needs, for the message about a log that has none. */
-export function describeWindow({ length, rate, max_gap }: LogSettings): string {
-  return `${describeSeconds(length / rate)} in which no readings are more than ${describeSeconds(max_gap / rate)} apart`;
+export function describeWindow({ length, rate, max_gap, steps, working_days }: LogSettings): string {
+  const describe = (samples: number) => {
+    if (working_days.length > 0) {
+      return counted(samples, "working day");
+    }
+    return steps === "months" ? counted(Math.round(samples / rate / MONTH), "month") : describeSeconds(samples / rate);
+  };
+  return `${describe(length)} in which no readings are more than ${describe(max_gap)} apart`;
 }

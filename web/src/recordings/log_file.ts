@@ -6,7 +6,8 @@ import { listUnused, type Table } from "../tables/table";
 import { listed, plain } from "../tables/text";
 import { Cells } from "../tables/values";
 import { ForecastCutter } from "./forecast_cutter";
-import { isDated, readWeekHours, sortDatedRows } from "./log_calendar";
+import { getCalendar, readForecastDates } from "./forecast_dates";
+import { isDated, readSeasons, sortDatedRows } from "./log_calendar";
 import { describeWindow, LogCutter, type LogSettings, type Row } from "./log_cutter";
 import { interleaveSensors, sortRows, splitAtRestarts } from "./log_ordering";
 import { type SpreadTable, spreadRows } from "./log_sensors";
@@ -44,12 +45,14 @@ function readSeries(settings: LogSettings, written: Table, rate: number | null, 
   const name = findClock(table, settings, rate);
   const clock = readClock({ table, owners }, name, settings, rate ?? settings.rate);
   if (settings.has_calendar) {
-    columns.push(readWeekHours(clock));
+    columns.push(readSeasons(clock, getCalendar(settings)));
   }
-  const timed = clock.times
+  const dates = readForecastDates(settings, clock, columns[0] as number[], remarks);
+  const axis = dates ?? clock;
+  const timed = axis.times
     .map((time, at) => ({ time, owner: owners?.[at], values: columns.map((column) => column[at] as number) }))
     .filter(({ time }) => !Number.isNaN(time));
-  remarks.count("Skipped rows without a time", table.rows.length - timed.length);
+  remarks.count("Skipped rows without a time", clock.times.filter(Number.isNaN).length);
   const zoneRemark = describeOtherZone(clock.zone === undefined ? UTC : (clock.zone ?? LOCAL), settings.zones);
   if (zoneRemark !== null) {
     remarks.count(zoneRemark, timed.length);
@@ -57,7 +60,7 @@ function readSeries(settings: LogSettings, written: Table, rate: number | null, 
   const bySensor = owners && settings.sensors.map((_, at) => timed.filter(({ owner }) => owner === at));
   const sorted = (bySensor ?? [timed]).map(sortRows);
   const fastest = sorted.reduce((most, own) => (own.length > most.length ? own : most));
-  const unit = clock.unit ?? chooseUnit(fastest, settings);
+  const unit = axis.unit ?? chooseUnit(fastest, settings);
   const inSeconds = sorted.map((own) => own.map(({ time, values }) => ({ time: time * unit, values })));
   const kept = inSeconds.map((own) => dropStrays(own, settings));
   const joined = bySensor === null ? kept.flat() : interleaveSensors(kept);
@@ -72,7 +75,7 @@ function readSeries(settings: LogSettings, written: Table, rate: number | null, 
   }
   const format = (seconds: number) => clock.format(seconds, unit);
   const parts = isForecast
-    ? cutRows(settings, new ForecastCutter(settings, remarks, format), [rows], remarks)
+    ? cutRows(settings, new ForecastCutter(settings, remarks, format, dates), [rows], remarks)
     : cutRows(settings, new LogCutter(settings, remarks, format), splitAtRestarts(rows, settings, remarks), remarks);
   const clocks = name === null ? [] : [name, ...listClockColumns(written, settings)];
   const unused = listUnused(table, [...settings.channels, ...clocks], settings.series_columns);
@@ -130,7 +133,7 @@ function findClock({ names }: Table, settings: LogSettings, rate: number | null)
   const named = names.filter((one) => CLOCK_NAME.test(plain(one)) && !channels.map(plain).includes(plain(one)));
   const [only = null] = named.length === 1 ? named : [];
   const name = names.map(plain).includes(plain(usual)) ? usual : only;
-  if (name === null && settings.has_calendar) {
+  if (name === null && (settings.has_calendar || settings.steps !== null)) {
     throw inputFailure(`there is no column ${usual}: expected one with the dates; found ${listed(names)}`);
   }
   if (name === null && rate === null) {

@@ -89,7 +89,7 @@ export function readDates(table: Table, name: string, settings: LogSettings): Cl
     throw inputFailure(`${name} is '${first.slice(0, 40)}': ${expected}`);
   }
   const { offset, hasDay } = moment;
-  const zone = offset === null ? null : (offset < 0 ? "-" : "+") + formatDate(Math.abs(offset)).slice(11, 16);
+  const zone = offset === null ? null : formatZone(offset);
   const column = new Cells({ ...table, names: [name], rows: written.map((cell) => [addHour(cell)]) }, name, missing);
   const readInZone = (wanted: string | null) => {
     const seconds = column.seconds({ dayFirst: day_first, zone: wanted, parts: hasDay ? ["year"] : [] });
@@ -105,7 +105,13 @@ export function readDates(table: Table, name: string, settings: LogSettings): Cl
   };
 }
 
-function formatDate(seconds: number): string {
+/** Return seconds east of UTC as a zone such as `+01:00`. */
+export function formatZone(offset: number): string {
+  return (offset < 0 ? "-" : "+") + formatDate(Math.round(Math.abs(offset))).slice(11, 16);
+}
+
+/** Return seconds since the year 2000 in ISO 8601, without a zone. */
+export function formatDate(seconds: number): string {
   const microseconds = Math.round(seconds * 1e6);
   const milliseconds = Math.floor(microseconds / 1000);
   if (START + milliseconds >= Date.UTC(10_000, 0)) {

@@ -54,13 +54,24 @@ def list_ends(part):
         ("5min", 6100, "1h", (12, 2016, 5)),
         ("s", 600, "10s", (10, 40, 1)),
         ("D", 200, "1d", (1, 32, 1)),
-        ("MS", 200, "1row", (1, 32, 1)),
+        ("D", 200, "1w", (7, 32, 1)),
+        ("D", 1500, "1month", (30, 395, 1)),
+        ("h", 9000, "1month", (720, 2880, 5)),
+        ("B", 200, "1w", (5, 32, 1)),
+        ("B", 200, "3d", (3, 32, 1)),
+        ("W", 260, "2 weeks", (2, 104, 1)),
+        ("W", 260, "1month", (4, 104, 1)),
+        ("MS", 200, "1row", (1, 72, 1)),
+        ("ME", 105, "1month", (1, 48, 1)),
+        ("MS", 200, "1y", (12, 72, 1)),
+        ("QS", 100, "6months", (2, 32, 1)),
+        ("YS", 60, "1year", (1, 20, 1)),
     ],
 )
 def test_the_default_window_suits_the_rate_the_horizon_and_the_log(generate, step, rows, ahead, expected):
     settings = find_settings(generate({"one": make_log(rows, step)}, ahead=ahead)[0])
     assert (settings.ahead, settings.length, settings.hop) == expected
-    assert settings.has_calendar == (step != "MS")
+    assert settings.has_calendar == (step not in ("W", "YS"))
 
 
 def test_the_label_is_the_first_channel_and_no_part_of_the_clock_is_one(generate):
@@ -155,3 +166,27 @@ def test_the_end_of_life_is_learned_from_most_machines(generate):
     parts = [*generate(logs, window="20rows", label_column="life", test_share=0.1)[1]()]
     assert sum(0 in part.y for part in parts if not part.held_out) > 3
     assert [len(part.y) for part in parts if part.held_out] == [4] * 6
+
+
+@pytest.mark.parametrize(("step", "ahead"), [("MS", "1w"), ("QS", "1month"), ("B", "12h")])
+def test_a_horizon_that_is_not_whole_steps_of_the_calendar_is_refused(generate, step, ahead):
+    with pytest.raises(UsageError, match=r"a row every (1 month|3 months|1 working day): expected 1 to"):
+        generate({"one": make_log(step=step)}, ahead=ahead)
+
+
+def test_a_running_total_is_tested_on_its_resets_and_does_not_learn_from_them(generate):
+    log = make_log(400).assign(kwh=np.r_[1000:1200, 0:180, 0:20])
+    task, open_logs = generate({"one": log}, ahead="1h")
+    assert find_settings(task).is_total
+    train, test = open_logs()
+    assert (train.y[:, 0] == train.x[:][:, -1, 0] + 1).all()
+    assert (test.y[:, 0] < test.x[:][:, -1, 0]).sum() == 1
+
+
+def test_days_without_sales_get_a_note_until_they_have_rows_with_zero(generate):
+    sales = make_log(200, "D").assign(kwh=np.random.default_rng(0).poisson(1, 200))
+    for log, is_noted in ((sales[sales.kwh > 0], True), (sales, False)):
+        source = generate({"one": log}, ahead="1d")[1]()
+        parts = [*source]
+        assert any("add a row with 0" in line for line in source.notes) == is_noted
+        assert (parts[0].y == 0).any() != is_noted

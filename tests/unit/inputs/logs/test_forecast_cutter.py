@@ -159,4 +159,5 @@ def test_naive_answers_are_whole_days_before_the_time_that_is_forecast(ahead, na
         "the last value": -ahead,
         f"the same time {name} before": -24 * days,
         "the same time a week before": -168,
+        "the last change": 0,
     }
