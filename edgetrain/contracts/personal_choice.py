@@ -1,0 +1,30 @@
+"""The codes for what a client's local step has chosen as its personal model, and why (docs/adr/0033)."""
+
+from collections.abc import Mapping
+from typing import Final, Literal
+
+from edgetrain.contracts.tasks import TaskSpec
+
+#: The shared model, that model continued on the client's examples, or one that was trained only on them.
+Choice = Literal["shared", "continued", "alone"]
+#: Why a client keeps the shared model.
+KeptReason = Literal["too_few_examples", "no_held_out_examples", "no_clear_gain", "out_of_time"]
+#: Each reason as the end of the sentence "It keeps the shared model, because ...".
+KEPT_REASONS: Final[Mapping[KeptReason, str]] = {
+    "too_few_examples": "it has too few labelled examples",
+    "no_held_out_examples": "it has no test examples, and the shared model has trained on all others",
+    "no_clear_gain": "no model of its own is clearly better",
+    "out_of_time": "there was no time left to train another",
+}
+
+
+def find_personal_obstacle(spec: TaskSpec) -> str | None:
+    """Return why a task cannot have personal models, as a sentence for the user, or None if it can."""
+    if spec.trainer is not None:
+        return f"task {spec.task} has its own trainer, and --personal is for Keras models and trees: leave it out"
+    if spec.kind == "detection":
+        return (
+            f"task {spec.task} is a detector, and --personal is for classes, labels and numbers: leave it out, "
+            "or use --strategy ditto"
+        )
+    return None

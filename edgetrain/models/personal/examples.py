@@ -1,0 +1,22 @@
+"""A client's examples, and the parts into which the local step divides them."""
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from edgetrain.common.array_types import Array
+
+
+class Examples(NamedTuple):
+    """Inputs and labels, as a program takes them. The windows of logs are in the order of time."""
+
+    x: Array
+    y: Mapping[str, Array]
+
+    @property
+    def size(self) -> int:
+        """Return the number of examples."""
+        return len(self.x)
+
+    def select(self, rows: Array | slice) -> "Examples":
+        """Return these rows."""
+        return Examples(self.x[rows], {name: values[rows] for name, values in self.y.items()})

@@ -1,0 +1,51 @@
+"""The result of the local step, and its figures on examples that have neither trained nor chosen it."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.contracts.personal_choice import Choice, KeptReason
+from edgetrain.federated.auxiliary_tensors import Tensors
+from edgetrain.models.personal.examples import Examples
+from edgetrain.models.runtime.metrics.tallies import Tally, metrics_of, tally_of
+from edgetrain.models.runtime.training_program import TrainingProgram
+
+
+class Fold(NamedTuple):
+    """Some `rows` of the tested examples, and the `weights` that the local step keeps if it does not know them."""
+
+    rows: Array
+    weights: Tensors
+
+
+@dataclass(frozen=True)
+class PersonalModel:
+    """A client's `weights`, which have the form of the shared ones. There is a `reason` if the `choice` is the shared model."""
+
+    weights: Tensors
+    choice: Choice
+    reason: KeptReason | None
+    #: The model that was trained alone on all training examples, if there is one. A baseline can reuse it.
+    alone: Tensors | None
+    #: The examples of the figures, as `program` takes them. Each is in at most one of the `folds`.
+    program: TrainingProgram = field(repr=False)
+    tested: Examples = field(repr=False)
+    folds: tuple[Fold, ...] = field(repr=False)
+
+    def tally(self, rows: Array | None = None, *, detailed: bool = False, instead: Tensors | None = None) -> Tally:
+        """Return the tally of the personal model on examples that did not choose it. Those of several clients add up.
+
+        `rows` limits it to some of the tested examples. With other weights `instead`, these are measured on the same examples.
+        """
+        total = tally_of(self.program, self.weights, *self.tested.select(slice(0)), detailed=detailed)
+        for fold in self.folds:
+            part = self.tested.select(fold.rows if rows is None else np.intersect1d(fold.rows, rows))
+            total += tally_of(self.program, fold.weights if instead is None else instead, *part, detailed=detailed)
+        return total
+
+    def measure(self, *, instead: Tensors | None = None) -> Mapping[str, float]:
+        """Return the defined metrics of `tally`; none if no example was tested."""
+        return metrics_of(self.program.spec, self.tally(instead=instead), only_defined=True)
