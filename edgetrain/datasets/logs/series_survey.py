@@ -117,7 +117,7 @@ def is_running_total(series: Sequence[Array], length: int) -> bool:
     earlier = np.concatenate([np.empty(0), *(one[:-1] for one in series)])
     later = np.concatenate([np.empty(0), *(one[1:] for one in series)])
     rises = np.count_nonzero(later > earlier)
-    resets = np.count_nonzero((later >= 0) & (later < RESET * earlier))
+    resets = int(np.count_nonzero((later >= 0) & (later < RESET * earlier)))
     corrections = np.count_nonzero(later < earlier) - resets
     has_few_resets = resets <= FEW_RESETS or resets * length < len(later) / 2
     return bool(rises >= MIN_RISES * max(1, resets) and corrections <= MAX_CORRECTIONS * rises and has_few_resets)

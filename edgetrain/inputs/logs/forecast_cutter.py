@@ -21,7 +21,10 @@ TRIMMED: Final = 0.05
 NOT_LATER: Final = "Skipped rows that repeat a time or come late"
 WITHOUT_READING: Final = "Rows without a value of {}, which give no forecast"
 HELD: Final = "Windows in which a missing reading was replaced by the one before it"
-ABSENT_DAYS: Final = "Windows in which a day without a reading repeats the one before it (if nothing was sold or counted on it, add a row with 0)"
+ABSENT_DAYS: Final = (
+    "Windows in which a day without a reading repeats the one before it "
+    "(if nothing was sold or counted on it, add a row with 0)"
+)
 SPARSE: Final = "Windows that lack half of their readings or more"
 OUTLIER: Final = (
     "Windows with a reading far from the others, which can spoil a forecast (if it marks a gap, leave it empty)"

@@ -39,7 +39,7 @@ class Forecaster:
         self.lines = []
         self.update(1)
 
-    def update(self, version, **changes):
+    def update(self, version, /, **changes):
         cloud = self.machine.cloud
         files = make_forecaster(FORECAST.model_copy(update=changes))
         cloud.rollouts.roll_out(cloud.versions.publish("objects", version, files), 100)
@@ -152,3 +152,13 @@ def test_windows_are_neither_kept_nor_sent(machine, tmp_path):
         machine.start(send=None, keeper=keeper).predictor()
     with pytest.raises(UsageError, match="leave out --send"):
         machine.start(send="all").predictor()
+
+
+def test_each_trading_day_is_answered_once_with_the_next_working_day(forecaster):
+    working_days = ("Mon", "Tue", "Wed", "Thu", "Fri")
+    forecaster.update(2, rate=1 / 86_400, ahead=1, version=2, steps="days", working_days=working_days)
+    days = pd.bdate_range("2024-03-04", periods=25).drop(pd.to_datetime(["2024-03-29", "2024-04-01"]))
+    answers = forecaster.listen("time,kwh\n", *(f"{day.date()},1\n" for day in days))
+    ends = days[FORECAST.length - 1 :]
+    assert [pd.Timestamp(end) for _, end, _, _ in answers] == [*ends]
+    assert [pd.Timestamp(at) for _, _, at, _ in answers] == [*ends + pd.offsets.BDay()]
