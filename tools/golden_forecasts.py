@@ -30,6 +30,22 @@ def write_forecast_logs() -> Iterator[tuple[Windows, str, str]]:
         text = _write_log(range(0, 40, 4), _make_speller(form), clock.replace("+", ","))
         yield settings, f"a forecast with the clock {clock}", text
     yield from _write_calendar_logs()
+    long = METER.model_copy(update={"series_columns": ("store", "item")})
+    yield long, "a forecast of a long table", _write_long_table([("1", "a"), ("1", "b"), ("2", "a")])
+    yield (
+        long.model_copy(update={"ahead": 0, "has_calendar": False}),
+        "windows of a long table",
+        _write_long_table([("1", "a"), ("2", "a")]),
+    )
+    yield long, "a forecast with a short series", _write_long_table([("1", "a")]) + "\n9,z,2026-10-25 21:00:00,1,2"
+    yield long, "a forecast without the task's series", _write_log(EVEN)
+    for zone in ("", "Z", "+02:00", "-05:00"):
+        zoned = METER.model_copy(update={"version": 2, "zones": ("+01:00",)})
+        yield (
+            zoned,
+            f"a forecast in the zone {zone or 'local'}",
+            _write_log(EVEN, _make_speller(f"%Y-%m-%d %H:%M:%S{zone}")),
+        )
     counted = METER.model_copy(update={"has_calendar": False})
     yield counted, "a forecast with a restart", _write_log([*EVEN, *EVEN], lambda step: 900 * step)
     yield counted, "a forecast with a late row", _write_log([*range(9), 10, 9, 11, 12], lambda step: 900_000 * step)
@@ -84,6 +100,7 @@ def _write_dated_logs() -> Iterator[tuple[str, str]]:
     yield "a change of the zone", _write_log(EVEN, spell_in_zone)
     yield "dates before 1970", _write_log(EVEN).replace("2026", "1966")
     yield "Unix times", _write_log([*range(7, 14), *range(7)], lambda step: 1000 * (FIRST + step * STEP).timestamp())
+    yield "a Unix time of zero", _write_log(EVEN, lambda step: (step != 9) * (FIRST + step * STEP).timestamp())
     yield "a missing time", empty_cells(0, [9])
     yield "a silent channel", empty_cells(1, range(2, 12))
     yield "missing readings", empty_cells(2, [1, 10])
@@ -96,6 +113,13 @@ def _write_dated_logs() -> Iterator[tuple[str, str]]:
     yield "times of day", _write_log(EVEN, _make_speller("%H:%M"))
     yield "a given rate for dates", _write_log(EVEN, header="other")
     yield "too few rows", _write_log(range(7))
+
+
+def _write_long_table(series: list[tuple[str, str]]) -> str:
+    """Return the rows of these stores and items in the order of their times."""
+    header, *rows = _write_log(step for step in EVEN for _ in series).splitlines()
+    named = (",".join([*series[at % len(series)], row]) for at, row in enumerate(rows))
+    return "\n".join([f"store,item,{header}", *named])
 
 
 def _make_speller(form: str) -> Callable[[float], str]:
