@@ -25,6 +25,8 @@ MAX_YEARS: Final = 6
 USUAL_YEARS: Final = {"days": 1, "months": 3}
 #: Such a window shows the season itself, so its years may take this share of the rows.
 MAX_SHARE_FOR_YEARS: Final = 0.5
+#: The fewest years that show a season. A log has them in its windows if it has a further year to learn from.
+SEASON_YEARS: Final = 2
 #: A forecast's default hop keeps the numbers of all windows, and the windows in which a reading is, within these bounds.
 MAX_NUMBERS: Final = 2**26
 MAX_REPEATS: Final = 1024
@@ -105,6 +107,8 @@ def choose_forecast_window(ahead: int, calendar: Calendar, rows: float = math.in
     if math.isinf(rows):
         return max(MIN_HORIZONS * ahead, USUAL_YEARS[calendar.unit] * year, limits.MIN_WINDOW_SAMPLES)
     years = min(MAX_YEARS, int(MAX_SHARE_FOR_YEARS * rows / year))
+    if rows >= (SEASON_YEARS + 1) * year + ahead:
+        years = max(years, SEASON_YEARS)
     return max(length, years * year)
 
 
