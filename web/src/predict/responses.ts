@@ -37,6 +37,7 @@ export type HeadPrediction = Read<typeof HeadPrediction>;
 
 export const InstancePrediction = record({
   instance: optional(number),
+  series: optional(anyText),
   start: anything,
   end: anything,
   at: anything,
