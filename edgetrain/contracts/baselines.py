@@ -4,7 +4,10 @@ from typing import Final, Literal
 
 from pydantic import Field
 
-from edgetrain.contracts.base import Document
+from edgetrain.contracts.base import Document, optional
+from edgetrain.contracts.personal_choice import Choice
+
+Outcome = Literal["better", "worse", "similar", "unclear"]
 
 
 class Baseline(Document):
@@ -16,29 +19,43 @@ class Baseline(Document):
     examples: int = 0
     clients: tuple[str, ...] = Field(default=(), description="Their owners; empty for the run's whole test set.")
     margin: float | None = Field(default=None, description="Half the 95 % interval of the difference in the score.")
-    outcome: Literal["better", "worse", "similar", "unclear"] | None = Field(
+    outcome: Outcome | None = Field(
         default=None, description="Compared with the run. `unclear`: chance can explain the difference."
     )
     is_due_to_size: bool = Field(
         default=False,
         description="True if a model without some clients is worse for the others too, by at least half as much.",
     )
-    gaining: int | None = Field(default=None, description="Clients that do better with the run's model than alone.")
-    losing: int | None = Field(default=None, description="Clients that do better alone.")
+    gaining: int | None = Field(
+        default=None, description="Clients that do better with the run's model than with this row's."
+    )
+    losing: int | None = Field(default=None, description="Clients that do better with this row's model, such as alone.")
     for_others: float | None = Field(
         default=None,
         description="With folds of clients: the score of the clients' own models on each other's test examples.",
     )
 
 
+class PersonalBaseline(Baseline):
+    """The models of the local step. Each test example is answered by the model that its client would choose without it."""
+
+    choices: dict[Choice, int] = Field(
+        default_factory=dict, description="How many of these clients keep each kind of model."
+    )
+    against_alone: Outcome | None = Field(default=None, description="Compared with the row `alone`.")
+
+
 INTERRUPTED: Final = Baseline(reason="interrupted")
+NOT_ASKED: Final = Baseline(reason="it needs --baselines")
 
 
 class Advice(Document):
     """A simulation that is worth trying next."""
 
     text: str
-    options: dict[str, str | int | float | None] = Field(description="The options to change. Null: leave it out.")
+    options: dict[str, str | bool | int | float | None] = Field(
+        description="The options to change. Null: leave it out."
+    )
     command: str
 
 
@@ -47,21 +64,22 @@ class Baselines(Document):
 
     metric: str = Field(description="The task's score, from which the conclusion follows.")
     clients: int = Field(description="All clients that have training examples.")
-    is_personal: bool = Field(description="Whether the run's figures are those of the clients' personal models.")
+    is_personal: bool = Field(description="Whether the run's figures are those of a strategy's personal models.")
     pooled: Baseline
     federated: Baseline
     alone: Baseline
     new_client: Baseline
+    personal: PersonalBaseline | None = optional("In a run with `personal`.")
     conclusion: str = ""
     advice: tuple[Advice, ...] = ()
     caveats: tuple[str, ...] = ()
 
     def __str__(self) -> str:
-        rows = {"pooled": self.pooled, "alone": self.alone, "new_client": self.new_client}
+        rows = {"pooled": self.pooled, "alone": self.alone, "new_client": self.new_client, "personal": self.personal}
         lines = [
             f"{name}: {self.metric} {row.metrics[self.metric]:.5g}, federated {row.federated[self.metric]:.5g}"
             for name, row in rows.items()
-            if self.metric in row.metrics.keys() & row.federated.keys()
+            if row is not None and self.metric in row.metrics.keys() & row.federated.keys()
         ]
         return "\n".join([*lines, self.conclusion])
 

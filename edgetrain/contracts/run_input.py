@@ -153,6 +153,12 @@ class RunInput(Contract):
         exclude_if=lambda layers: not layers,
         description="Layers that each client keeps for itself; `*` matches any characters (docs/strategies.md).",
     )
+    personal: bool = Field(
+        default=False,
+        exclude_if=lambda wanted: not wanted,
+        description="After the run, each client keeps the best of the shared model, that model trained further on its own "
+        "examples, and one trained alone (docs/strategies.md#each-clients-own-model).",
+    )
     norm_statistics: NormStatistics = Field(
         default="average",
         description="Statistics of layers such as BatchNormalization: `average` over the clients, or `local` to each client.",

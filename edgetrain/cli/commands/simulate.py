@@ -130,7 +130,7 @@ def simulate(
     if as_json:
         console.emit(result.run)
     else:
-        console.result(closing_words(result.run))
+        console.result(closing_words(result.run, is_simulated=True))
         note_privacy(result.run)
     if kept is not None:
         console.note(f"Report: {kept / 'report.html'}")

@@ -296,10 +296,12 @@ def personal_score(round_: "RoundDocument") -> tuple[str, float, float] | None:
     return None if name is None else (name, round_.personal_metrics[name].mean, round_.client_metrics[name].mean)
 
 
-def personal_words(document: "RunDocument") -> str | None:
+def personal_words(document: "RunDocument", *, is_simulated: bool = False) -> str | None:
     """Return what a personalised run has measured about the clients' own models, or why it has not; None for other runs."""
-    if not document.client.is_personal or not document.rounds:
+    if not document.rounds:
         return None
+    if not document.client.is_personal:
+        return _locate_personal_models(document, is_simulated=is_simulated) if document.input.personal else None
     if (score := personal_score(document.rounds[-1])) is not None:
         name, own, shared = score
         both = f"{scores.shown(name, own)} with their own models and {scores.shown(name, shared)} with the global one"
@@ -309,6 +311,18 @@ def personal_words(document: "RunDocument") -> str | None:
     if document.input.sites:
         return "no site shares own_metrics: each finds those of its own model in `edgetrain site log`"
     return "the clients' own models are not measured, because no client has a test set here (`edgetrain data hold-out`, or --test-share)"
+
+
+def _locate_personal_models(document: "RunDocument", *, is_simulated: bool) -> str:
+    """Return where the clients of a run with `personal` get their models."""
+    if document.input.sites:
+        return f"each site saves its personal model with `edgetrain site model {document.run_id}`"
+    if not document.input.functions:
+        return "a device makes its personal model with `edgetrain device run --personal`"
+    if is_simulated:
+        return "a saved simulation has the personal models in clients/"
+    version = "" if document.model.version is None else f" --version {document.model.version}"
+    return f"`edgetrain models download {document.model.task}{version} --client NAME` makes a client's personal model"
 
 
 def line_of(round_: "RoundDocument", rounds: int | None) -> str:
@@ -334,7 +348,7 @@ def line_of(round_: "RoundDocument", rounds: int | None) -> str:
     return " ".join([*parts, f"{round_.seconds:.1f} s"])
 
 
-def closing_words(document: "RunDocument") -> str:
+def closing_words(document: "RunDocument", *, is_simulated: bool = False) -> str:
     """Describe the result of a successful run in one sentence."""
     from edgetrain.models.detection.baselines import worse_than_constant
     from edgetrain.models.evaluation.assessments import name_main_score
@@ -356,9 +370,8 @@ def closing_words(document: "RunDocument") -> str:
     private = spent_privacy(document)
     result = f"run {document.run_id}: {rounds}, {model}" + (f" ({scored})" if scored else "")
     result = f"{result}, {private}" if private else result
-    return "; ".join(
-        filter(None, [result, personal_words(document), worse_than_constant(document.model.metrics or {})])
-    )
+    personal = personal_words(document, is_simulated=is_simulated)
+    return "; ".join(filter(None, [result, personal, worse_than_constant(document.model.metrics or {})]))
 
 
 def few_devices(document: "RunDocument") -> str | None:

@@ -56,7 +56,15 @@ from edgetrain.federated.fleet.software import (
 )
 from edgetrain.federated.fleet.tokens import new_token
 from edgetrain.federated.headers import ByteSource, MemorySource
-from edgetrain.federated.protocol.features import CODE, FEATURES, FEATURES_HEADER, METRICS, OMISSIONS, THRESHOLDS
+from edgetrain.federated.protocol.features import (
+    CODE,
+    FEATURES,
+    FEATURES_HEADER,
+    METRICS,
+    OMISSIONS,
+    PERSONAL,
+    THRESHOLDS,
+)
 from edgetrain.inputs.registry import KINDS
 
 Reply = TypeVar("Reply", bound=Contract)
@@ -243,7 +251,9 @@ class DeviceApi:
     def site_work(self, run_id: str | None) -> SiteTicket | None:
         """Return the site's work in a run, or its oldest work, or None. Raises `WorkUnknown`, and the errors of `model`."""
         path = "/device/site/work" + (f"?{urlencode({'run': run_id})}" if run_id else "")
-        reply = _require_success(self._call("GET", path, None, {FEATURES_HEADER: f"{OMISSIONS},{THRESHOLDS}"}))
+        reply = _require_success(
+            self._call("GET", path, None, {FEATURES_HEADER: f"{OMISSIONS},{THRESHOLDS},{PERSONAL}"})
+        )
         if reply.status == 204:
             return None
         try:

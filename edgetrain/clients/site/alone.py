@@ -1,35 +1,46 @@
-"""Compare a run's model with the one that a site would have got from its own data alone."""
+"""A site's work for itself after a run: train alone, make its personal model, and compare both with the run's model."""
 
 import math
 from collections.abc import Callable
+from typing import NamedTuple
 
 from edgetrain.contracts import SiteComparison, SiteOrder
 from edgetrain.datasets.one_client import ClientExamples
 from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
+from edgetrain.models.personal.result import PersonalModel
+from edgetrain.models.personal.step import make_personal_model
 from edgetrain.models.runtime.alone import train_alone
 from edgetrain.models.runtime.metrics.tallies import counted_metrics
-from edgetrain.models.runtime.own_data import after_round
+from edgetrain.models.runtime.norm_statistics import with_statistics_of
+from edgetrain.models.runtime.own_data import after_round, as_array
 from edgetrain.models.runtime.programs import Program
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.models.runtime.updates import Tensors
 
 
-def compare(
+class TrainedAlone(NamedTuple):
+    """A site's model after `done` of the run's `rounds`."""
+
+    weights: Tensors
+    rounds: int
+    done: int
+
+
+def train_site_alone(
     program: Program,
     examples: ClientExamples,
     order: SiteOrder,
     first: Tensors,
-    shared: Tensors,
-    personal: Tensors | None,
     *,
     until: float,
     clock: Callable[[], float],
-) -> SiteComparison | None:
-    """Train from the run's `first` weights for as many rounds, and measure both models on the test set; None if there is no test set.
+) -> TrainedAlone | None:
+    """Train from the run's `first` weights for as many rounds; None if there is no test set or no fair comparison.
 
-    The site's own model stays with it, so it is trained without noise. `personal` is its model in a personalised run.
+    The model stays with the site, so it is trained without noise.
     """
-    alone, terms = order.terms.alone, order.terms
-    if alone is None or order.model is None or not len(examples.test_x):
+    alone = order.terms.alone
+    if alone is None or not alone.is_comparable or order.model is None or not len(examples.test_x):
         return None
     own, done = train_alone(
         program,
@@ -43,21 +54,72 @@ def compare(
         until=until,
         clock=clock,
     )
+    return TrainedAlone(own, alone.rounds, done)
 
-    def measured(weights: Tensors) -> tuple[dict[str, float], int]:
+
+def make_site_model(
+    program: Program,
+    examples: ClientExamples,
+    order: SiteOrder,
+    first: Tensors,
+    shared: Tensors,
+    alone: TrainedAlone | None,
+    *,
+    until: float,
+    clock: Callable[[], float],
+) -> PersonalModel | None:
+    """Run the local step, in which the site's test set chooses; None unless the run has `personal`."""
+    terms, model = order.terms.alone, order.model
+    if terms is None or terms.personal is None or model is None:
+        return None
+    if model.terms.norm_statistics == "local" and isinstance(program, TrainingProgram):
+        shared = with_statistics_of(program, drop_auxiliary_tensors(shared), as_array(examples.x), examples.y)
+    return make_personal_model(
+        program,
+        shared,
+        (examples.x, examples.y),
+        (examples.test_x, examples.test_y),
+        first=first,
+        alone=None if alone is None else alone.weights,
+        settings=terms.personal,
+        seed=model.terms.seed,
+        client=order.site,
+        until=until,
+        clock=clock,
+    )
+
+
+def compare(
+    program: Program,
+    examples: ClientExamples,
+    order: SiteOrder,
+    alone: TrainedAlone,
+    shared: Tensors,
+    personal: PersonalModel | Tensors | None,
+) -> SiteComparison | None:
+    """Measure the models on the test set; None if a trainer finds no test examples. `personal` is the site's own, if it has one."""
+
+    def measure(weights: Tensors) -> tuple[dict[str, float], int]:
         metrics, count = counted_metrics(program, weights, after_round(examples.test_x, alone.rounds), examples.test_y)
         return {name: value for name, value in metrics.items() if math.isfinite(value)}, count
 
-    of_own, tested = measured(own)
+    of_alone, tested = measure(alone.weights)
     if not tested:
         return None
+    of_personal = None
+    if isinstance(
+        personal, PersonalModel
+    ):  # the test set has chosen its weights, so their own metrics would flatter it
+        of_personal = dict(personal.measure()) or None
+    elif personal is not None:
+        of_personal = measure(personal)[0]
     return SiteComparison(
-        task=terms.task,
-        run_id=terms.run_id,
+        task=order.terms.task,
+        run_id=order.terms.run_id,
         rounds=alone.rounds,
-        rounds_alone=done,
+        rounds_alone=alone.done,
         examples=tested,
-        alone=of_own,
-        together=measured(drop_auxiliary_tensors(shared))[0],
-        personal=None if personal is None else measured(personal)[0],
+        alone=of_alone,
+        together=measure(drop_auxiliary_tensors(shared))[0],
+        personal=of_personal,
     )

@@ -51,7 +51,9 @@ def with_seeds(store: ObjectStore, policy: SitePolicy, order: SiteOrder) -> Site
             "keys, the operator has to start a new run",
             code="masks",
         )
-    parts = [group, order.terms.model_dump(mode="json"), *_chosen(store, order.model)]
+    # An earlier release is not told of the local step, which sends nothing, and has to derive the same masks.
+    terms = order.terms.model_copy(update={"alone": order.terms.alone and order.terms.alone.drop_local_step()})
+    parts = [group, terms.model_dump(mode="json"), *_chosen(store, order.model)]
     context = hashlib.sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()
     return order.model_copy(
         update={"result": context, "peers": derive_pairwise_seeds(key, order.site, policy.peers, context)}

@@ -21,7 +21,7 @@ from edgetrain.clients.shared.handing_over import hash_program, open_output, rea
 from edgetrain.clients.shared.results import bind_to_data, check_nothing_removed, list_versions
 from edgetrain.clients.shared.turn import Turns
 from edgetrain.clients.site import describing
-from edgetrain.clients.site.alone import compare
+from edgetrain.clients.site.alone import compare, make_site_model, train_site_alone
 from edgetrain.clients.site.places import OpenData, as_placed
 from edgetrain.clients.site.trainer_files import delivery_of
 from edgetrain.common.cores import Limited, limited_to
@@ -45,7 +45,9 @@ from edgetrain.errors import (
     WorkRefused,
 )
 from edgetrain.federated import weights
+from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
 from edgetrain.federated.masking.tallies import encode_tally
+from edgetrain.models.evaluation.personal_words import describe_personal_model
 from edgetrain.models.runtime.programs import Load, Program, load_built
 from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.storage.base import ObjectStore, read_verified
@@ -125,7 +127,10 @@ class Worker:
         )
 
     def compare(self, policy: SitePolicy, attempt: str, until: float = math.inf) -> None:
-        """Train a model on the site's data alone, and note its metrics beside those of the run's model. Raises as `work` does."""
+        """Train a model on the site's data alone, and note its metrics next to those of the run's model.
+
+        In a run with `personal`, the site also makes its personal model. Raises as `work` does.
+        """
         order, last = read_order(self._store, attempt)
         notes, comparison, model = list[str](), None, order.model
         with self._quietly(attempt, notes), self._limited(policy.cores):
@@ -136,15 +141,22 @@ class Worker:
                 first, shared = weights.decode(self._read(model.first)), weights.decode(last)
                 own = self._turns.state_of(order, model)
                 personal = own.own_model(program.spec, shared, own.read(notes.append))
-                if personal is not None:
-                    own.save(personal)
+                has_local_step = order.terms.alone is not None and order.terms.alone.personal is not None
+                if personal is not None or has_local_step:
+                    own.save(personal or drop_auxiliary_tensors(shared))  # it stays if the time runs out
                     notes.append(f"`edgetrain site model {order.terms.run_id}` saves this site's own model")
                 try:
                     with self._limit_features(program, order.site, until + MEASURING_SECONDS):
-                        comparison = compare(
-                            program, examples, order, first, shared, personal, until=until, clock=self._clock
+                        alone = train_site_alone(program, examples, order, first, until=until, clock=self._clock)
+                        made = make_site_model(
+                            program, examples, order, first, personal or shared, alone, until=until, clock=self._clock
                         )
-                    if comparison is None:
+                        if made is not None:
+                            own.save(made.weights)
+                            notes.append(describe_personal_model("This site", made.choice, made.reason))
+                        if alone is not None:
+                            comparison = compare(program, examples, order, alone, shared, made or personal)
+                    if comparison is None and (alone is not None or not len(examples.test_x)):
                         notes.append("There is no comparison, because the site has no test set: raise test_share")
                 except UpdateLate as error:
                     notes.append(f"There is no comparison ({error}): set instance_type, for a longer job")

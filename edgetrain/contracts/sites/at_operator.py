@@ -86,6 +86,16 @@ class Alone(Contract):
 
     rounds: RoundNumber
     settings: ClientSettings
+    personal: ClientSettings | None = optional("In a run with `personal`: the settings of the site's local step.")
+    is_comparable: bool = Field(
+        default=True,
+        exclude_if=lambda is_comparable: is_comparable,
+        description="False if no known settings make the comparison fair. The site then only makes its personal model.",
+    )
+
+    def drop_local_step(self) -> "Alone | None":
+        """Return the terms for a site that does not know `personal`."""
+        return Alone(rounds=self.rounds, settings=self.settings) if self.is_comparable else None
 
 
 class SiteTerms(Contract):

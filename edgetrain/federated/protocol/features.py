@@ -62,7 +62,10 @@ HEADS: Final = "heads"
 METRICS: Final = "metrics"
 #: The client can tell with a tally what it has left out. No round requires it.
 OMISSIONS: Final = "omissions"
-#: The header in which a site names `OMISSIONS` and `THRESHOLDS`, which change what it is asked. Earlier deployments ignore it.
+#: The site can make a personal model after a run. No round requires it.
+PERSONAL: Final = "personal"
+#: The header in which a site names `OMISSIONS`, `THRESHOLDS` and `PERSONAL`, which change what it is asked.
+#: Earlier deployments ignore it.
 FEATURES_HEADER: Final = "X-Features"
 #: The features of this version's clients in Python.
 FEATURES: Final = frozenset(

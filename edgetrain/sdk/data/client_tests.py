@@ -11,6 +11,9 @@ from edgetrain.common.array_types import Array
 from edgetrain.contracts import CUSTOM_STRATEGY, ClientData, DataIndex, Encoding
 from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.federated import weights
+from edgetrain.inputs.audio.spec import AUDIO
+from edgetrain.inputs.declarations import find_kind
+from edgetrain.inputs.logs.spec import LOGS
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.dataset_ids import compute_dataset_id
 from edgetrain.sdk.data.encoding import Counts, count_labels, select_client_counts
@@ -97,6 +100,12 @@ def hold_out(
 def hold_out_for_own_models(federation: Federation, run_input: Mapping[str, Any]) -> str | None:
     """Give the clients test sets if the run is personalised and they have none. Returns a sentence about that, or None."""
     wanted, index = parse_input(run_input), read_index(federation.data, run_input["task"])
+    if wanted.personal:
+        # Windows of logs and sound have near copies, so randomly held-out ones would favour a client's own model.
+        if index.client_tests or find_kind(read_program(federation.models, index)[1]) in (LOGS, AUDIO):
+            return None
+        hold_out(federation, wanted.task, OWN_MODELS_SHARE, wanted.seed)
+        return "each client holds out a tenth of its examples, on which it chooses its personal model"
     if (
         (index.client_tests and not index.test_row_clients)
         or wanted.privacy is not None

@@ -80,6 +80,15 @@ def find_architecture(models: ObjectStore, manifest: Manifest) -> bytes | None:
     return None if models.find(key) is None else models.get(key)
 
 
+def remake_model_file(shared: bytes, spec: TaskSpec, weights: Weights) -> bytes:
+    """Return a version's `model.tflite` with other weights. Trees are exported anew, because their number can differ."""
+    if spec.is_standalone:
+        from edgetrain.models.runtime.learners import StandaloneProgram
+
+        return StandaloneProgram(spec).learner.export(weights)
+    return replace_weights(shared, spec, weights)
+
+
 def personalize(
     shared: ModelSource, client: str, weights: Callable[[StagedModel], Weights], without: Collection[str] = ()
 ) -> ModelSource:
@@ -91,7 +100,7 @@ def personalize(
         own = weights(model)
         files = {keys.WEIGHTS_FILE: encode(own)}
         if model.frozen is not None:
-            files[keys.MODEL_FILE] = replace_weights(model.frozen, model.spec, own)
+            files[keys.MODEL_FILE] = remake_model_file(model.frozen, model.spec, own)
         for name in (*OF_SHARED_WEIGHTS, *without):
             (folder / name).unlink(missing_ok=True)
         write_files(folder, files)

@@ -10,6 +10,7 @@ from edgetrain import keys
 from edgetrain.contracts import RunRecord, TrainingRecord
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
 from edgetrain.sdk.cloud.federation import Federation
+from edgetrain.sdk.data.stored_sides import find_dataset
 from edgetrain.sdk.models.registry import list_models
 from edgetrain.sdk.pruning.datasets import StoredDatasets
 from edgetrain.sdk.pruning.selection import UNCONFIRMED, Item, Selection
@@ -48,12 +49,10 @@ class TaskPlan:
         selection.apply(self.items)
         for work in works:
             self._keep_inputs(work, versions)
-        personal = {
-            work.item.id for work in works if isinstance(work.record, RunRecord) and work.record.client.is_personal
-        }
+        runs = {work.item.id: work.record for work in works if isinstance(work.record, RunRecord)}
         for item in versions:
-            if item.why is not None and (run_id := self._manifests[item.id].lineage.get("run_id")) in personal:
-                self._keep("run", run_id, f"has the clients' own models of version {item.id}")
+            if item.why is not None and (run := runs.get(self._manifests[item.id].lineage.get("run_id", ""))):
+                self._keep_own_models(item, run)
 
     def is_whole(self, item: Item) -> bool:
         """Return whether an item is a version or a data set that has all its files, so that its mark can be removed."""
@@ -108,6 +107,14 @@ class TaskPlan:
             if "source" in lineage:
                 self._keep("version", item.id, "pretrained")
         self._keep("version", max(numbers, default=None), "the newest")
+
+    def _keep_own_models(self, version: Item, run: RunRecord) -> None:
+        """Keep what the clients' own models of a version are made from: a strategy's states, and the local step's examples."""
+        if run.client.is_personal:
+            self._keep("run", run.run_id, f"has the clients' own models of version {version.id}")
+        if run.input.personal and run.input.functions:
+            index = find_dataset(self._federation.data, self._task, run.dataset_id)  # an erasure may have replaced it
+            self._keep("dataset", index and index.dataset_id, f"the personal models of version {version.id} need it")
 
     def _keep_inputs(self, work: _Work, versions: Sequence[Item]) -> None:
         """Keep what a run or a training in progress needs, or a run that stays and can be resumed."""

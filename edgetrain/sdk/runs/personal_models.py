@@ -1,15 +1,21 @@
 """The own models of the clients that functions train in a personalised run. Devices and sites keep theirs."""
 
 from dataclasses import dataclass
+from functools import partial
 
 from edgetrain.contracts import ClientSettings, CountedUpdate, Manifest, TaskSpec
 from edgetrain.errors import ClientStateMissing, UsageError
 from edgetrain.federated.strategies.client import Tensors
 from edgetrain.federated.strategies.client_sides import create_client_side
 from edgetrain.models.runtime.client_side import own_weights
+from edgetrain.models.runtime.programs import load_built
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.models.model_source import ModelSource
 from edgetrain.sdk.models.sources import personalize
+from edgetrain.sdk.models.staged_models import StagedModel
+from edgetrain.sdk.runs.local_step import LocalStep
+from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.rounds.train_client import ProgramCache
 from edgetrain.server.state.run_history import last_updates, read_index_of, read_run_record
 from edgetrain.server.state.strategy_code import read_client_code
 from edgetrain.storage.base import ObjectStore
@@ -18,13 +24,17 @@ from edgetrain.storage.client_states import ClientStates
 
 @dataclass(frozen=True)
 class PersonalModels:
-    """All that is needed to make clients' models after a round, with their states in `data`. None in `clients`: it has not trained."""
+    """All that is needed to make clients' models after a round, with their states in `data`. None in `clients`: it has not trained.
+
+    A run with `personal` has a `step`, which begins with the shared model, or with the client's own if the strategy has one.
+    """
 
     data: ObjectStore
     run_id: str
     settings: ClientSettings
     code: bytes
     clients: dict[str, CountedUpdate | None]
+    step: LocalStep | None = None
 
     def weights(self, client: str, spec: TaskSpec, shared: Tensors) -> Tensors:
         """Return a client's own weights, for the `shared` ones.
@@ -32,11 +42,17 @@ class PersonalModels:
         Raises:
             UsageError: the run is not personalised, or has no such client.
             ClientStateMissing: the client was erased, or the run has continued since.
+            DataNotFound: the local step needs examples that were erased or pruned.
         """
+        own = self.apply_strategy(client, spec, shared)
+        return own if self.step is None else self.step.read_weights(client, own)
+
+    def apply_strategy(self, client: str, spec: TaskSpec, shared: Tensors) -> Tensors:
+        """Return the weights that a client has before the local step. Raises as `weights` does."""
         client_side = create_client_side(self.settings, self.code) if self.settings.is_personal else None
-        if client_side is None:
+        if client_side is None and self.step is None:
             raise UsageError(
-                f"run {self.run_id} has no models of single clients: expected a run with ditto or local layers"
+                f"run {self.run_id} has no models of single clients: expected a run with --personal, ditto or local layers"
             )
         if client not in self.clients:
             some = ", ".join(list(self.clients)[:5])
@@ -45,6 +61,8 @@ class PersonalModels:
                 + (f"expected one such as {some}; " if some else "")
                 + "devices and sites keep their own models"
             )
+        if client_side is None:
+            return shared
         try:
             state = ClientStates(self.data, client, self.run_id).read(self.clients[client])
         except ClientStateMissing as error:
@@ -54,13 +72,19 @@ class PersonalModels:
         return own_weights(client_side, spec, shared, state)
 
 
-def own_models(federation: Federation, run_id: str, round_number: int) -> PersonalModels:
-    """Return the clients' models after a round of a run."""
+def own_models(federation: Federation, run_id: str, round_number: int, step: LocalStep | None = None) -> PersonalModels:
+    """Return the clients' models after a round of a run. A simulation with `personal` passes its own `step`."""
     run = read_run_record(federation.runs, run_id)
     counted = last_updates(federation.runs, run, round_number)
     members = read_index_of(federation.data, run).clients if run.client.is_personal and run.input.functions else ()
-    clients = {member.client: counted.get(member.client) for member in members}
-    return PersonalModels(federation.data, run_id, run.client, read_client_code(federation.models, run), clients)
+    if step is None and run.input.personal:
+        stores = RoundStores(
+            federation.data, federation.runs, federation.models, federation.state_table, federation.tickets
+        )
+        step = LocalStep(stores, run, partial(ProgramCache(load_built).get, stores, run.task, run.program_id))
+    names = [member.client for member in members] if step is None else step.clients
+    clients = {name: counted.get(name) for name in names}
+    return PersonalModels(federation.data, run_id, run.client, read_client_code(federation.models, run), clients, step)
 
 
 def open_own_model(federation: Federation, manifest: Manifest, shared: ModelSource, client: str) -> ModelSource:
@@ -70,4 +94,11 @@ def open_own_model(federation: Federation, manifest: Manifest, shared: ModelSour
             f"version {manifest.version} has no models of single clients: expected one from a personalised run"
         )
     models = own_models(federation, manifest.lineage["run_id"], manifest.lineage["round"])
-    return personalize(shared, client, lambda model: models.weights(client, model.spec, model.weights))
+
+    def make_weights(model: StagedModel) -> Tensors:
+        own = models.weights(client, model.spec, model.weights)
+        if models.step is not None:
+            model.note(models.step.chosen[client].sentence)
+        return own
+
+    return personalize(shared, client, make_weights)

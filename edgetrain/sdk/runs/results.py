@@ -21,6 +21,7 @@ from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.baselines import Baselines
 from edgetrain.contracts.learners import describe_missing_network
 from edgetrain.contracts.metrics import means_words
+from edgetrain.contracts.personal_choice import Choice
 from edgetrain.contracts.trainers import without_keras
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.errors import ExtraMissing, UsageError
@@ -136,7 +137,7 @@ class Result:
 
     @property
     def baselines(self) -> Baselines | None:
-        """What federating is worth: `pooled`, `federated`, `alone` and `new_client`, a `conclusion` and `advice`. None if not measured."""
+        """What federating is worth: `pooled`, `federated`, `alone`, `new_client`, `personal`, `conclusion` and `advice`, if measured."""
         return self.run.baselines
 
     @property
@@ -154,18 +155,28 @@ class Result:
     def for_client(self, client: str) -> "Result":
         """Return the result of a personalised run with a client's own model, for `weights`, `keras_model`, `save` and `predict`.
 
+        In a run with `personal=True`, the first call trains that model on this machine, from the client's examples.
+
         Raises:
             UsageError: The run is not personalised, or has no such client.
+            DataNotFound: The client was erased.
         """
-        from edgetrain.federated.templates import replace_weights
+        from edgetrain.sdk.models.sources import remake_model_file
 
         own = copy(self)
         own._client = str(client)
         vars(own).pop("weights", None)
         own._trained = self._own_models().weights(str(client), self._spec, self._shared)
-        own._frozen = None if self._frozen is None else replace_weights(self._frozen, self._spec, own._trained)
+        own._frozen = None if self._frozen is None else remake_model_file(self._frozen, self._spec, own._trained)
         own._exporter, own._runnable = self._exporter and replace(self._exporter, attached=dict), {}
         return own
+
+    @property
+    def personal_choice(self) -> Choice | None:
+        """After `for_client` in a run with `personal=True`: whether the model is `shared`, `continued` or `alone`."""
+        if self._client is None or (step := self._own_models().step) is None:
+            return None
+        return step.chosen[self._client].choice
 
     def keras_model(self, model: Any = None) -> "keras.Model":
         """Return a new Keras model with the final weights. The model that you passed in is not changed.
@@ -229,7 +240,8 @@ class Result:
         wanted = Format(format or "files", columns, None if images is None else from_home(images))
         source = open_result(self)
         save_model(source, from_home(folder), wanted)
-        if self._client is None and not source.clients and self.run.rounds[-1].personal_metrics:
+        has_own_models = self.run.rounds[-1].personal_metrics or (self.run.input.personal and self.run.input.functions)
+        if self._client is None and not source.clients and has_own_models:
             source.note("The folder has only the shared model: `for_client(NAME).save(FOLDER)` saves a client's own.")
         return from_home(folder)
 

@@ -1,10 +1,11 @@
 """`edgetrain.simulate(...)`: execute a whole run in one call, and return its result."""
 
 import secrets
-import tempfile
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
+from functools import partial
 from os import PathLike
 from pathlib import Path
 from typing import Any, Literal, Never, Unpack, cast
@@ -15,6 +16,8 @@ from edgetrain.common.p256 import new_key
 from edgetrain.common.phases import showing_progress
 from edgetrain.common.random_state import random_state_kept
 from edgetrain.common.reporter import Notes, Reporter, choose_reporter
+from edgetrain.common.temporary_folder import TemporaryFolder
+from edgetrain.common.text.figures import counted
 from edgetrain.common.text.paths import from_home
 from edgetrain.contracts import EvaluatedRound, Manifest
 from edgetrain.contracts.learners import Linear
@@ -27,6 +30,7 @@ from edgetrain.inputs.base import InputSettings
 from edgetrain.inputs.declarations import find_settings
 from edgetrain.inputs.tables.parsed_files import keep_parsed_files
 from edgetrain.models.evaluation.onnx_checks import describe_difference
+from edgetrain.models.evaluation.personal_words import describe_choices
 from edgetrain.models.evaluation.verdicts import append_caveats
 from edgetrain.sdk.argument_types import DataLike, TaskLike, TestLike
 from edgetrain.sdk.arguments.given import gather_arguments, refuse_unnamed, select_arguments
@@ -42,11 +46,12 @@ from edgetrain.sdk.models.registry import version_file
 from edgetrain.sdk.models.saving import check_folder_name
 from edgetrain.sdk.runs.documents import RoundDocument
 from edgetrain.sdk.runs.inputs import compose
+from edgetrain.sdk.runs.local_step import LocalStep
 from edgetrain.sdk.runs.personal_models import own_models
 from edgetrain.sdk.runs.records import read_run, round_document
 from edgetrain.sdk.runs.results import Result, open_result
 from edgetrain.sdk.runs.starting import complete_input
-from edgetrain.sdk.simulation.baselines.measuring import FinishedRun, is_default, measure_baselines
+from edgetrain.sdk.simulation.baselines.measuring import FinishedRun, measure_baselines
 from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stores, program_loaded, start_workers
 from edgetrain.sdk.simulation.kept_files import (
     MAX_SILENT_BYTES,
@@ -229,7 +234,10 @@ def simulate(
         built = build_first_program(chosen, source, model, reporter.note)  # before anything is written
         if claimed is not None and whole is not None:
             claimed.mark_unfinished()
-        place = whole or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="edgetrain-")))
+        temporary = TemporaryFolder()
+        deleting = stack.enter_context(ExitStack())
+        deleting.callback(temporary.delete)
+        place = whole or temporary.path
         stack.enter_context(explain_record_errors(place, is_temporary=not whole))
         stores = replace(
             folder_stores(place, MemoryStateTable(), is_private=not whole), keeper=Keeper(new_key(), MemoryAnswers())
@@ -305,7 +313,13 @@ def simulate(
         document = read_run(federation, run_id)
         judged = document.model.model_copy(update={"verdict": append_caveats(document.model.verdict, caveats)})
         document = document.model_copy(update={"notes": imported.notes, "model": judged})
-        own = own_models(federation, run_id, len(document.rounds))
+        step = None
+        if checked.personal:
+            step = LocalStep(
+                stores, facts.record, partial(PROGRAMS.get, stores, chosen.name, imported.program_id), temporary
+            )
+            deleting.pop_all()  # the step reads a client's examples when its model is asked for
+        own = own_models(federation, run_id, len(document.rounds), step)
         playing.close()
         has_owners = not isinstance(source, Split) and getattr(source, "has_owners", True)
         rounds = document.model.round or len(document.rounds)
@@ -327,7 +341,9 @@ def simulate(
             reference,
             lambda: saved,
         )
-        unsaved = None if claimed is None else save_results(open_result(result), claimed)
+        # The local step takes time, so its models are saved only after the shared one is safe.
+        at_once = open_result(result) if step is None else replace(open_result(result), clients={})
+        unsaved = None if claimed is None else save_results(at_once, claimed)
         has_refusals = any(round_.refused for round_ in document.rounds)
         finished = FinishedRun(
             stores, chosen, facts, weights, own, rounds, run_options, has_owners, bool(baselines), has_refusals
@@ -336,8 +352,8 @@ def simulate(
             for note in list_closing_notes(result, chosen, spec, index):
                 if note not in first_notes:
                     reporter.note(note)
-            if unsaved is None and (baselines or (baselines is None and is_default(finished, reporter))):
-                result.run = document.model_copy(update={"baselines": measure_baselines(finished, reporter)})
+            if unsaved is None and (worth := measure_baselines(finished, reporter, is_asked=baselines)) is not None:
+                result.run = document.model_copy(update={"baselines": worth})
                 page = report(facts, images, worth=result.baselines, notes=index.notes)
         except KeyboardInterrupt:
             reporter.note("The report has no baselines, because of Ctrl-C. The run's model is complete.")
@@ -346,6 +362,8 @@ def simulate(
         if claimed is not None and unsaved is None:
             if exporter is not None:  # last, because the user's code may fail
                 result.save(claimed.path)
+            elif step is not None:
+                _save_personal_models(result, step, claimed.path, reporter)
             elif result.baselines is not None:
                 _save_baselines(result, claimed.path, reporter)
             claimed.mark_finished()
@@ -360,6 +378,22 @@ def _save_baselines(result: Result, folder: Path, reporter: Reporter) -> None:
         result.save(folder)  # not only the report, because another model may have been saved there meanwhile
     except UsageError as error:
         reporter.note(f"The report has no baselines, because {error}. The run's model is complete.")
+
+
+def _save_personal_models(result: Result, step: LocalStep, folder: Path, reporter: Reporter) -> None:
+    """Make the remaining clients' models, and add all of them to the folder that has the shared one."""
+    clients = step.clients
+    try:
+        with reporter.counting("personal models") as count:
+            for done, client in enumerate(clients, 1):
+                result.for_client(client)
+                count(done, len(clients))
+        result.save(folder)
+    except KeyboardInterrupt:
+        reporter.note(f"{folder} has only the shared model, because of Ctrl-C.")
+        return
+    kept = describe_choices(Counter(chosen.choice for chosen in step.chosen.values()))
+    reporter.note(f"{folder / 'clients'} has the models of {counted(len(clients), 'client')}: {kept}.")
 
 
 def _warn_of_size(folder: Path, run: CheckedRun, reporter: Reporter) -> None:

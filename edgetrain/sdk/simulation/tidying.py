@@ -2,13 +2,12 @@
 
 import hashlib
 import shutil
-import tempfile
-import weakref
 from pathlib import Path
 from typing import Final
 
 from edgetrain import keys
 from edgetrain.common.pieces import Body
+from edgetrain.common.temporary_folder import TemporaryFolder
 from edgetrain.federated.headers import ByteSource, MemorySource
 from edgetrain.storage.base import StoredObject, Written
 from edgetrain.storage.folder import VERSION, FolderStore, PrivateFolder
@@ -90,8 +89,8 @@ class KeptStates(FolderStore):
     """The clients' states, moved out of a simulation's folder. They are deleted when the last result that uses them is."""
 
     def __init__(self, data: Path) -> None:
-        folder = Path(tempfile.mkdtemp(prefix="edgetrain-"))
-        weakref.finalize(self, shutil.rmtree, folder, ignore_errors=True)
+        self._temporary = TemporaryFolder()
+        folder = self._temporary.path
         if (data / keys.STATES_PREFIX).is_dir():
             shutil.move(data / keys.STATES_PREFIX, folder / keys.STATES_PREFIX)
         super().__init__(folder)

@@ -312,8 +312,8 @@ class Site:
         key, store = keys.own_model(self.policy.name or "", run_id), self._home.store
         if not is_id(run_id) or store.find(key) is None:
             raise SiteInvalid(
-                f"the site has no own model of run {run_id!r}: expected a run in `edgetrain site log` that has ended, with ditto, "
-                "local layers, or another strategy that personalises"
+                f"the site has no own model of run {run_id!r}: expected a run in `edgetrain site log` that has ended, with "
+                "--personal, ditto, local layers, or another strategy that personalises"
             )
         file = from_home(path or f"{run_id}.safetensors")
         save_file(file, store.get(key))

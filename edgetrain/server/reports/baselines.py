@@ -6,8 +6,9 @@ from edgetrain.common.text.brevity import Detail
 from edgetrain.common.text.figures import counted, format_metric
 from edgetrain.contracts import metric_of
 from edgetrain.contracts.assessment import AnswerResults
-from edgetrain.contracts.baselines import INTERRUPTED, Baseline, Baselines
+from edgetrain.contracts.baselines import INTERRUPTED, Baseline, Baselines, PersonalBaseline
 from edgetrain.models.evaluation.assessments import name_first_metric
+from edgetrain.models.evaluation.personal_words import describe_choices
 from edgetrain.server.reports.markup import Markup, element, table
 from edgetrain.server.reports.sections import section
 from edgetrain.server.reports.work import command
@@ -36,16 +37,24 @@ ROWS: Final = {
         "the model is about as good for new clients",
     ),
 }
-#: What each row's model has learned from.
-TRAINED_ON: Final = {
+#: The rows' headings.
+WAYS_TO_TRAIN: Final = {
     "pooled": "all data in one place",
     "alone": "each client alone",
-    "new_client": "other clients only",
+    "personal": "personal models",
+    "new_client": "without the tested clients",
+}
+#: How personal models compare with another kind.
+COMPARED: Final = {
+    "better": "better than",
+    "worse": "worse than",
+    "similar": "about as good as",
+    "unclear": "not clearly different from",
 }
 
 
 def conclude(baselines: Baselines) -> str:
-    """Return the sentence that follows from the rows."""
+    """Return the sentences that follow from the rows."""
     clauses, unclear = [], []
     for name, (heading, *words) in ROWS.items():
         if (outcome := getattr(baselines, name).outcome) == "unclear":
@@ -56,7 +65,22 @@ def conclude(baselines: Baselines) -> str:
             clauses.append(words[("better", "worse", "similar").index(outcome)])
     if unclear:
         clauses.append(f"chance can explain the difference for {' and for '.join(unclear)}")
-    return f"{'; '.join(clauses).capitalize()}." if clauses else "Nothing could be compared with this run."
+    sentences = [f"{'; '.join(clauses).capitalize()}."] if clauses else []
+    if baselines.personal is not None:
+        sentences += _conclude_for_personal(baselines.personal, is_strategy_personal=baselines.is_personal)
+    return " ".join(sentences) or "Nothing could be compared with this run."
+
+
+def _conclude_for_personal(row: PersonalBaseline, *, is_strategy_personal: bool) -> list[str]:
+    """Return how the personal models compare, and which models the measured clients keep."""
+    sentences = []
+    if row.outcome is not None:
+        of_run = "those of the strategy" if is_strategy_personal else "the shared one"
+        alone = "" if row.against_alone is None else f", and {COMPARED[row.against_alone]} training alone"
+        sentences.append(f"Personal models are {COMPARED[row.outcome]} {of_run}{alone}.")
+    if row.choices:
+        sentences.append(f"Of {counted(sum(row.choices.values()), 'client')}, {describe_choices(row.choices)}.")
+    return sentences
 
 
 def compare_for_new_clients(baselines: Baselines, folds: AnswerResults | None) -> list[str]:
@@ -73,7 +97,7 @@ def compare_for_new_clients(baselines: Baselines, folds: AnswerResults | None) -
 
 def list_lines(baselines: Baselines) -> list[str]:
     """Return the lines for a terminal."""
-    if all(getattr(baselines, name).reason == INTERRUPTED.reason for name in ROWS):
+    if all(row.reason == INTERRUPTED.reason for row in _list_rows(baselines).values()):
         return []
     rows = _list_cells(baselines)
     first, second, third = (max(len(row[column]) for row in rows) for column in range(3))
@@ -103,15 +127,23 @@ def build_section(baselines: Baselines | None) -> Markup | None:
     )
 
 
+def _list_rows(baselines: Baselines) -> dict[str, Baseline]:
+    """Return the table's rows by their fields. Only a run with `personal` has that one."""
+    return {name: row for name in WAYS_TO_TRAIN if (row := getattr(baselines, name)) is not None}
+
+
 def _list_cells(baselines: Baselines) -> list[tuple[str, ...]]:
     """Return the table's headings and its rows."""
     metric = baselines.metric
-    of_run = "your personal models" if baselines.is_personal else "yours"
-    rows: list[tuple[str, ...]] = [("a model trained on", "scores", of_run, "both tested on")]
-    for name, heading in TRAINED_ON.items():
-        row: Baseline = getattr(baselines, name)
+    of_run = "strategy's" if baselines.is_personal else "shared"
+    column = "strategy's models" if baselines.is_personal else "shared model"
+    rows: list[tuple[str, ...]] = [("another way to train", "that way", column, "both tested on")]
+    for name, row in _list_rows(baselines).items():
         figures = (format_metric(metric, one[metric]) if metric in one else "-" for one in (row.metrics, row.federated))
-        rows.append((heading, *figures, _describe_test(row, baselines.clients)))
+        test = _describe_test(row, baselines.clients)
+        if row.gaining is not None:
+            test += f"; {name} is better for {row.losing}, {of_run} for {row.gaining}"
+        rows.append((WAYS_TO_TRAIN[name], *figures, test))
     return rows
 
 
@@ -130,4 +162,4 @@ def _describe_test(row: Baseline, clients: int) -> str:
             if len(row.clients) < clients
             else f" of all {clients} clients"
         )
-    return words if row.gaining is None else f"{words}; federating helps {row.gaining} and hurts {row.losing}"
+    return words

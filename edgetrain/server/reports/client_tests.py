@@ -26,14 +26,18 @@ PERSONAL = " Each client also has a model of its own; the charts with bands are 
 
 
 def results_by_client(
-    verdict: Verdict | None, rounds: Sequence[RoundFacts] = (), command: Markup | None = None
+    verdict: Verdict | None,
+    rounds: Sequence[RoundFacts] = (),
+    command: Markup | None = None,
+    personal: Sequence[Markup] = (),
 ) -> Markup | None:
-    """Build the section; None if no client was measured. A `command` that writes the ranking takes its place."""
+    """Build the section; None if it would be empty. A `command` that writes the ranking takes its place. `personal` is its end."""
     found, parts = None if verdict is None else verdict.by_client, list[object]()
     if found is not None:
         parts += _describe_ranking(found) if command is None else [element("p", WITHHELD, class_="lead"), command]
     if measured := [round_ for round_ in rounds if round_.spread]:
         parts += [element("h3", "Round by round") if parts else None, *_describe_rounds(measured)]
+    parts += personal
     return section("clients", TITLE, *parts) if parts else None
 
 

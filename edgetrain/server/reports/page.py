@@ -160,7 +160,25 @@ def _how_good(facts: RunFacts, files: Mapping[int, ShownInput] | None) -> Markup
 def _results_by_client(facts: RunFacts, files: Mapping[int, ShownInput] | None) -> Markup | None:
     is_withheld = files is None and not facts.record.input.sites  # an erasure does not concern sites
     command = work.command(f"edgetrain report {facts.run_id}") if is_withheld else None
-    return client_tests.results_by_client(facts.verdict, facts.rounds, command)
+    return client_tests.results_by_client(facts.verdict, facts.rounds, command, _locate_personal_models(facts))
+
+
+def _locate_personal_models(facts: RunFacts) -> list[Markup]:
+    """Return where the clients of a run with `personal` get their models."""
+    given = facts.record.input
+    if not given.personal:
+        return []
+    where, command = "Each device makes its own with", "edgetrain device run --personal"
+    if given.sites:
+        where, command = "Each site has made its own, and saves it with", f"edgetrain site model {facts.run_id}"
+    elif given.functions:
+        where = "A saved simulation has these models in its folder clients. In a deployment, one is made by"
+        command = f"edgetrain models download {given.task} --version VERSION --client NAME"
+    lead = (
+        "Each client keeps the best of the shared model, that model with further training on its own examples, and one "
+        f"trained alone. The other results in this section are those of the shared model. {where}:"
+    )
+    return [element("h3", "Personal models"), element("p", lead), work.command(command)]
 
 
 def _images(facts: RunFacts, files: Mapping[int, ShownInput] | None) -> Markup | None:

@@ -120,7 +120,7 @@ def may_have_notes(models: ObjectStore, wanted: RunInput) -> bool:
     """Return whether `check_run` chooses among the defaults of the task's current program, or may have other notes on a run."""
     if (spec := find_current_spec(models, wanted.task)) is None:
         return False
-    if describe_score(wanted, spec) or normalises_batches(spec):
+    if wanted.personal or describe_score(wanted, spec) or normalises_batches(spec):
         return True
     return spec.has_fedsgd or wanted.example_privacy is not None or (spec.has_dp_sgd and bool(wanted.sites))
 

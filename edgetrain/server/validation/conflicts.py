@@ -13,6 +13,7 @@ from edgetrain.contracts import (
     Contract,
     RunInput,
 )
+from edgetrain.contracts.personal_choice import find_personal_obstacle
 from edgetrain.contracts.trainers import DP_SGD, remark_on_statistics
 from edgetrain.errors import EdgetrainError, InvalidRunInput, UsageError
 from edgetrain.federated.privacy.example_settings import find_shared_data, find_task_obstacle
@@ -187,6 +188,12 @@ CONFLICTS: Final = (
         Feature("`base_version`", lambda run: run.input.base_version and not run.input.is_evaluation),
         _SOLVED_ANEW,
         partial(_refuse_for_learner, "base_version", _SOLVED_ANEW, "leave it out, and let all clients take part"),
+    ),
+    Conflict(
+        field_feature("personal"),
+        task_feature("a trainer, a detector", find_personal_obstacle),
+        "the local step trains and judges only Edgetrain's own models of classes, labels and numbers",
+        lambda run: str(run.spec and find_personal_obstacle(run.spec)),
     ),
     Conflict(
         SIMULATION,

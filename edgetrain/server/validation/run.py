@@ -45,6 +45,7 @@ from edgetrain.server.validation.inputs import check_input, parse_input
 from edgetrain.server.validation.learners import check_learner_rounds, check_room_in_sums
 from edgetrain.server.validation.memory import check_example_memory, check_memory, estimate_frozen_memory
 from edgetrain.server.validation.peers import check_peer_run
+from edgetrain.server.validation.personal import check_held_out_examples, describe_personal_models
 from edgetrain.server.validation.private_defaults import choose_dp_sgd, describe_scaling, replace_linear
 from edgetrain.server.validation.private_learning import check_private_learning
 from edgetrain.server.validation.promotion import check_promotion, describe_comparison, find_rival
@@ -150,6 +151,7 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
             instead = {"expected": WITHOUT_MEASURING}
         refuse_without_privacy(context.budget(wanted.task), **instead)
     check_metrics(wanted, index, spec)
+    check_held_out_examples(wanted, index, is_simulated=context.is_simulated)
     compared_at = check_promotion(context, wanted, index, spec, needs, rival)
     check_validation(wanted, index, spec, is_simulated=context.is_simulated)
     code = context.strategy_code(wanted)
@@ -193,6 +195,7 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
             *_describe_protection(wanted, spec),
             *check_single_step(wanted, spec, client, declared),
             *describe_comparison(compared_at, rival),
+            *describe_personal_models(wanted, index),
         ),
         client=client,
         strategy_code=code,

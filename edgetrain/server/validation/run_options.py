@@ -63,6 +63,14 @@ class OtherRunOptions(TypedDict, total=False):
             field="strategy.weighting",
         ),
     ]
+    personal: Annotated[
+        bool | None,
+        Option(
+            PERSONAL,
+            "After the run, give each client the best of the shared model, that model trained further on its own examples, and "
+            "one trained alone (docs/strategies.md).",
+        ),
+    ]
     pull: Annotated[
         float | None,
         Option(

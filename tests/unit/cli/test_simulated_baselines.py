@@ -14,6 +14,7 @@ from edgetrain.models.runtime.metrics.tallies import tally_answers, tally_size
 from edgetrain.sdk.simulation.baselines import measuring, rows
 from edgetrain.sdk.simulation.baselines.differences import compare_tallies, count_gains
 from tests.helpers.fakes.workers import without_workers
+from tests.helpers.personal import LEVELS, make_prices
 
 __all__ = ["without_workers"]  # a fixture
 
@@ -87,6 +88,19 @@ def test_an_advised_command_keeps_the_users_options_and_helps(simulate, edgetrai
     assert (words, document) == ([*typed, "out-local-layers", "--local-layers", "head"], '{"rounds": 2}')
     second = edgetrain_(*words, stdin=document).document["baselines"]
     assert (second["alone"]["outcome"], second["pooled"]["outcome"], second["advice"]) == ("similar", "worse", [])
+
+
+def test_if_clients_do_better_alone_the_next_command_has_personal(edgetrain_, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "data").mkdir()
+    for client in LEVELS:
+        make_prices(client).to_csv(f"data/{client}.csv", index=False)
+    typed = ["simulate", "--task", "prices", "--csv", "data", "--model", "trees", "--rounds", "20", "--json"]
+    first = edgetrain_(*typed).document["baselines"]
+    assert (first["advice"][0]["options"], first["alone"]["outcome"]) == ({"personal": True}, "better")
+    _, *words = shlex.split(first["advice"][0]["command"])
+    assert words == [*typed, "--personal"]
+    assert edgetrain_(*words).document["baselines"]["personal"]["outcome"] == "better"
 
 
 def test_a_failure_and_an_interrupt_keep_the_run_and_the_finished_rows(simulate, monkeypatch, tmp_path):

@@ -11,6 +11,7 @@ from edgetrain.common.text.figures import format_metric
 from edgetrain.contracts import RunRecord, TaskSpec
 from edgetrain.contracts.baselines import Advice, Baseline, Baselines
 from edgetrain.contracts.learners import Trees
+from edgetrain.contracts.personal_choice import find_personal_obstacle
 from edgetrain.datasets.tables.with_trees import find_label_column, is_generated, name_new_trees_task
 from edgetrain.sdk.tasks.growth_advice import TaskData
 from edgetrain.server.validation.run_options import OPTIONS
@@ -43,13 +44,13 @@ def list_advice(
     elif found.pooled.outcome == "better" and "clients_per_round" in given:
         yield "With all clients in each round, the model is that of pooled data:", {"clients_per_round": None}
     is_on_own_tests = bool(found.alone.clients)  # test clients get no personal model
-    if found.alone.outcome == "better" and is_on_own_tests and spec.learner is None:
+    if found.alone.outcome == "better" and is_on_own_tests and not run.input.personal:
         text = "Clients do better alone, so try a personal model for each:"
         layers = [
             *dict.fromkeys(tensor.name.rpartition("/" if "/" in tensor.name else ".")[0] for tensor in spec.learned)
         ]
-        if spec.has_table_defaults:
-            yield text, {**_leave_out(given, (*TRAINING, "rounds")), "strategy": "ditto"}
+        if find_personal_obstacle(spec) is None:
+            yield text, {"personal": True}
         elif len(layers) > 1:
             yield text, {"local_layers": layers[-1]}
     if found.new_client.outcome == "worse" and not found.new_client.is_due_to_size:
@@ -73,11 +74,11 @@ def name_trees_task(task: Task, spec: TaskSpec) -> str | None:
 
 
 def advise_trees(trees: Baseline, spec: TaskSpec, task: str, options: Mapping[str, object]) -> Iterator[Advice]:
-    """Yield the simulation with trees if they are clearly better. Of the run's `options`, it keeps only the seed."""
+    """Yield the simulation with trees if they are clearly better. Of the run's `options`, it keeps only `seed` and `personal`."""
     if trees.outcome == "better":
         metric = spec.score
         own, run = (format_metric(metric, one[metric]) for one in (trees.metrics, trees.federated))
-        dropped = [name for name, value in options.items() if value is not None and name != "seed"]
+        dropped = [name for name, value in options.items() if value is not None and name not in ("seed", "personal")]
         changes = {**dict.fromkeys(dropped), "task": task, "model": Trees.name}
         text = (
             f"Boosted trees do better on the same test examples: their {metric} is {own}, and this run's is {run}. Try:"

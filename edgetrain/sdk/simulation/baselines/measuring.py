@@ -8,7 +8,7 @@ from edgetrain.common.cores import usable_cores
 from edgetrain.common.random_state import random_state_kept
 from edgetrain.common.reporter import Reporter
 from edgetrain.contracts.assessment import AnswerResults
-from edgetrain.contracts.baselines import INTERRUPTED, Advice, Baseline, Baselines
+from edgetrain.contracts.baselines import INTERRUPTED, NOT_ASKED, Advice, Baseline, Baselines, PersonalBaseline
 from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.errors import EdgetrainError
 from edgetrain.federated.auxiliary_tensors import Tensors
@@ -98,18 +98,31 @@ def is_default(run: FinishedRun, reporter: Reporter) -> bool:
     return True
 
 
-def measure_baselines(run: FinishedRun, reporter: Reporter) -> Baselines | None:
-    """Return the run's baselines, or None after a note on why there are none."""
+def measure_baselines(run: FinishedRun, reporter: Reporter, *, is_asked: bool | None) -> Baselines | None:
+    """Return the run's baselines, if it gets any. After a failure, a note says why there are none.
+
+    Personal models are measured by default, even if the other rows are too costly.
+    """
+    has_all_rows = is_default(run, reporter) if is_asked is None else is_asked
+    record = run.facts.record
+    if not has_all_rows and not (is_asked is None and record.input.personal and not record.is_protected):
+        return None
     try:
-        return _build_table(run, reporter)
+        return _build_table(run, reporter, has_all_rows=has_all_rows)
     except (Exception, KeyboardInterrupt) as error:
         reporter.note(f"The baselines are left out because of {error!r}. The run's model is complete.")
         return None
 
 
-def _build_table(run: FinishedRun, reporter: Reporter) -> Baselines:
+def _build_table(run: FinishedRun, reporter: Reporter, *, has_all_rows: bool) -> Baselines:
     """Return the table with its conclusion. A row that fails has the error as its reason, and Ctrl-C leaves out the remaining ones."""
-    record, found = run.facts.record, dict.fromkeys(("federated", "pooled", "alone", "new_client"), INTERRUPTED)
+    record = run.facts.record
+    personal = ["personal"] if record.input.personal else []  # before `alone`, which reuses its models
+    found = dict.fromkeys(("federated", *personal, "pooled", "alone", "new_client"), INTERRUPTED)
+    if not has_all_rows:
+        found |= dict.fromkeys(("pooled", "alone", "new_client"), NOT_ASKED)
+    wanted = [name for name, row in found.items() if row is not NOT_ASKED]
+    against_alone = None
     is_personal, for_trees = False, list[Advice]()
     try:
         reporter.note(
@@ -133,14 +146,23 @@ def _build_table(run: FinishedRun, reporter: Reporter) -> Baselines:
                 has_folds=run.folds is not None,
             )
             is_personal = rows.is_personal
-            steps = rows.measure_federated, rows.measure_pooled, rows.measure_alone, rows.measure_new_client
-            for done, (name, measure) in enumerate(zip(found, steps, strict=True), 1):
-                found[name] = _attempt(measure)
-                count(done, len(found))
-            if not (record.is_protected or is_personal):
+            steps: dict[str, Callable[[], Baseline]] = {
+                "federated": rows.measure_federated,
+                "personal": rows.measure_personal,
+                "pooled": rows.measure_pooled,
+                "alone": rows.measure_alone,
+                "new_client": rows.measure_new_client,
+            }
+            for done, name in enumerate(wanted, 1):
+                found[name] = _attempt(steps[name])
+                count(done, len(wanted))
+            against_alone = rows.compare_personal_with_alone()
+            if has_all_rows and not (record.is_protected or is_personal):
                 for_trees += _try_trees(run, rows, reporter)
     except KeyboardInterrupt:
         reporter.note("The baselines were interrupted. The run's model is complete.")
+    if personal:
+        found["personal"] = PersonalBaseline(**found["personal"].model_dump() | {"against_alone": against_alone})
     table = Baselines.model_validate(
         {
             "metric": run.facts.spec.score,

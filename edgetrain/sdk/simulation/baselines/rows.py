@@ -1,5 +1,6 @@
 """Compute each baseline: choose its clients and examples, train its models, and measure them next to the run's."""
 
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import cached_property
@@ -10,7 +11,7 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import ClientData, metric_of
-from edgetrain.contracts.baselines import Baseline
+from edgetrain.contracts.baselines import Baseline, Outcome, PersonalBaseline
 from edgetrain.contracts.learners import Trees
 from edgetrain.datasets.tables.class_counts import replace_class_weights
 from edgetrain.errors import TaskInvalid
@@ -89,6 +90,10 @@ class Rows:
         self._tests = [test for test in side.index.client_tests if test.client in self._members]
         self._test_part = TEST_HALF if side.run.divides_test_set else slice(None)
         self.is_personal = side.run.client.is_personal and bool(self._tests)
+        #: By client: the model that the local step has trained alone, and the personal model's tallies by group.
+        self._trained_alone: dict[str, Tensors] = {}
+        self._of_personal: dict[str, list[Pair]] = {}
+        self._of_alone: dict[str, list[Pair]] = {}
         self._is_by_client = self.is_personal or (side.spec.reads_own_data and not has_public_test(side.index))
 
     def measure_federated(self) -> Baseline:
@@ -168,22 +173,60 @@ class Rows:
             return self._measure_alone_on_test_clients()
         if (reason := self._explain_missing_tests()) is not None:
             return Baseline(reason=reason)
-        recipe, found = choose_alone(self._run, self._spec, self._rounds), {}
-        tests = self._sample(self._tests, self._count_clients_alone())
+        recipe, found = choose_alone(self._run, self._spec, self._rounds), self._of_alone
+        tests, groups = self._sample_alone(self._tests)
         for_others: list[Tally] = []
         for test in tests:
-            model = self._side.train(recipe, test.client, self._side.read(self._members[test.client]))
+            model = self._trained_alone.pop(test.client, None)
+            if model is None:
+                model = self._side.train(recipe, test.client, self._side.read(self._members[test.client]))
             if self._has_folds:
                 for_others += self._tally_others(model, test.client)
-            # The clients of a sample stand for the others, so each is one group.
-            found[test.client] = self._tally_client(
-                model, test, ceil(GROUPS / len(tests)) if len(tests) == len(self._tests) else 1
-            )
+            found[test.client] = self._tally_client(model, test, groups)
         row = self._compare(found).model_copy(update=count_gains(self._spec, [*found.values()]))
         if not for_others:
             return row
         metrics = metrics_of(self._spec, np.sum(for_others, axis=0))
         return row.model_copy(update={"for_others": metrics.get(self._spec.score)})
+
+    def _sample_alone(self, tests: Sequence[ClientData]) -> tuple[Sequence[ClientData], int]:
+        """Return the test sets of the clients that get a model of their own, and in how many groups each is measured."""
+        sample = self._sample(tests, self._count_clients_alone(tests))
+        # The clients of a sample stand for the others, so each is one group.
+        return sample, ceil(GROUPS / len(sample)) if len(sample) == len(tests) else 1
+
+    def measure_personal(self) -> PersonalBaseline:
+        """Run the local step at the clients that also train alone, or at test clients. `measure_alone` reuses its models."""
+        step = self._own.step
+        assert step is not None, "only a run with `personal` has this row"  # noqa: S101
+        tests, groups = self._sample_alone(self._tests or self._index.client_tests)
+        for test in tests:
+            of_run = self._own.apply_strategy(test.client, self._spec, self._weights)
+            made = step.make(test.client, of_run)
+            if made.alone is not None and self._tests:
+                self._trained_alone[test.client] = made.alone
+            of_run = self._adapt(of_run, made.tested) if made.tested.size else of_run
+            parts = [np.arange(first, made.tested.size, groups) for first in range(min(groups, made.tested.size))]
+            if parts:
+                self._of_personal[test.client] = [
+                    (made.tally(part), made.tally(part, instead=of_run)) for part in parts
+                ]
+        choices = Counter(step.chosen[test.client].choice for test in tests)
+        if not self._of_personal:
+            return PersonalBaseline(reason="the clients have too few examples", choices=choices)
+        row = self._compare(self._of_personal).model_dump() | count_gains(self._spec, [*self._of_personal.values()])
+        return PersonalBaseline(**row | {"choices": choices})
+
+    def compare_personal_with_alone(self) -> Outcome | None:
+        """Return how the personal models do against those trained alone, if both rows have the same examples."""
+        if not self._of_personal or self._of_personal.keys() != self._of_alone.keys():
+            return None
+        pairs = [
+            (personal[0], alone[0])
+            for client, groups in self._of_personal.items()
+            for personal, alone in zip(groups, self._of_alone[client], strict=True)
+        ]
+        return compare_tallies(self._spec, pairs).outcome
 
     def _tally_others(self, model: Tensors, client: str) -> list[Tally]:
         """Measure a client's own model on the other clients' rows of the test set, if there are any."""
@@ -208,12 +251,12 @@ class Rows:
             row = row.model_copy(update={"margin": None, "outcome": "unclear"})
         return row.model_copy(update={"examples": len(test[0]), **count_gains(self._spec, [[one] for one in pairs])})
 
-    def _count_clients_alone(self) -> int:
+    def _count_clients_alone(self, tests: Sequence[ClientData]) -> int:
         """Return the size of the sample. Small clients are cheap, and more of them are needed for a conclusion."""
         if self._spec.learner is None and (self._is_thorough or not self._spec.has_table_defaults):
             return MAX_ALONE_TABLES if self._spec.has_table_defaults else MAX_ALONE
         wanted = 2 * MIN_EXAMPLES if self._spec.learner else ALONE_TEST_EXAMPLES
-        needed = wanted * len(self._tests) // sum(test.num_examples for test in self._tests)
+        needed = wanted * len(tests) // sum(test.num_examples for test in tests)
         return min(max(MAX_ALONE, needed), MAX_ALONE_TABLES)
 
     def measure_new_client(self) -> Baseline:
@@ -320,7 +363,7 @@ class Rows:
         """Measure a model, and the one that the client has from the run, on the client's test examples."""
         examples = self._side.read(test)
         of_run = self._adapt(self._weights, examples)
-        of_run = self._own.weights(test.client, self._spec, of_run) if self.is_personal else of_run
+        of_run = self._own.apply_strategy(test.client, self._spec, of_run) if self.is_personal else of_run
         return self._tally(self._side.program, model, of_run, examples, np.arange(len(examples[0])) % groups)
 
     def _adapt(self, model: Tensors, examples: Examples) -> Tensors:

@@ -61,6 +61,11 @@ class SideRuns:
         self._backbone = program if shrinks and isinstance(program, TrainingProgram) else None
         self.program = program if self._backbone is None else self._backbone.skip_frozen_layers()
 
+    @property
+    def first_weights(self) -> Tensors:
+        """Return the weights with which the run has begun."""
+        return weights.decode(self._first)
+
     def read(self, member: ClientData) -> Examples:
         """Return a client's training or test examples, as `program` takes them."""
         return self._convert(read_client_examples(self._stores, self.program, member))
@@ -79,7 +84,7 @@ class SideRuns:
             return self.federate(recipe, [(client, examples)])
         model, _ = train_alone(
             self.program,
-            weights.decode(self._first),
+            self.first_weights,
             *examples,
             recipe.client,
             recipe.rounds,

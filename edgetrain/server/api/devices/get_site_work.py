@@ -7,7 +7,7 @@ from edgetrain import limits
 from edgetrain.contracts import SiteJob, SiteTicket
 from edgetrain.contracts.sites.at_operator import SiteVisit
 from edgetrain.federated.fleet.software import software_of
-from edgetrain.federated.protocol.features import FEATURES, FEATURES_HEADER, THRESHOLDS, would_count_otherwise
+from edgetrain.federated.protocol.features import FEATURES, FEATURES_HEADER, PERSONAL, THRESHOLDS, would_count_otherwise
 from edgetrain.server.api.callers import site_of
 from edgetrain.server.api.http import NO_STORE, Request, Response, read_query
 from edgetrain.server.api.queries import SiteProgramQuery, SiteWorkQuery
@@ -44,8 +44,11 @@ def get_site_work(rounds: Rounds, sites: SiteStore, request: Request) -> Respons
                 if job.training is None
                 else ticket_of(rounds, job.training, site, now, features, job.last_update, names_features=True)
             )
+            terms = job.terms.model_copy(update={"wants_metrics": False}) if lacks_thresholds else job.terms
+            if terms.alone is not None and PERSONAL not in features:  # it would refuse the whole work
+                terms = terms.model_copy(update={"alone": terms.alone.drop_local_step()})
             ticket = SiteTicket(
-                terms=job.terms.model_copy(update={"wants_metrics": False}) if lacks_thresholds else job.terms,
+                terms=terms,
                 ticket=job.ticket,
                 seconds=job.deadline - now,
                 training=None if training is None else training.model_copy(update={"ticket": job.ticket}),

@@ -5,6 +5,7 @@ from collections.abc import Collection, Iterable, Mapping
 
 from edgetrain.contracts import (
     Alone,
+    ClientSettings,
     CountedUpdate,
     OpenRound,
     Receipt,
@@ -15,6 +16,7 @@ from edgetrain.contracts import (
     SiteTerms,
     SiteWork,
     StoredFile,
+    TaskSpec,
 )
 from edgetrain.errors import ColumnsDiffer
 from edgetrain.server.rounds.participants.measuring import derive_tally_masks, wants_metrics
@@ -35,6 +37,23 @@ def build_site_terms(run: RunRecord, number: int, work: SiteWork) -> SiteTerms:
         wants_metrics=wants_metrics(run, number, work),
         masks=derive_tally_masks(run, work),
     )
+
+
+def plan_local_work(stores: RoundStores, run: RunRecord, rounds: int) -> Alone | None:
+    """Return what each site does for itself after the run: train alone for a comparison, and make its personal model."""
+    alone = choose_local_baseline(stores, run, rounds)
+    if not run.input.personal:
+        return alone
+    settings = choose_personal_settings(run, read_spec(stores, run.task, run.program_id))
+    alone = alone or Alone(rounds=rounds, settings=settings, is_comparable=False)
+    return alone.model_copy(update={"personal": settings})
+
+
+def choose_personal_settings(run: RunRecord, spec: TaskSpec) -> ClientSettings:
+    """Return how a network trains in the local step: as in the run, unless that is made for a server's optimizer or for noise."""
+    if spec.has_table_defaults or run.input.strategy.has_server_optimizer or run.input.example_privacy is not None:
+        return spec.client
+    return run.client
 
 
 def choose_local_baseline(stores: RoundStores, run: RunRecord, rounds: int) -> Alone | None:

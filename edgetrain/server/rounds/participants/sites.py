@@ -17,8 +17,8 @@ from edgetrain.server.rounds.participants.measuring import TOO_OLD
 from edgetrain.server.rounds.participants.remote import build_open_round, collect_tickets, describe_stored_file
 from edgetrain.server.rounds.participants.site_rounds import (
     build_site_terms,
-    choose_local_baseline,
     invite_sites,
+    plan_local_work,
     refuse_missing_updates,
     require_same_column_order,
 )
@@ -47,7 +47,7 @@ class Sites(Participants):
         terms = build_site_terms(run, number, request.work)
         if request.is_last and not run.input.is_evaluation:
             first = describe_stored_file(stores.runs, keys.global_model(run.run_id, 0), run.initial_sha256)
-            terms = terms.model_copy(update={"alone": choose_local_baseline(stores, run, number)})
+            terms = terms.model_copy(update={"alone": plan_local_work(stores, run, number)})
         return InvitationResult(count, is_done=invite_sites(stores, wake, terms, opened, first, counted))
 
     def collect(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest) -> CollectedUpdates:

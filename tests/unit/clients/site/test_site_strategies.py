@@ -2,13 +2,16 @@
 
 import hashlib
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
 
 from edgetrain import keys
+from edgetrain.clients.device import api
 from edgetrain.clients.shared.data import read_examples
 from edgetrain.clients.shared.rules import check_code
+from edgetrain.clients.site import alone, worker
 from edgetrain.contracts import ReportedRound
 from edgetrain.errors import WorkRefused
 from edgetrain.federated import weights
@@ -82,3 +85,27 @@ def test_a_tasks_own_trainer_needs_its_hash_in_the_policy_too(operator: Operator
     with pytest.raises(WorkRefused, match=r"trainers does not have a{64}") as refused:
         check_code(rules.model_copy(update={"strategies": ("a" * 64,)}), terms)
     assert refused.value.code == "trainer"
+
+
+@pytest.mark.parametrize("strategy", ["fedavg", "fedadam"])
+def test_only_a_site_that_knows_the_local_step_is_asked_for_it(operator: Operator, monkeypatch, strategy):
+    """With fedadam no comparison is fair, so the local step is all that the site does for itself."""
+    made = []
+
+    def make(_program, shared, _training, held_out, **options):
+        made.append((options["client"], len(held_out[0]), options["alone"] is not None))
+        own = {name: np.full_like(values, 7) for name, values in shared.items()}
+        return SimpleNamespace(weights=own, choice="continued", reason=None)
+
+    monkeypatch.setattr(alone, "make_personal_model", make)
+    monkeypatch.setattr(worker, "compare", lambda *_: None)
+    operator.begin(rounds=1, personal=True, strategy={"name": strategy})
+    operator.play()
+    operator.hand_out(1, "last", is_last=True)
+    operator.let_work("south")
+    monkeypatch.setattr(api, "PERSONAL", "earlier")
+    operator.let_work("north")
+    assert made == [("south", 20, strategy == "fedavg")]
+    assert (weights.decode(operator.sites["south"].store.get(keys.own_model("south", RUN)))["bias"] == 7).all()
+    assert operator.sites["north"].store.find(keys.own_model("north", RUN)) is None
+    assert operator.outcome("north").result.tally is not None

@@ -56,6 +56,7 @@ CASES = [
         draft({"base_version": 1}, task={"learner": LearnerSpec(name="linear", sums=1, max_term=1, rounds=1)}),
         "(--base-version) does not apply",
     ),
+    (draft({"personal": True}, task=TRAINER), "--personal is for Keras models and trees"),
     (draft(DEVICES, place="simulation"), "cannot take part in a simulation"),
     (draft({"promote": True}, place="simulation"), "promote: expected none in a simulation"),
     (draft({"promote": True}), "have no model.tflite to serve"),

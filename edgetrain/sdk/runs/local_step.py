@@ -1,0 +1,114 @@
+"""The last step of a run with `personal`, for imported clients. It runs when a client's model is asked for (ADR 33).
+
+The step is deterministic, so no bucket stores its result, and an erasure has nothing further to delete.
+"""
+
+from collections.abc import Callable
+from functools import cached_property
+from typing import TYPE_CHECKING, NamedTuple
+
+from edgetrain.common.temporary_folder import TemporaryFolder
+from edgetrain.contracts import RunRecord
+from edgetrain.contracts.personal_choice import Choice
+from edgetrain.errors import DataNotFound
+from edgetrain.federated import weights
+from edgetrain.federated.auxiliary_tensors import Tensors
+from edgetrain.models.evaluation.personal_words import describe_personal_model
+from edgetrain.models.personal.result import PersonalModel
+from edgetrain.models.personal.step import make_personal_model
+from edgetrain.models.runtime.programs import Program
+from edgetrain.models.runtime.trainers.thread_limits import libraries_limited_to
+from edgetrain.server.rounds.evaluate_model import adapt_norm_statistics
+from edgetrain.server.rounds.participants.site_rounds import choose_personal_settings
+from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.run_history import read_index_of
+
+if TYPE_CHECKING:
+    from edgetrain.sdk.simulation.baselines.training import SideRuns
+
+
+class Chosen(NamedTuple):
+    """What a client keeps, and a sentence about it."""
+
+    choice: Choice
+    sentence: str
+
+
+class LocalStep:
+    """Makes the personal models for one version. Each is made once, and kept in a temporary folder.
+
+    `records` is a simulation's folder with the `stores`, which has to exist as long as this object.
+    """
+
+    def __init__(
+        self,
+        stores: RoundStores,
+        run: RunRecord,
+        load_program: Callable[[], Program],
+        records: TemporaryFolder | None = None,
+    ) -> None:
+        self._stores = stores
+        self._load_program = load_program
+        self._records = records
+        # Training alone never begins with a base version, which other clients have trained, and which may be pruned.
+        self._run = run.model_copy(update={"input": run.input.model_copy(update={"base_version": None})})
+        self._index = read_index_of(stores.data, run)
+        self._members = {member.client: member for member in self._index.clients}
+        self._tests = {test.client: test for test in self._index.client_tests}
+        self._folder = TemporaryFolder()
+        self.chosen: dict[str, Chosen] = {}
+
+    @property
+    def clients(self) -> list[str]:
+        """Return the clients that have trained, and the test clients."""
+        return [*(self._members | self._tests)]
+
+    @cached_property
+    def _side(self) -> "SideRuns":
+        from edgetrain.sdk.simulation.baselines.training import SideRuns
+
+        return SideRuns(self._stores, self._run, self._load_program())
+
+    def read_weights(self, client: str, shared: Tensors) -> Tensors:
+        """Return the weights of a client's personal model, and make it if necessary. Raises as `make` does."""
+        self._require_examples(client)
+        if client not in self.chosen:
+            self.make(client, shared)
+        return weights.decode((self._folder.path / client).read_bytes())
+
+    def make(self, client: str, shared: Tensors) -> PersonalModel:
+        """Run the step on a client's examples. A test client has taken no part, so all its examples can train.
+
+        Raises:
+            DataNotFound: the client was erased, or the run's data set was pruned.
+        """
+        self._require_examples(client)
+        side, has_taken_part = self._side, client in self._members
+        training = side.read(self._members[client] if has_taken_part else self._tests[client])
+        held_out = side.read(self._tests[client]) if has_taken_part and client in self._tests else None
+        shared = adapt_norm_statistics(self._run, side.program, dict(shared), training)
+        with libraries_limited_to(1):  # so that the number of cores cannot change the last bits
+            made = make_personal_model(
+                side.program,
+                shared,
+                training,
+                held_out,
+                has_taken_part=has_taken_part,
+                first=side.first_weights,
+                settings=choose_personal_settings(self._run, side.spec),
+                seed=self._run.input.seed,
+                client=client,
+            )
+        (self._folder.path / client).write_bytes(weights.encode(made.weights))
+        self.chosen[client] = Chosen(made.choice, describe_personal_model(f"Client {client}", made.choice, made.reason))
+        return made
+
+    def _require_examples(self, client: str) -> None:
+        if client in self._index.erased:
+            raise DataNotFound(f"client {client!r} was erased, and its personal model with it")
+        member = self._members.get(client) or self._tests[client]
+        if self._stores.data.find(member.key) is None:
+            raise DataNotFound(
+                f"the examples of client {client!r} in run {self._run.run_id} were deleted, and its personal model is made "
+                "from them: start a new run with --personal"
+            )

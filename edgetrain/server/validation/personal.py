@@ -1,0 +1,38 @@
+"""Check a run with `personal`, and tell its user where the personal models are made."""
+
+from collections.abc import Iterator
+
+from edgetrain.contracts import DataIndex, RunInput
+from edgetrain.errors import InvalidRunInput
+
+
+def check_held_out_examples(wanted: RunInput, index: DataIndex, *, is_simulated: bool) -> None:
+    """Raise `InvalidRunInput` if imported clients are to choose personal models, and none has examples to choose on."""
+    if not wanted.personal or not wanted.functions or index.client_tests:
+        return
+    remedy = "let the clients hold some out with --test-share, in place of a separate test set"
+    if not is_simulated:
+        remedy = f"import the data with --test-share, or run `edgetrain data hold-out --task {wanted.task}`"
+    raise InvalidRunInput(
+        f"personal (--personal): a client chooses its model on its own test examples, and no client has any: {remedy}"
+    )
+
+
+def describe_personal_models(wanted: RunInput, index: DataIndex) -> Iterator[str]:
+    """Yield what a user should know about personal models at the start of a run."""
+    if not wanted.personal:
+        return
+    if wanted.sites:
+        yield "Each site makes its personal model after the last round. A site with Edgetrain 0.7 or earlier makes none."
+    elif wanted.devices:
+        yield (
+            "--personal does not reach devices and browsers. A device makes its own model with "
+            "`edgetrain device run --personal`."
+        )
+    if wanted.functions and index.test_row_clients:
+        yield (
+            "Only the test clients get personal models, as new clients would. The others have no test examples to choose "
+            "one on: --test-share gives them some."
+        )
+    if wanted.privacy is not None or wanted.example_privacy is not None:
+        yield "Epsilon does not cover personal models, which have no noise: give each one only to its client."
