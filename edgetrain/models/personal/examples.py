@@ -4,6 +4,8 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from edgetrain.common.array_types import Array
+from edgetrain.contracts import TaskSpec
+from edgetrain.inputs.declarations import find_encoding_settings
 
 
 class Examples(NamedTuple):
@@ -20,3 +22,9 @@ class Examples(NamedTuple):
     def select(self, rows: Array | slice) -> "Examples":
         """Return these rows."""
         return Examples(self.x[rows], {name: values[rows] for name, values in self.y.items()})
+
+
+def count_repeats(spec: TaskSpec) -> float:
+    """Return how many consecutive training examples are made from the same data, as overlapping windows or noisy copies."""
+    settings = find_encoding_settings(spec)
+    return settings.count_repeats() * (1 + settings.count_copies())

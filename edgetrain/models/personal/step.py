@@ -2,21 +2,31 @@
 
 import time
 from collections.abc import Callable, Mapping
+from typing import Final
 
 import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import ClientSettings
-from edgetrain.contracts.personal_choice import Choice, KeptReason, find_personal_obstacle
+from edgetrain.contracts.personal_choice import KeptReason, find_personal_obstacle
 from edgetrain.errors import UsageError
 from edgetrain.federated.auxiliary_tensors import Tensors, drop_auxiliary_tensors
+from edgetrain.models.personal.contest import Contest, Decision, Entrants, Trial
 from edgetrain.models.personal.examples import Examples
+from edgetrain.models.personal.folds import deal_folds, split_examples
 from edgetrain.models.personal.result import Fold, PersonalModel
-from edgetrain.models.runtime.alone import train_alone
-from edgetrain.models.runtime.metrics.evaluation import evaluate
+from edgetrain.models.personal.training import LocalTrainer, OutOfTime
 from edgetrain.models.runtime.own_data import Inputs, as_array
 from edgetrain.models.runtime.programs import Program
 from edgetrain.models.runtime.training_program import TrainingProgram
+
+#: With fewer examples to train on, or to judge by, a client keeps the shared model.
+MIN_TRAINING_EXAMPLES: Final = 10
+MIN_JUDGING_EXAMPLES: Final = 5
+
+
+class _TooFewExamples(Exception):  # noqa: N818 (it never leaves this module)
+    pass
 
 
 def make_personal_model(
@@ -34,39 +44,83 @@ def make_personal_model(
     until: float | None = None,
     clock: Callable[[], float] = time.time,
 ) -> PersonalModel:
-    """Return the best of the `shared` model, that model continued on the `training` examples, and one trained alone."""
+    """Return the best of the `shared` model, that model continued on the `training` examples, and one that is trained alone.
+
+    If the client `has_taken_part` in training the shared model, its `held_out` examples choose, on which nothing trains. Otherwise
+    a cross-validation on the training examples does. A network trains with the `settings`, by default its task's, and alone only if its
+    `first` weights are given. A model that was trained `alone` on the same examples saves that training.
+    If the time is past `until` before the continued models are finished, the client keeps the shared one.
+
+    Raises:
+        UsageError: the task cannot have personal models.
+        DataInvalid: the examples or the weights do not match the program.
+    """
     spec = program.spec
-    if (obstacle := find_personal_obstacle(spec)) is not None or not isinstance(program, TrainingProgram):
-        raise UsageError(obstacle or "expected a Keras model or trees")
+    if (obstacle := find_personal_obstacle(spec)) is not None:
+        raise UsageError(obstacle)
+    assert isinstance(program, TrainingProgram), "only a trainer has another kind"  # noqa: S101
     shared = drop_auxiliary_tensors(shared)
     own = Examples(as_array(training[0]), training[1])
-    tested = own.select(slice(0)) if held_out is None else Examples(as_array(held_out[0]), held_out[1])
-    if not has_taken_part and not tested.size:
-        own, tested = own.select(slice(own.size * 2 // 3)), own.select(slice(own.size * 2 // 3, None))
+    held = own.select(slice(0)) if held_out is None else Examples(as_array(held_out[0]), held_out[1])
+    tested = held if held.size or has_taken_part else own
 
-    def keep(reason: KeptReason) -> PersonalModel:
+    def keep_shared(reason: KeptReason) -> PersonalModel:
         return PersonalModel(shared, "shared", reason, alone, program, tested, (Fold(np.arange(tested.size), shared),))
 
-    if not tested.size and has_taken_part:
-        return keep("no_held_out_examples")
-    if own.size < 10 or tested.size < 5:
-        return keep("too_few_examples")
-    if until is not None and clock() > until:
-        return keep("out_of_time")
-    rounds = 3 if spec.learner is None else min(spec.learner.rounds, 16)
-    settings = settings or spec.client
-    models: dict[Choice, Tensors] = {"shared": shared}
-    models["continued"] = train_alone(program, shared, *own, settings, rounds, seed=seed, client=client)[0]
-    if alone is None and first is not None:
-        alone = train_alone(program, first, *own, settings, rounds, seed=seed, client=client)[0]
-    if alone is not None:
-        models["alone"] = alone
-
-    def choose(rows: Array) -> Choice:
-        return min(models, key=lambda name: evaluate(program, models[name], *tested.select(rows))["loss"])
-
-    rows = np.arange(tested.size)
-    choice = choose(rows)
-    folds = tuple(Fold(rows[at::2], models[choose(rows[1 - at :: 2])]) for at in range(2))
+    if has_taken_part and not held.size:
+        return keep_shared("no_held_out_examples")
+    if own.size < MIN_TRAINING_EXAMPLES or (has_taken_part and held.size < MIN_JUDGING_EXAMPLES):
+        return keep_shared("too_few_examples")
+    skips = spec.features is not None and (spec.is_solved or spec.seen.size < spec.x.size)
+    head = program.skip_frozen_layers() if skips else program
+    trainer = LocalTrainer(head, shared, first, settings or spec.client, seed, client, until, clock)
+    entrants = Entrants(trainer, _compute_features(program, own) if skips else own, alone)
+    try:
+        if has_taken_part:
+            program.weigh_labels(*held)  # it checks them
+            decision, folds = _judge_by_held_out(entrants, _compute_features(program, held) if skips else held)
+        else:
+            decision, folds = _cross_validate(entrants)
+        choice, weights = entrants.build(decision)
+    except OutOfTime:
+        return keep_shared("out_of_time")
+    except _TooFewExamples:
+        return keep_shared("too_few_examples")
+    if held.size and not has_taken_part:  # they have chosen nothing
+        folds = [Fold(np.arange(held.size), weights)]
     reason: KeptReason | None = "no_clear_gain" if choice == "shared" else None
-    return PersonalModel(models[choice], choice, reason, alone, program, tested, folds)
+    return PersonalModel(weights, choice, reason, entrants.alone, program, tested, tuple(folds))
+
+
+def _compute_features(program: TrainingProgram, examples: Examples) -> Examples:
+    """Return the examples with the output of the frozen layers as their inputs."""
+    program.weigh_labels(*examples)  # it checks them
+    features = program.features_of(examples.x)(np.arange(examples.size))
+    return Examples(features.astype(np.float32, copy=False), examples.y)
+
+
+def _judge_by_held_out(entrants: Entrants, held: Examples) -> tuple[Decision, list[Fold]]:
+    """Return the winner on the held-out examples, and for each fold of them the winner on the others."""
+    if entrants.continued is None:
+        raise _TooFewExamples
+    contest = Contest(entrants.trainer, [Trial(entrants, held)], entrants.examples.size)
+    fold = deal_folds(entrants.trainer.program.spec, held)
+    folds = [Fold(np.flatnonzero(fold == at), entrants.build(contest.decide(fold != at))[1]) for at in np.unique(fold)]
+    return contest.decide(slice(None)), folds
+
+
+def _cross_validate(entrants: Entrants) -> tuple[Decision, list[Fold]]:
+    """Return the winner of a cross-validation, and for each fold its model of the kind that wins on the others."""
+    trainer, examples = entrants.trainer, entrants.examples
+    trials, tested = list[Trial](), list[Array]()
+    for split in split_examples(trainer.program.spec, examples):
+        others = Entrants(trainer, examples.select(split.trained))
+        if others.continued is not None:
+            trials.append(Trial(others, examples.select(split.tested)))
+            tested.append(split.tested)
+    if sum(map(len, tested)) < MIN_JUDGING_EXAMPLES:
+        raise _TooFewExamples
+    contest = Contest(trainer, trials, examples.size)
+    fold = np.arange(len(trials)).repeat([len(rows) for rows in tested])
+    folds = [Fold(tested[at], one.entrants.build(contest.decide(fold != at))[1]) for at, one in enumerate(trials)]
+    return contest.decide(slice(None)), folds

@@ -1,0 +1,89 @@
+"""Grow extremely randomised trees (Geurts et al. 2006) on one client's examples. All grow at once, so each level is one step."""
+
+from dataclasses import replace
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from edgetrain.common.array_types import Array, Float32, Float64
+from edgetrain.federated.learners.trees.forest import BY_NODE, MAX_FLOAT, Forest
+
+TREES: Final = 12
+DEPTH: Final = 6
+#: The random splits among which a leaf takes the best.
+TRIES: Final = 12
+
+
+class _Splits(NamedTuple):
+    """The splits of some of a level's leaves, which are numbered from 0."""
+
+    leaf: Array
+    feature: Array
+    threshold: Float32
+
+
+def add_random_trees(forest: Forest, values: Float32, targets: Float64, rng: np.random.Generator) -> Forest:
+    """Return the forest with further trees that separate the `targets` [examples, n], and whose leaves are 0.
+
+    `values` are the result of `encode_features`. Missing numbers go left, and categories are divided by their codes.
+    """
+    values = np.nan_to_num(values, nan=-MAX_FLOAT)
+    varying = np.flatnonzero(values.max(0) > values.min(0))
+    if not len(varying):
+        return forest
+    # Nodes are numbered as in a heap: those of level d from 2^d on, and the children of n are 2n and 2n + 1.
+    feature = np.zeros((TREES, 2 << DEPTH), np.int32)
+    threshold = np.full(feature.shape, MAX_FLOAT, np.float32)
+    tree, row = np.divmod(np.arange(TREES * len(values)), len(values))
+    node = np.ones_like(row)
+    for _ in range(DEPTH):
+        places, leaf = np.unique(tree * feature.shape[1] + node, return_inverse=True)
+        splits = _choose_splits(values, targets, row, leaf, varying, rng)
+        feature.flat[places[splits.leaf]] = splits.feature
+        threshold.flat[places[splits.leaf]] = splits.threshold
+        goes_on = threshold[tree, node] < MAX_FLOAT
+        tree, row, node = tree[goes_on], row[goes_on], node[goes_on]
+        if not len(row):
+            break
+        node = 2 * node + (values[row, feature[tree, node]] > threshold[tree, node])
+    return _append_heaps(forest, feature, threshold)
+
+
+def _choose_splits(
+    values: Float32, targets: Float64, row: Array, leaf: Array, varying: Array, rng: np.random.Generator
+) -> _Splits:
+    """Return the best of each leaf's random splits, if it reduces the squared error. Each `row` has reached that `leaf`."""
+    sizes = np.bincount(leaf)
+    order = np.argsort(leaf, kind="stable")
+    row, starts = row[order], sizes.cumsum() - sizes
+    feature = varying[rng.integers(len(varying), size=(len(sizes), TRIES))]
+    pairs = row[starts[:, None] + rng.integers(sizes[:, None], size=(2, len(sizes), TRIES))]
+    threshold = (values[pairs, feature] / 2).sum(0)
+    is_right = values.take(row[:, None] * values.shape[1] + feature.repeat(sizes, 0)) > threshold.repeat(sizes, 0)
+    right = np.add.reduceat(is_right, starts, dtype=np.intp)
+    own = targets[row]
+    centred = own - (np.add.reduceat(own, starts) / sizes[:, None]).repeat(sizes, 0)
+    squares = sum(np.square(np.add.reduceat(is_right * column[:, None], starts)) for column in centred.T)
+    balance = right * (sizes[:, None] - right)
+    gain = np.where(balance > 0, squares / np.maximum(balance, 1), 0)
+    found = np.flatnonzero(gain.max(1) > 1e-12 * np.square(targets).mean())
+    best = gain[found].argmax(1)
+    return _Splits(found, feature[found, best], threshold[found, best])
+
+
+def _append_heaps(forest: Forest, feature: Array, threshold: Float32) -> Forest:
+    """Return the forest with the trees whose splits are in these heaps [trees, nodes]."""
+    is_split = threshold < MAX_FLOAT
+    exists = is_split[:, np.arange(feature.shape[1]) // 2]
+    exists[:, 1] = True
+    places = (len(forest.left) + exists.cumsum().reshape(exists.shape) - 1).astype(np.int32)
+    tree, node = exists.nonzero()
+    added = {
+        name: np.zeros_like(getattr(forest, name), shape=(len(node), *getattr(forest, name).shape[1:]))
+        for name in BY_NODE
+    }
+    added["feature"] = feature[exists]
+    added["threshold"] = threshold[exists]
+    added["left"] = places[tree, np.where(is_split[exists], 2 * node, node)]
+    tensors = {name: np.concatenate([getattr(forest, name), added[name]]) for name in BY_NODE}
+    return replace(forest, roots=np.concatenate([forest.roots, places[:, 1]]), **tensors)

@@ -1,0 +1,33 @@
+"""The ways to continue a shared model, as mixtures of a few models that have the same tensors."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Float64
+from edgetrain.federated.auxiliary_tensors import Tensors
+
+#: For a learner's model: the shares of the shared model, of the corrected one, and of the one that was fitted to the labels.
+REFITTED_SHARES: Final = np.array(
+    [[(1 - own) * (1 - corrected), (1 - own) * corrected, own] for own in (0, 0.25, 0.5, 0.75) for corrected in (0, 1)]
+    + [[0, 0, 1]]
+)
+
+
+@dataclass(frozen=True)
+class Candidates:
+    """The first of the `models` answers as the shared one does. Each row of `shares` mixes them, and the first has only that model."""
+
+    models: Sequence[Tensors]
+    shares: Float64
+
+    def mix(self, shares: Float64) -> Tensors:
+        """Return the weighted mean of the models. A tensor that is the same object in all of them is kept."""
+        mixed = dict(self.models[0])
+        for name, first in self.models[0].items():
+            if any(model[name] is not first for model in self.models):
+                parts = (share * model[name] for share, model in zip(shares, self.models, strict=True))
+                mixed[name] = np.asarray(sum(parts), first.dtype)
+        return mixed

@@ -1,0 +1,94 @@
+"""Compare the candidates on examples that none of them has trained on, and build the winner."""
+
+from collections.abc import Sequence
+from functools import cached_property
+from typing import NamedTuple
+
+import numpy as np
+
+from edgetrain.common.array_types import Array, Float64
+from edgetrain.contracts.personal_choice import Choice
+from edgetrain.federated.auxiliary_tensors import Tensors
+from edgetrain.inputs.declarations import find_encoding_settings
+from edgetrain.models.personal.candidates import Candidates
+from edgetrain.models.personal.choosing import Judge
+from edgetrain.models.personal.examples import Examples
+from edgetrain.models.personal.losses import find_min_spread, measure_candidates, measure_models
+from edgetrain.models.personal.training import LocalTrainer
+
+
+class Decision(NamedTuple):
+    """The winner. Unless that is the shared model, `shares` mix the best continued one."""
+
+    choice: Choice
+    shares: Float64 | None = None
+
+
+class Entrants:
+    """The models of one set of training examples. Each is trained when it is first needed, unless `alone` is given."""
+
+    def __init__(self, trainer: LocalTrainer, examples: Examples, alone: Tensors | None = None) -> None:
+        self.trainer, self.examples = trainer, examples
+        self.alone = alone
+        self._has_tried_alone = alone is not None
+
+    @cached_property
+    def continued(self) -> Candidates | None:
+        """Return the result of `LocalTrainer.continue_shared`."""
+        return self.trainer.continue_shared(self.examples)
+
+    def train_alone(self) -> Tensors | None:
+        """Return the result of `LocalTrainer.train_alone`."""
+        if not self._has_tried_alone:
+            self.alone = self.trainer.train_alone(self.examples)
+            self._has_tried_alone = True
+        return self.alone
+
+    def build(self, decision: Decision) -> tuple[Choice, Tensors]:
+        """Return the winner, or the next best if that cannot be trained."""
+        if decision.choice == "alone" and (alone := self.train_alone()) is not None:
+            return "alone", alone
+        if decision.shares is None or self.continued is None:
+            return "shared", self.trainer.shared
+        return "continued", self.continued.mix(decision.shares)
+
+
+class Trial(NamedTuple):
+    """Models, and examples on which they have not trained."""
+
+    entrants: Entrants
+    tested: Examples
+
+
+class Contest:
+    """Decides by any of the tested examples, which are numbered through all `trials`. The client has so many training `examples`."""
+
+    def __init__(self, trainer: LocalTrainer, trials: Sequence[Trial], examples: int) -> None:
+        """Measure the continued models, which every trial has to have."""
+        self._trainer, self._trials, self._examples = trainer, trials, examples
+        spec = trainer.program.spec
+        self._judge = Judge(find_encoding_settings(spec).count_repeats(), find_min_spread(spec))
+        found = [(candidates, one.tested) for one in trials if (candidates := one.entrants.continued) is not None]
+        self._losses = np.hstack([measure_candidates(trainer.program, *one) for one in found])
+        self._shares = found[0][0].shares
+
+    def decide(self, rows: Array | slice) -> Decision:
+        """Return the winner on these examples."""
+        losses = self._losses[:, rows]
+        if not losses.size or (weights := self._judge.weigh_candidates(losses)) is None:
+            return Decision("shared")
+        shares = weights @ self._shares
+        if self._trainer.may_be_better_alone(shares, self._examples) and self._losses_alone is not None:
+            best = losses[weights.argmax()]
+            if self._judge.is_clearly_better(self._losses_alone[rows], best):
+                return Decision("alone", shares)
+        return Decision("continued", shares)
+
+    @cached_property
+    def _losses_alone(self) -> Float64 | None:
+        losses = []
+        for entrants, tested in self._trials:
+            if (model := entrants.train_alone()) is None:
+                return None
+            losses.append(measure_models(self._trainer.program, [model], tested)[0])
+        return np.concatenate(losses)

@@ -1,0 +1,131 @@
+"""Continue a forest: add a few trees and linear terms of the client's own, and fit the values of all leaves again."""
+
+from dataclasses import dataclass, replace
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array, Float32, Float64
+from edgetrain.contracts import TaskSpec
+from edgetrain.federated.auxiliary_tensors import Tensors
+from edgetrain.federated.learners.trees.arithmetic import to_float32
+from edgetrain.federated.learners.trees.features import encode_features
+from edgetrain.federated.learners.trees.forest import Forest
+from edgetrain.federated.learners.trees.learner import TreesLearner
+from edgetrain.federated.learners.trees.linear_part import (
+    CONSTANT,
+    LAYOUT,
+    MAX_BOUND,
+    MIN_WIDTH,
+    NUMBER,
+    LinearPart,
+)
+from edgetrain.federated.learners.trees.random_trees import add_random_trees
+from edgetrain.models.personal.candidates import REFITTED_SHARES, Candidates
+from edgetrain.models.personal.refitting import Affine, Labelled, refit
+
+#: The most examples on which the further trees grow, and the most further terms.
+MAX_GROWING_EXAMPLES: Final = 1000
+MAX_TERMS: Final = 64
+#: The share of the further trees in the inner product of two examples.
+OWN_TREES: Final = 0.25
+
+
+@dataclass(frozen=True)
+class _LeafDesign:
+    """The features are the `terms` [examples, terms], and then one for each node: the tree's `scale` if an example has `reached` it."""
+
+    terms: Float64
+    reached: Array
+    scales: Float64
+    nodes: int
+
+    def compute_gram(self, rows: Array) -> Float64:
+        gram = self.terms[rows] @ self.terms[rows].T
+        for scale in np.unique(self.scales):
+            reached = self.reached[self.scales == scale][:, rows]
+            # Leaves of one tree are close to each other, so two bytes tell them apart.
+            leaves = reached.astype(np.uint16)
+            gram += scale * scale * (leaves[:, :, None] == leaves[:, None]).sum(0, dtype=np.uint16)
+        return gram
+
+    def multiply(self, weights: Float64) -> Float64:
+        of_terms, of_nodes = np.split(weights, [self.terms.shape[1]])
+        return self.terms @ of_terms + np.stack([self.scales @ one.take(self.reached) for one in of_nodes.T], 1)
+
+    def project(self, values: Float64) -> Float64:
+        of_nodes = [
+            np.bincount(self.reached.ravel(), np.outer(self.scales, one).ravel(), self.nodes) for one in values.T
+        ]
+        return np.concatenate([self.terms.T @ values, np.stack(of_nodes, 1)])
+
+
+def continue_forest(
+    spec: TaskSpec, learner: TreesLearner, shared: Tensors, examples: Labelled, rng: np.random.Generator
+) -> Candidates:
+    """Return the candidates for a client with these examples."""
+    forest = learner.read_forest(shared)
+    values = encode_features(learner.features, examples.x)
+    targets = examples.targets - examples.targets.mean(0)
+    if spec.kind == "regression":
+        targets /= np.where(targets.any(0), targets.std(0), 1)
+    terms, factors = _choose_terms(learner, forest, values, targets)
+    rows = rng.permutation(len(values))[:MAX_GROWING_EXAMPLES]
+    grown = add_random_trees(
+        forest, values[rows], targets[rows][:, targets.any(0)] if targets.any() else targets[rows], rng
+    )
+    is_category = np.array([one.categories > 0 for one in learner.features])
+    scores = np.zeros((len(values), len(forest.bias)))
+    reached = learner.kernels(grown, is_category).walk(grown.roots, values, scores)
+    scores += forest.bias
+    if forest.linear is not None:
+        forest.linear.add_scores(values, scores)
+
+    old, new = len(forest.roots), len(grown.roots) - len(forest.roots)
+    scales = np.sqrt(np.repeat([(1 - OWN_TREES) / old, OWN_TREES / max(new, 1)], [old, new]))
+    design = _LeafDesign(terms.compute_terms(values).T * factors, reached, scales, len(grown.left))
+    correction, own = refit(spec, design, examples, scores, len(forest.bias))
+    by_node = scales.repeat(grown.count_nodes())[:, None]
+    if forest.linear is not None:
+        joined = {name: np.concatenate([getattr(forest.linear, name), getattr(terms, name)[1:]]) for name in LAYOUT}
+        grown = replace(grown, linear=LinearPart(**joined))
+
+    def make_model(change: Affine, kept: float) -> Tensors:
+        """Return the forest whose scores are the change, plus this share of the shared model's."""
+        of_terms, of_nodes = np.split(change.weights, [len(factors)])
+        of_terms = of_terms * factors[:, None]
+        value = to_float32(kept * grown.value + by_node * of_nodes)
+        bias = to_float32(kept * grown.bias + change.offset + of_terms[0])
+        linear = grown.linear
+        if linear is not None and forest.linear is not None:
+            linear = replace(linear, weight=to_float32(np.concatenate([kept * forest.linear.weight, of_terms[1:]])))
+        return replace(grown, value=value, bias=bias, linear=linear).to_tensors()
+
+    return Candidates([grown.to_tensors(), make_model(correction, 1), make_model(own, 0)], REFITTED_SHARES)
+
+
+def _choose_terms(
+    learner: TreesLearner, forest: Forest, values: Float32, targets: Float64
+) -> tuple[LinearPart, Float64]:
+    """Return the constant term and those that follow the centred targets best, with their scales as features.
+
+    Trees of version 1 have no linear part, so they get only the constant.
+    """
+    rows = [(0, CONSTANT, 0.0, 0.0, 1.0)]
+    lows, highs = np.fmin.reduce(values).tolist(), np.fmax.reduce(values).tolist()
+    centres = np.nansum(values, 0, np.float64) / np.maximum((~np.isnan(values)).sum(0), 1)
+    for at, one in enumerate(learner.features if forest.linear is not None else ()):
+        low, high = lows[at], highs[at]
+        if one.categories:
+            rows += [(at, int(code), 0.0, 0.0, 1.0) for code in np.unique(values[:, at]) if code]
+        elif high - low >= 2 * MIN_WIDTH and max(-low, high) <= MAX_BOUND / 2:
+            rows.append((at, NUMBER, low, min(max(centres[at], low), high), high))
+    terms = LinearPart.from_rows(rows, len(forest.bias))
+    found = terms.compute_terms(values[:MAX_GROWING_EXAMPLES])[1:].astype(np.float64)
+    targets = targets[:MAX_GROWING_EXAMPLES]
+    spread = np.where(np.ptp(found, axis=1) > 0, found.std(1), np.inf)
+    strength = np.square((found - found.mean(1, keepdims=True)) @ targets / spread[:, None]).sum(1)
+    best = np.argsort(-strength, kind="stable")[: min(MAX_TERMS, np.count_nonzero(strength))]
+    strength = np.square(strength[best] / strength.max(initial=1))
+    factors = np.sqrt(strength / strength.sum()) / spread[best]
+    return terms.select(np.append(0, best + 1)), np.append(1.0, factors)

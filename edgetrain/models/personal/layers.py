@@ -1,0 +1,46 @@
+"""Continue a solved last layer by ridge regressions on the client's features."""
+
+from typing import Final
+
+import numpy as np
+
+from edgetrain.contracts import TaskSpec
+from edgetrain.contracts.learners import RescaledLinear
+from edgetrain.federated.auxiliary_tensors import Tensors
+from edgetrain.federated.learners.linear.relative import REFERENCES, compute_targets
+from edgetrain.federated.learners.trees.arithmetic import to_float32
+from edgetrain.models.personal.candidates import REFITTED_SHARES, Candidates
+from edgetrain.models.personal.refitting import Affine, Labelled, refit
+from edgetrain.models.personal.ridge import DenseDesign
+
+#: This share of the mean variance is added to each feature's, so that one which hardly varies at the client is not inflated.
+VARIANCE_FLOOR: Final = 0.3
+
+
+def continue_layer(spec: TaskSpec, settings: RescaledLinear, shared: Tensors, examples: Labelled) -> Candidates | None:
+    """Return the candidates for a client with these features, or None if no example has a target."""
+    x = examples.x.reshape(len(examples.x), -1).astype(np.float64)
+    if settings.is_relative:
+        targets, has_target = compute_targets(x, examples.targets)
+        kept = has_target[:, 0]
+        examples = Labelled(examples.x[kept], targets[kept], examples.weights[kept])
+        x = x[kept, :-REFERENCES]
+    if not len(x):
+        return None
+    kernel, bias = (shared[one.name] for one in spec.weights)
+    centre, variance = x.mean(0), x.var(0)
+    varies = np.ptp(x, axis=0) > 0
+    spread = np.sqrt((variance + VARIANCE_FLOOR * variance.mean()) * varies.sum())
+    factors = np.divide(1, spread, out=np.zeros_like(spread), where=varies)
+    design = DenseDesign(np.hstack([np.ones((len(x), 1)), (x - centre) * factors]))
+    scores = (x @ kernel + bias) * settings.scale + settings.offset
+    correction, own = refit(spec, design, examples, scores, len(bias))
+
+    def make_model(change: Affine, kept: float) -> Tensors:
+        """Return the layer whose scores are the change, plus this share of the shared model's."""
+        slopes = change.weights[1:] * factors[:, None]
+        offset = change.offset + change.weights[0] - centre @ slopes - (1 - kept) * settings.offset
+        layer = kept * kernel + slopes / settings.scale, kept * bias + offset / settings.scale
+        return {one.name: to_float32(new) for one, new in zip(spec.weights, layer, strict=True)}
+
+    return Candidates([shared, make_model(correction, 1), make_model(own, 0)], REFITTED_SHARES)

@@ -1,0 +1,89 @@
+"""The loss of each example, by which the local step compares its candidates."""
+
+from collections.abc import Iterable
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array, Float64
+from edgetrain.contracts import SHORT_METRICS, TaskSpec
+from edgetrain.contracts.metrics import MAE
+from edgetrain.federated.auxiliary_tensors import Tensors
+from edgetrain.models.personal.candidates import Candidates
+from edgetrain.models.personal.examples import Examples
+from edgetrain.models.personal.refitting import compute_probabilities
+from edgetrain.models.runtime.training_program import TrainingProgram
+
+SQUARED_SCORES: Final = ("mean_squared_error", "root_mean_squared_error", "r2_score")
+#: The loss of an answer that is not finite.
+MAX_LOSS: Final = 1e100
+#: Differences in the Brier score of classes and labels are measured against at least this much, where a mistake costs up to 1.
+MIN_SPREAD: Final = 0.15
+
+
+def measure_candidates(program: TrainingProgram, candidates: Candidates, examples: Examples) -> Float64:
+    """Return the losses [candidates, examples]."""
+    if not program.spec.is_standalone:
+        return measure_models(program, map(candidates.mix, candidates.shares), examples)
+    # A forest's scores are linear in its leaves, so its mixtures need not be built.
+    answers = np.tensordot(candidates.shares, [program.infer(one, examples.x) for one in candidates.models], 1)
+    return np.stack([_compute_losses(program.spec, one, examples) for one in answers])
+
+
+def measure_models(program: TrainingProgram, models: Iterable[Tensors], examples: Examples) -> Float64:
+    """Return the losses [models, examples]."""
+    if not _needs_own_loss(program.spec):
+        return np.stack([_compute_losses(program.spec, program.infer(one, examples.x), examples) for one in models])
+    singles = [examples.select(slice(row, row + 1)) for row in range(examples.size)]
+    return _limit(np.array([[program.loss(weights, *one) for one in singles] for weights in models]))
+
+
+def find_min_spread(spec: TaskSpec) -> float:
+    """Return the least standard error of a sum of differences between losses.
+
+    Without it, a few easy examples would clearly favour a model that is merely surer, or that never predicts a rare class.
+    """
+    if spec.kind == "regression" or _needs_own_loss(spec):
+        return 0.0
+    return MIN_SPREAD * float(_weigh_classes(spec).max())
+
+
+def _needs_own_loss(spec: TaskSpec) -> bool:
+    """Return whether only the program knows what a good answer is: for several heads, padding, or other errors of numbers."""
+    has_known_score = spec.kind != "regression" or _name_score(spec) in (MAE, *SQUARED_SCORES)
+    return not spec.is_standalone and (bool(spec.heads) or spec.masked or not has_known_score)
+
+
+def _name_score(spec: TaskSpec) -> str:
+    return spec.loss if spec.score == "loss" else SHORT_METRICS.get(spec.score, spec.score)
+
+
+def _compute_losses(spec: TaskSpec, answers: Array, examples: Examples) -> Float64:
+    """Return the error of numbers, or the Brier score, which tells models apart with fewer examples than their mistakes do."""
+    labels = examples.y[spec.y[0].name]
+    with np.errstate(all="ignore"):
+        if spec.kind == "regression":
+            errors = np.abs(answers.astype(np.float64).reshape(labels.shape) - labels)
+            losses = np.square(errors) if _name_score(spec) in SQUARED_SCORES else errors
+        elif spec.kind == "multilabel":
+            losses = np.square(compute_probabilities(spec, answers) - labels)
+        else:
+            chances = compute_probabilities(spec, answers)
+            if spec.thresholds is not None:  # the largest is then the class that is predicted
+                chances /= spec.thresholds
+                chances /= chances.sum(-1, keepdims=True)
+            truth = labels[..., None] == np.arange(chances.shape[-1])
+            losses = np.square(chances - truth).sum(-1) / 2 * (truth * _weigh_classes(spec)).sum(-1)
+    return _limit(losses.reshape(examples.size, -1).mean(1))
+
+
+def _weigh_classes(spec: TaskSpec) -> Float64:
+    """Return what it costs to miss each class, as the task's thresholds and fixed class weights imply. The least cost is 1."""
+    costs = np.ones(1) if spec.thresholds is None else 1 / np.array(spec.thresholds)
+    if isinstance(spec.class_weight, tuple) and any(spec.class_weight):
+        costs = costs * spec.class_weight
+    return np.asarray(costs / costs[costs > 0].min())
+
+
+def _limit(losses: Float64) -> Float64:
+    return np.asarray(np.fmin(losses, MAX_LOSS))

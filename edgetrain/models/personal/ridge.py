@@ -1,0 +1,105 @@
+"""Ridge regressions on a client's examples, whose penalty is chosen by leaving out one example at a time."""
+
+from dataclasses import dataclass
+from typing import Final, NamedTuple, Protocol
+
+import numpy as np
+
+from edgetrain.common.array_types import Array, Float64
+
+#: The penalties that are tried, for features whose squares add up to about 1.
+PENALTIES: Final = 10.0 ** np.arange(-3, 2.6, 0.5)
+#: The most examples that choose the penalty. The time for that grows with their cube.
+MAX_SAMPLE: Final = 256
+#: With more examples, the weights are found by this many steps of conjugate gradients.
+STEPS: Final = 25
+
+
+class Design(Protocol):
+    """The features of a client's examples, as a matrix [examples, features] that need not be stored."""
+
+    def compute_gram(self, rows: Array) -> Float64:
+        """Return the inner products of these examples."""
+        ...
+
+    def multiply(self, weights: Float64) -> Float64:
+        """Return the matrix times `weights` [features, n]."""
+        ...
+
+    def project(self, values: Float64) -> Float64:
+        """Return the transposed matrix times `values` [examples, n]."""
+        ...
+
+
+@dataclass(frozen=True)
+class DenseDesign:
+    """Features that are stored."""
+
+    matrix: Float64
+
+    def compute_gram(self, rows: Array) -> Float64:
+        """See `Design`."""
+        chosen = self.matrix[rows]
+        return chosen @ chosen.T
+
+    def multiply(self, weights: Float64) -> Float64:
+        """See `Design`."""
+        return self.matrix @ weights
+
+    def project(self, values: Float64) -> Float64:
+        """See `Design`."""
+        return self.matrix.T @ values
+
+
+class Fit(NamedTuple):
+    """The `weights` [features, n], and the scores that the examples of `Ridge.sample` get when each is left out."""
+
+    weights: Float64
+    left_out: Float64
+
+
+class Ridge:
+    """Fits any targets to the same weighted examples. `repeats` consecutive ones were made from the same data, and count as one."""
+
+    def __init__(self, design: Design, weights: Float64, repeats: int = 1) -> None:
+        self._design = design
+        self._roots = np.sqrt(weights / weights.mean())[:, None]
+        self._repeats = repeats
+        separate = np.arange(0, len(weights), repeats)
+        self.sample = separate[
+            np.linspace(0, len(separate) - 1, min(len(separate), MAX_SAMPLE)).round().astype(np.intp)
+        ]
+        roots = self._roots[self.sample]
+        values, self._vectors = np.linalg.eigh(roots * design.compute_gram(self.sample) * roots.T)
+        #: [penalties, sample]: the eigenvalues of the penalised matrix's inverse, and its diagonal.
+        self._inverses = 1 / (np.maximum(values, 0) + PENALTIES[:, None])
+        self._diagonals = self._inverses @ np.square(self._vectors).T
+
+    def fit(self, targets: Float64, *, is_joint: bool) -> Fit:
+        """Return the regression of `targets` [examples, n]. If it `is_joint`, they share a penalty."""
+        weighted, columns = self._roots * targets, np.arange(targets.shape[1])
+        duals = self._vectors @ (self._inverses[:, :, None] * (self._vectors.T @ weighted[self.sample]))
+        residuals = duals / self._diagonals[:, :, None]
+        errors = np.square(residuals).sum(1)
+        best = np.full(len(columns), errors.sum(1).argmin()) if is_joint else errors.argmin(0)
+        left_out = targets[self.sample] - residuals[best, :, columns].T / self._roots[self.sample]
+        if len(self.sample) == len(targets):
+            return Fit(self._design.project(self._roots * duals[best, :, columns].T), left_out)
+        return Fit(self._iterate(weighted, self._repeats * PENALTIES[best]), left_out)
+
+    def _iterate(self, weighted: Float64, penalties: Float64) -> Float64:
+        """Return the weights for all examples, by conjugate gradients on the normal equations."""
+        gradient = self._design.project(self._roots * weighted)
+        weights, direction = np.zeros_like(gradient), gradient.copy()
+        size = np.square(gradient).sum(0)
+        tiny = 1e-24 * size + 1e-300
+        for _ in range(STEPS):
+            curved = self._design.project(np.square(self._roots) * self._design.multiply(direction))
+            curved += penalties * direction
+            step = size / ((direction * curved).sum(0) + tiny)
+            weights += step * direction
+            gradient -= step * curved
+            previous = size
+            size = np.square(gradient).sum(0)
+            direction = gradient + size / (previous + tiny) * direction
+        return weights

@@ -1,0 +1,120 @@
+"""Train a client's candidates, whichever kind of model its task has."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Float64
+from edgetrain.contracts import ClientSettings
+from edgetrain.contracts.learners import RescaledLinear
+from edgetrain.errors import TrainingFailed
+from edgetrain.federated.auxiliary_tensors import Tensors
+from edgetrain.federated.learners.trees.learner import TreesLearner
+from edgetrain.federated.protocol.assignment import make_client_rng
+from edgetrain.models.personal.candidates import Candidates
+from edgetrain.models.personal.examples import Examples
+from edgetrain.models.personal.forests import continue_forest
+from edgetrain.models.personal.layers import continue_layer
+from edgetrain.models.personal.refitting import weigh_examples
+from edgetrain.models.runtime.alone import train_alone
+from edgetrain.models.runtime.learners import StandaloneProgram
+from edgetrain.models.runtime.training_program import TrainingProgram
+
+#: A network is a candidate after each of these numbers of further rounds. Those for tables are small, and get more.
+FURTHER_ROUNDS: Final = (1, 3)
+FURTHER_TABLE_ROUNDS: Final = (2, 6, 16)
+#: The rounds of a network that is trained alone, and of one for tables.
+ROUNDS_ALONE: Final = 10
+TABLE_ROUNDS_ALONE: Final = 30
+#: A learner trains alone if the model that was fitted to the client's labels has at least this share in the continued one.
+MIN_OWN_SHARE: Final = 0.5
+#: On fewer examples, that model is better than trees that are trained alone, which take ten times as long.
+MIN_EXAMPLES_FOR_TREES: Final = 500
+
+
+class OutOfTime(Exception):  # noqa: N818 (it never leaves this package)
+    """The deadline has passed."""
+
+
+@dataclass(frozen=True)
+class LocalTrainer:
+    """Trains from the `shared` weights, or from a network's `first` ones. Its `program` has no frozen layers if it has a learner."""
+
+    program: TrainingProgram
+    shared: Tensors
+    first: Tensors | None
+    settings: ClientSettings
+    seed: int
+    client: str
+    until: float | None
+    clock: Callable[[], float]
+
+    def continue_shared(self, examples: Examples) -> Candidates | None:
+        """Return the continued models, or None if no example counts.
+
+        Raises:
+            OutOfTime: the deadline has passed.
+        """
+        program, spec = self.program, self.program.spec
+        if self.until is not None and self.clock() > self.until:
+            raise OutOfTime
+        if spec.learner is None:
+            return self._continue_network(examples)
+        labelled = weigh_examples(program, examples)
+        if not len(labelled.x):
+            return None
+        if spec.is_solved:
+            return continue_layer(spec, RescaledLinear.model_validate(spec.learner.settings), self.shared, labelled)
+        assert isinstance(program, StandaloneProgram) and isinstance(program.learner, TreesLearner)  # noqa: S101, PT018
+        return continue_forest(spec, program.learner, self.shared, labelled, make_client_rng(self.seed, 0, self.client))
+
+    def may_be_better_alone(self, shares: Float64, examples: int) -> bool:
+        """Return whether training alone is worth its time, if the continued model with these shares beats the shared one."""
+        spec = self.program.spec
+        if spec.learner is None:
+            return self.first is not None
+        return shares[-1] >= MIN_OWN_SHARE and (spec.is_solved or examples >= MIN_EXAMPLES_FOR_TREES)
+
+    def train_alone(self, examples: Examples) -> Tensors | None:
+        """Return the model of only these examples, or None if it diverges or misses the deadline."""
+        program, spec = self.program, self.program.spec
+        first = self.first or self.shared  # a solved layer does not depend on it
+        if isinstance(program, StandaloneProgram) and spec.is_standalone:
+            first = program.learner.make_initial_model()
+        rounds = TABLE_ROUNDS_ALONE if spec.has_table_defaults else ROUNDS_ALONE
+        try:
+            return self._train(first, examples, rounds if spec.learner is None else spec.learner.rounds, self.seed)
+        except OutOfTime:
+            return None
+
+    def _continue_network(self, examples: Examples) -> Candidates:
+        """Return the network after some further rounds, and each of these half way back to the shared one."""
+        models = [self.shared]
+        stages = FURTHER_TABLE_ROUNDS if self.program.spec.has_table_defaults else FURTHER_ROUNDS
+        for stage, rounds in enumerate(stages, 1):
+            models.append(self._train(models[-1], examples, rounds, self.seed + stage) or models[-1])
+        whole = np.eye(len(models))
+        return Candidates(models, np.concatenate([whole, (whole[0] + whole[1:]) / 2]))
+
+    def _train(self, start: Tensors, examples: Examples, rounds: int, seed: int) -> Tensors | None:
+        """Return the model after these rounds, or None if it diverges."""
+        try:
+            model, done = train_alone(
+                self.program,
+                start,
+                *examples,
+                self.settings,
+                rounds,
+                seed=seed,
+                client=self.client,
+                until=self.until,
+                clock=self.clock,
+                stops_early=True,
+            )
+        except TrainingFailed:
+            return None
+        if done < rounds:
+            raise OutOfTime
+        return model if all(np.isfinite(one).all() for one in model.values()) else None
