@@ -1,11 +1,10 @@
 /** The app's links: the part of a URL from `#` on, and the place that it names. */
 
-/** Part of the ids of a place's tab (`to-NAME`) and its section (`at-NAME`). */
+/** Part of the id of a place's element (`at-NAME`). */
 export type PlaceName =
   | "home"
   | "watch"
-  | "data"
-  | "models"
+  | "task"
   | "predict"
   | "devices"
   | "sites"
@@ -16,12 +15,13 @@ export type PlaceName =
 
 const PAGES = {
   overview: "home",
+  tasks: "task",
   runs: "watch",
   compare: "watch",
   "new-run": "watch",
   trainings: "watch",
-  data: "data",
-  models: "models",
+  data: "task",
+  models: "task",
   predict: "predict",
   devices: "devices",
   sites: "sites",
@@ -41,20 +41,66 @@ const EARLIER: ReadonlyMap<string, PageName> = new Map([
   ["review", "feedback"],
 ]);
 
+const SECTIONS = ["overview", "runs", "versions", "clients", "try"] as const;
+
+/** A part of a task's page. */
+export type Section = (typeof SECTIONS)[number];
+
+/** Pages that have become sections of a task. The first of their names is the task. */
+const MOVED: Partial<Record<PageName, Section>> = { models: "versions", data: "clients" };
+
 export interface Link {
   readonly place: PlaceName;
   readonly page: PageName;
-  /** The runs, the training or the task that the page shows. */
+  /** The task whose page is shown; null on other pages, and if the link leaves the choice to the app. */
+  readonly task: string | null;
+  readonly section: Section;
+  /** What the page or the section shows, such as runs, a training or a version. */
   readonly names: readonly string[];
 }
 
-/** Read `#runs/monday` or `#compare/monday,tuesday`. Anything that names no page leads to the first screen. */
-export function parseLink(hash: string): Link {
+/** Read `#runs/monday`, `#compare/monday,tuesday` or `#tasks/plates/versions/v.2`. Returns null if it names no page. */
+export function parseLink(hash: string): Link | null {
   const [, first = "", rest = ""] = /^#([^/]*)\/?(.*)$/s.exec(hash) ?? [];
-  const page = EARLIER.get(first) ?? (Object.hasOwn(PAGES, first) ? (first as PageName) : "overview");
+  const page = EARLIER.get(first) ?? (Object.hasOwn(PAGES, first) ? (first as PageName) : null);
+  if (page === null) {
+    return null;
+  }
+  if (page === "tasks") {
+    return parseTaskLink(rest);
+  }
+  const names = readNames(rest);
+  const section = MOVED[page];
+  if (section !== undefined) {
+    return { place: "task", page: "tasks", task: names[0] ?? null, section, names: names.slice(1) };
+  }
+  return { place: PAGES[page], page, task: null, section: "overview", names };
+}
+
+/** Read what follows `#tasks/`. Without a task it is the list of tasks. */
+function parseTaskLink(rest: string): Link | null {
+  const [first = "", second, ...others] = rest.split("/");
+  const [task] = readNames(first);
+  if (task === undefined) {
+    return parseLink(linkTo("overview"));
+  }
+  const section = SECTIONS.find((one) => one === second) ?? "overview";
+  return { place: "task", page: "tasks", task, section, names: readNames(others.join("/")) };
+}
+
+function readNames(text: string): readonly string[] {
+  const names = text.split(",").map(decoded);
   // "." and ".." would change the path of a request.
-  const names = rest.split(",").map(decoded);
-  return { place: PAGES[page], page, names: [...new Set(names.filter((name) => !/^\.{0,2}$/.test(name)))] };
+  return [...new Set(names.filter((name) => !/^\.{0,2}$/.test(name)))];
+}
+
+/** Return the link to a task's page, to one of its sections, or to something within a section. */
+export function linkToTask(task: string, section: Section = "overview", ...names: readonly string[]): string {
+  const page = linkTo("tasks", task);
+  if (names.length > 0) {
+    return `${page}/${section}/${names.map(encodeURIComponent).join(",")}`;
+  }
+  return section === "overview" ? page : `${page}/${section}`;
 }
 
 export function linkTo(page: PageName, ...names: readonly string[]): string {

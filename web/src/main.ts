@@ -6,7 +6,7 @@ import type { Context } from "./console/screen";
 import { Detectors } from "./detectors";
 import { failureOf, networkFailure } from "./failures";
 import { Learn } from "./learn/learn";
-import { type PlaceName, parseLink } from "./links";
+import { linkTo, type PlaceName } from "./links";
 import { block, button } from "./page/elements";
 import { Notice } from "./page/notice";
 import { type Place, Places } from "./places";
@@ -56,11 +56,12 @@ async function start(): Promise<void> {
     const api = new Api(config.apiUrl, session);
     const learn = new Learn(api, notice, signedIn);
     const context = { api, notice, rights: rightsOf(session.groups) };
-    new Places([
-      signedIn ? overviewPlace(context) : { name: "home", title: HOME_TITLE },
+    const places: Place[] = [
+      signedIn ? consolePlace("home", "Tasks", context, "home-state") : { name: "home", title: HOME_TITLE },
       { name: "learn", title: "Teach a model your handwriting", entered: () => learn.enter() },
       ...(signedIn ? placesFor(config, context) : []),
-    ]);
+    ];
+    new Places(places, linkTo(signedIn && !context.rights.operates ? "detection" : "overview"));
   } catch (error) {
     notice.show(failureOf(error), () => location.reload());
   }
@@ -73,7 +74,7 @@ function placesFor({ tasks }: Config, context: Context): readonly Place[] {
   let see: See | undefined;
   const places: Place[] = [
     consolePlace("watch", "Runs", context),
-    consolePlace("models", "Models", context),
+    consolePlace("task", "Task", context),
     consolePlace("predict", "Try a model", context),
     {
       name: "see",
@@ -87,19 +88,13 @@ function placesFor({ tasks }: Config, context: Context): readonly Place[] {
   ];
   if (rights.operates) {
     places.push(consolePlace("devices", "Devices", context), consolePlace("sites", "Sites", context));
-    places.push(consolePlace("data", "Data", context), consolePlace("changes", "Changes", context));
+    places.push(consolePlace("changes", "Changes", context));
   }
   if (rights.reviews) {
     const review = new Review(detectors, api, notice);
     places.push({ name: "review", title: "Review corrected images", entered: () => void review.open() });
   }
   return places;
-}
-
-/** Return the first screen of a signed-in user. It is also shown for a link to a place that the user may not open. */
-function overviewPlace(context: Context): Place {
-  const place = consolePlace("home", "Overview", context, "home-state");
-  return { ...place, entered: () => place.entered?.(parseLink("#overview")) };
 }
 
 /** Return a place of the console, whose code is loaded when it is first needed. Its view fills the element with the id `root`. */

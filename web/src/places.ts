@@ -1,6 +1,7 @@
-/** The app's places, with their tabs at the top. The URL determines which one is shown. */
+/** The app's places. The URL determines which one is shown. */
 
 import { type Link, type PlaceName, parseLink } from "./links";
+import { showNavigation, showTitle } from "./navigation";
 import { block } from "./page/elements";
 
 export interface Place {
@@ -15,15 +16,15 @@ export interface Place {
 export class Places {
   #shown: Place | null = null;
 
-  /** Show the places' tabs, and the place that the URL names. If it names none of them, the first is shown. */
-  constructor(private readonly open: readonly [Place, ...Place[]]) {
-    for (const { name } of open) {
-      block(`to-${name}`).hidden = false;
-    }
+  /** Show the place that the URL names. If it names none of the `open` places, the link `landing` is shown. */
+  constructor(
+    private readonly open: readonly Place[],
+    private readonly landing: string,
+  ) {
     addEventListener("hashchange", () => {
       this.#go();
       scrollTo(0, 0);
-      if (!document.querySelector("header")?.contains(document.activeElement)) {
+      if (!document.activeElement?.closest("header, #sections")) {
         block("title").focus({ preventScroll: true }); // the link that had the focus is gone
       }
     });
@@ -35,23 +36,24 @@ export class Places {
     this.#go();
   }
 
-  #go(): void {
-    const link = parseLink(location.hash);
-    const next = this.open.find(({ name }) => name === link.place) ?? this.open[0];
+  #go(hash = location.hash): void {
+    const link = parseLink(hash);
+    const next = this.open.find(({ name }) => name === link?.place);
+    if (link === null || next === undefined) {
+      this.#go(this.landing);
+      return;
+    }
     this.#shown?.left?.();
     this.#shown = next;
     for (const place of this.open) {
       block(`at-${place.name}`).hidden = place !== next;
-      block(`to-${place.name}`).ariaCurrent = place === next ? "page" : null;
     }
     document.body.dataset["place"] = next.name;
-    showTitle(next.title);
+    showNavigation(
+      this.open.map(({ name }) => name),
+      next.name,
+    );
+    showTitle(link.task ?? next.title);
     next.entered?.(link);
   }
-}
-
-/** Set the page's heading and the name of the browser's tab. */
-export function showTitle(title: string): void {
-  block("title").textContent = title;
-  document.title = `${title} - Edgetrain`;
 }

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { labelMarks, roundMarks, valueMarks } from "../src/console/axes";
 import { ago, dollars, plain, size } from "../src/console/numbers";
-import { linkTo, parseLink } from "../src/links";
+import { linkTo, linkToTask, parseLink } from "../src/links";
 import { rightsOf } from "../src/signin/rights";
 
 test.each([
@@ -14,19 +14,34 @@ test.each([
   ["#review", "review"],
   ["#handwriting", "learn"],
   ["#new-run", "watch"],
-  ["", "home"],
-  ["#main", "home"],
-  ["#constructor", "home"],
-  ["#__proto__/x", "home"],
+  ["#tasks", "home"],
+  ["#tasks/..", "home"],
+  ["", undefined],
+  ["#main", undefined],
+  ["#constructor", undefined],
+  ["#__proto__/x", undefined],
 ])("the link '%s' leads to %s", (hash, place) => {
-  expect(parseLink(hash).place).toBe(place);
+  expect(parseLink(hash)?.place).toBe(place);
 });
 
 test("names stay names in a link", () => {
   const names = ["a,b", "../x?y#z", "<b>%", "é"];
-  expect(parseLink(linkTo("compare", ...names))).toEqual({ place: "watch", page: "compare", names });
-  expect(parseLink("#compare/a,,a,..,%2e,%E0%").names).toEqual(["a", "%E0%"]);
-  expect(parseLink("#runs/").names).toEqual([]);
+  expect(parseLink(linkTo("compare", ...names))).toMatchObject({ place: "watch", page: "compare", names });
+  expect(parseLink("#compare/a,,a,..,%2e,%E0%")?.names).toEqual(["a", "%E0%"]);
+  expect(parseLink("#runs/")?.names).toEqual([]);
+  expect(parseLink(linkToTask("a/b,c", "runs", ...names))).toMatchObject({ task: "a/b,c", section: "runs", names });
+});
+
+test.each([
+  ["#tasks/plates", "plates", "overview", []],
+  ["#tasks/plates/nothing", "plates", "overview", []],
+  ["#tasks/plates/try", "plates", "try", []],
+  ["#tasks/plates/versions/v.2", "plates", "versions", ["v.2"]],
+  ["#models/plates,v.2", "plates", "versions", ["v.2"]],
+  ["#models", null, "versions", []],
+  ["#data/plates", "plates", "clients", []],
+])("the link '%s' leads to a section of a task", (hash, task, section, names) => {
+  expect(parseLink(hash)).toMatchObject({ place: "task", task, section, names });
 });
 
 test.each([

@@ -1,4 +1,4 @@
-/** The console: the overview, runs, central trainings, data, models, predictions, devices, sites and changes. The app loads it when one of them is first opened. */
+/** The console: tasks with their runs, versions and clients, central trainings, predictions, devices, sites and changes. The app loads it when one of them is first opened. */
 
 import "./console.css";
 import "./chart.css";
@@ -7,17 +7,14 @@ import "./table.css";
 import type { Link, PageName } from "../links";
 import { showPredict } from "../predict/predict";
 import { showChanges } from "./changes_view";
-import { showData } from "./data_view";
 import { showDevices } from "./fleet/devices_view";
 import { showSites } from "./fleet/sites_view";
-import { showModels } from "./models/models_view";
-import { showVersion } from "./models/version_view";
-import { parseVersion } from "./models/words";
 import { showOverview } from "./overview";
 import { showNewRun } from "./runs/new_run";
 import { showRuns } from "./runs/run_list";
 import { showRun } from "./runs/run_view";
 import { type Context, Screen } from "./screen";
+import { showTask } from "./tasks/sections";
 import { showTraining, showTrainings } from "./trainings_view";
 
 type View = (screen: Screen, names: readonly string[]) => Promise<void>;
@@ -28,29 +25,18 @@ const VIEWS: Partial<Record<PageName, View>> = {
   compare: showRuns,
   "new-run": (screen, [like]) => (screen.rights.runs ? showNewRun(screen, like ?? null) : showRuns(screen, [])),
   trainings: (screen, [id]) => (id === undefined ? showTrainings(screen) : showTraining(screen, id)),
-  models: (screen, [task, name = ""]) => {
-    const version = parseVersion(name);
-    return task === undefined || version === null
-      ? showModels(screen, task ?? null)
-      : showVersion(screen, task, version);
-  },
   predict: (screen, [task]) => showPredict(screen, task ?? null),
-  data: (screen, [task]) => showData(screen, task ?? null),
   devices: showDevices,
   sites: showSites,
   changes: showChanges,
 };
 
 /** Show the view that a link names, until `signal` is aborted. */
-export async function open(
-  { page, names }: Link,
-  root: HTMLElement,
-  context: Context,
-  signal: AbortSignal,
-): Promise<void> {
+export async function open(link: Link, root: HTMLElement, context: Context, signal: AbortSignal): Promise<void> {
   const screen = new Screen(root, context, signal);
-  await screen.load(async () =>
-    VIEWS[page]?.(screen, names).catch((error: unknown) => {
+  const show = async () => (link.page === "tasks" ? showTask(screen, link) : VIEWS[link.page]?.(screen, link.names));
+  await screen.load(() =>
+    show().catch((error: unknown) => {
       screen.show(); // it is no longer loading
       throw error;
     }),

@@ -2,10 +2,11 @@
 
 import type { Api } from "../api";
 import { failureOf } from "../failures";
+import type { Section } from "../links";
+import { showTaskNavigation, showTitle } from "../navigation";
 import { type Child, fill, make } from "../page/elements";
 import type { Notice } from "../page/notice";
 import { OneAtATime } from "../page/one_at_a_time";
-import { showTitle } from "../places";
 import type { Rights } from "../signin/rights";
 
 export interface Context {
@@ -41,6 +42,23 @@ export class Screen {
   name(title: string): void {
     if (!this.signal.aborted) {
       showTitle(title);
+    }
+  }
+
+  /** Show a task's tabs above this screen. A screen that `isBelow` a section, such as one run, has its own heading. */
+  belongTo(task: string, section: Section, { isBelow = true } = {}): void {
+    if (!this.signal.aborted) {
+      showTaskNavigation(task, section, this.rights, isBelow);
+      if (!isBelow) {
+        showTitle(task, section);
+      }
+    }
+  }
+
+  /** Open another link in the place of this one, so that the browser's Back skips this one. */
+  redirect(link: string): void {
+    if (!this.signal.aborted) {
+      location.replace(link);
     }
   }
 

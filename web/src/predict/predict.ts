@@ -2,11 +2,11 @@
 
 import { findDefaultTask } from "../detectors";
 import "./predict.css";
-import { card, code, command, field, hint, menu, newId, statusLine } from "../console/parts";
+import { card, code, command, field, hint, link, menu, newId, statusLine } from "../console/parts";
 import type { Screen } from "../console/screen";
 import { Failure, failureOf } from "../failures";
 import { PATIENCE_MILLISECONDS } from "../limits";
-import { linkTo } from "../links";
+import { linkTo, linkToTask } from "../links";
 import { type Child, fill, make, setText } from "../page/elements";
 import { saveFile } from "../page/saving";
 import type { Stage } from "../page/stage";
@@ -34,6 +34,7 @@ const BEFORE = "The answer will appear here.";
 /** The failures that are shown at the input's own control. */
 const OF_INPUT = /^(input-invalid|file-too-large|microphone-|motion-)/;
 
+/** Show a menu of the live models, and try one of them; by default that of the user's first task. */
 export async function showPredict(screen: Screen, name: string | null): Promise<void> {
   const tasks = await servedTasks(screen.api);
   const chosen = name ?? findDefaultTask(tasks);
@@ -47,16 +48,43 @@ export async function showPredict(screen: Screen, name: string | null): Promise<
   choice.value = chosen;
   choice.addEventListener("change", () => screen.go(linkTo("predict", choice.value)));
   const takes = tasks.find(({ task }) => task === chosen)?.takes;
+  await showModel(screen, chosen, takes, (about) => field("Model", choice, about));
+}
+
+/** Try a task's live version, as a section of the task's page. */
+export async function showTrial(screen: Screen, name: string): Promise<void> {
+  const takes = (await servedTasks(screen.api)).find(({ task }) => task === name)?.takes;
+  if (takes === undefined) {
+    const versions = link(linkToTask(name, "versions"), "Show the versions", "button");
+    screen.show(
+      card(
+        "No version is live yet",
+        hint("You can try a version when an operator has promoted it."),
+        make("div", {}, versions),
+      ),
+    );
+    return;
+  }
+  await showModel(screen, name, takes, (about) => make("p", {}, about));
+}
+
+/** Show the input that a live model `takes`, and its answer. `introduce` creates what stands above them, from a description. */
+async function showModel(
+  screen: Screen,
+  name: string,
+  takes: string | undefined,
+  introduce: (about: string) => HTMLElement,
+): Promise<void> {
   const kind = INPUT_KINDS.get(takes ?? "");
   if (kind === undefined) {
     const failure = takes === undefined ? new Failure("not-served") : new Failure("input-unknown", { detail: takes });
-    screen.show(make("section", { className: "card" }, field("Model", choice)));
+    screen.show(make("section", { className: "card" }, introduce("")));
     await screen.load(() => Promise.reject(failure));
     return;
   }
-  const task = await servedTask(screen.api, chosen);
+  const task = await servedTask(screen.api, name);
   const trial = new Trial(screen, task, kind);
-  const about = field("Model", choice, `${task.title}. Version ${task.version} is live.`);
+  const about = introduce(`${task.title}. Version ${task.version} is live.`);
   screen.show(
     make("section", { className: "card model-choice" }, about, trial.where),
     trial.element,
