@@ -495,6 +495,7 @@ test.each<[Partial<Choices>, object]>([
 });
 
 test.each<[object, string[]]>([
+  [{ ...IMPORTED, personal: true }, []],
   [{ ...IMPORTED, client: { learning_rate: 5, epochs: 2 }, promote: true, budget_dollars: 1 }, ["client.epochs"]],
   [
     { ...IMPORTED, cohorts: [["a"], ["b"]], device_wait_seconds: 9, target: { metric: "loss", value: 0 } },

@@ -66,6 +66,7 @@ export class RunForm {
   /** Until the user or an earlier run has decided on secure aggregation, its box shows what the service would do. */
   #hasChosenMasks = false;
   readonly #promote = make("input");
+  readonly #personal = make("input");
   /** Whether the fields were last given the defaults of the task's `dp_sgd`. */
   #hasPrivateDefaults = false;
   readonly #carried: Carried | null;
@@ -106,6 +107,7 @@ export class RunForm {
         field("Devices and browsers per round", this.#devices),
         field("Clients that test each model", this.#testers, "They need their own test sets."),
         field("Longest wait in seconds", this.#wait, "For the updates of each round."),
+        tick("Give each client a personal model after the run", this.#personal),
       ),
       group(
         "Privacy",
@@ -148,6 +150,7 @@ export class RunForm {
       masked: this.#hasChosenMasks ? this.#masked.checked : null,
       hasLearner,
       promote: this.#promote.checked,
+      personal: this.#personal.checked && !this.#chosen.has_trainer,
       budget: given(this.#budget),
       patience: given(this.#patience),
       seed: given(this.#seed),
@@ -187,6 +190,7 @@ export class RunForm {
     use(this.#sites.querySelector("input") !== null, this.#who);
     use(choices.sites === null, this.#imported, this.#devices, this.#testers);
     use(!choices.hasLearner, this.#strategy);
+    use(!this.#chosen.has_trainer, this.#personal);
     use(this.#offersPrivacy, this.#privacy);
     this.#aboutLearner.textContent = this.#offersPrivacy ? ABOUT_LINEAR : ABOUT_SUMS;
     this.#aboutLearner.hidden = !choices.hasLearner;
@@ -264,6 +268,7 @@ export class RunForm {
       control.value = String(value ?? "");
     }
     [this.#masked.checked, this.#promote.checked] = [earlier.masked === true, earlier.promote];
+    this.#personal.checked = earlier.personal === true;
     this.#hasChosenMasks = true;
     if (sites !== null) {
       this.#offerSites([...new Set([...sites, ...this.#chosen.sites])], sites); // the estimate says if one has left

@@ -29,6 +29,7 @@ export interface Choices {
   /** A learner's sums are masked wherever that is possible, unless the input declines. */
   readonly hasLearner?: boolean;
   readonly promote: boolean;
+  readonly personal?: boolean;
   readonly budget: number | null;
   readonly patience: number | null;
   readonly seed: number | null;
@@ -60,6 +61,7 @@ export function inputOf(choices: Choices): object {
     }),
     ...masksOf(choices),
     ...(choices.promote && { promote: true }),
+    ...(choices.personal && { personal: true }),
     ...(budget !== null && { budget_dollars: budget }),
     ...(choices.patience !== null && { patience: choices.patience }),
     ...(choices.seed !== null && { seed: choices.seed }),
@@ -106,6 +108,7 @@ export function choicesOf(input: Fields, fields: readonly string[]): Choices {
     clipNorm: typeof clipNorm === "number" ? clipNorm : null,
     masked: take("secure_aggregation", false),
     promote: take("promote", false),
+    personal: take("personal", false),
     budget: take("budget_dollars", null),
     patience: take("patience", null),
     seed: take("seed", null),
