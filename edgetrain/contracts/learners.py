@@ -9,6 +9,8 @@ from edgetrain.contracts.base import Contract, Identifier, optional
 
 #: The name of the only tensor in a learner's update.
 SUMS: Final = "sums"
+#: The entry of a version's lineage with the `LearnerSpec` of its solved layer, which its `task.json` lacks for earlier devices' sake.
+SOLVED_LAYER: Final = "solved_layer"
 #: Some of the rounds up to this one add no tree: they find scales and thresholds, or learn the linear part.
 LAST_ROUND_WITHOUT_TREE: Final = 8
 

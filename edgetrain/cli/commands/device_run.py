@@ -143,6 +143,22 @@ def run(
         bool, typer.Option("--once", help="Check once for a new version, process the available input, and exit.")
     ] = False,
     folder: Folder = None,
+    personal: Annotated[
+        bool,
+        typer.Option(
+            "--personal",
+            help="Continue each version on this device's labelled examples, and answer with the result if it is clearly better. "
+            "That model never leaves the device.",
+        ),
+    ] = False,
+    examples: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="DIR",
+            help="The labelled examples for --personal, on a device that takes no part in runs.",
+            show_default="the folder that it trains on",
+        ),
+    ] = None,
     data: Annotated[
         Path | None,
         typer.Option(
@@ -172,7 +188,12 @@ def run(
     from edgetrain.clients.device.own_model import OwnModel
     from edgetrain.clients.device.running import Pauses, Runner
     from edgetrain.clients.device.sources import choose_source
-    from edgetrain.clients.device.starting import open_device, open_training
+    from edgetrain.clients.device.starting import (
+        choose_personal_options,
+        create_personaliser,
+        open_device,
+        open_training,
+    )
     from edgetrain.common.text.durations import parse_duration
     from edgetrain.datasets.from_options import parse_table_options
 
@@ -180,6 +201,10 @@ def run(
         raise UsageError(
             "--delegate is for a downloaded model: add --model DIR, the folder of `models download --format int8`"
         )
+    if examples is not None and not personal:
+        raise UsageError("--examples is for a personal model: add --personal, or use --train to take part in runs")
+    if personal and model is not None:
+        raise UsageError("--personal is given with --model: a personal model needs the version that is rolled out")
     own = None if model is None else OwnModel(model, task, delegate)
     home, say = choose_folder(folder), console.note
     source = choose_source(
@@ -208,15 +233,17 @@ def run(
                 "between them: add --resume"
             )
     with ExitStack() as opened:
-        take_part = None
+        take_part = trained_on = for_personal = None
         if data is None and allowed.policy is None:
-            _refuse_without_training(rounds=rounds, only_when=only_when, cores=cores, **allowed._asdict())
+            limited: dict[str, object] = {} if personal else {"only_when": only_when, "cores": cores}
+            _refuse_without_training(rounds=rounds, **limited, **allowed._asdict())
         elif source is not None and source.ends_by_itself and not once:
             raise UsageError("--input is a file, whose end would end the training at once: add --once, or use a folder")
         else:
+            trained_on = choose_terms(task, data, allowed, "--train")
             training = open_training(
                 home,
-                *choose_terms(task, data, allowed, "--train"),
+                *trained_on,
                 api=api,
                 only_when=only_when or (),
                 cores=cores,
@@ -228,18 +255,29 @@ def run(
                 say=say,
             )
             take_part = opened.enter_context(training)
-        with open_device(
-            home,
-            task,
-            send=send,
-            api=api,
-            http=UrllibHttp(),
-            say=say,
-            keep=kept,
-            model=own,
-            sharing=sharing,
-            day_seconds=day_seconds,
-        ) as device:
+        if personal:
+            for_personal = choose_personal_options(
+                home, task, trained_on, examples, only_when=only_when or (), cores=cores, every=every
+            )
+        with (
+            open_device(
+                home,
+                task,
+                send=send,
+                api=api,
+                http=UrllibHttp(),
+                say=say,
+                keep=kept,
+                model=own,
+                sharing=sharing,
+                day_seconds=day_seconds,
+                is_personal=personal,
+            ) as device,
+            ExitStack() as personalising,
+        ):
+            personaliser = None
+            if for_personal is not None:
+                personaliser = create_personaliser(home, device, for_personal, api=api, http=UrllibHttp(), say=say)
             runner = Runner(
                 device,
                 source,
@@ -249,11 +287,15 @@ def run(
             )
             if once:
                 with signals_interrupt():
-                    runner.once()
+                    runner.once(None if personaliser is None else personaliser.look)
             else:
                 opened.enter_context(signals_call(runner.stop))
                 if take_part is not None:
                     opened.enter_context(Background(take_part, say, threads=runner.threads))
+                if personaliser is not None:
+                    personalising.enter_context(
+                        Background(personaliser.run, say, threads=runner.threads, name="personalising")
+                    )
                 runner.run()
         if once and take_part is not None:
             with signals_interrupt():

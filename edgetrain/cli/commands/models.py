@@ -110,6 +110,7 @@ def show(
     as_json: bool,
 ) -> None:
     """Show a version: its metrics, its origin, its files, and how it does in use."""
+    from edgetrain.contracts.learners import SOLVED_LAYER
     from edgetrain.contracts.metrics import CLIENT_MEANS, heading_of
     from edgetrain.federated.fleet.drift_words import BLIND_SPOT
 
@@ -127,6 +128,7 @@ def show(
             (name, _lineage_value(name, value))
             for name, value in document.lineage.items()
             if name not in ("privacy", "example_uses", "quality", "assessment", "probabilities", "heads", CLIENT_MEANS)
+            and name != SOLVED_LAYER
         ),
     ]
     console.table(("", ""), facts)

@@ -15,11 +15,13 @@ from edgetrain.clients.device.models import Running
 from edgetrain.clients.device.recordings import find_follower
 from edgetrain.clients.device.refusals import Refusal, classify_unanswered, classify_unread
 from edgetrain.common.recent import remember_recent
+from edgetrain.common.text.option_words import as_flag
 from edgetrain.common.text.printable import shortened
 from edgetrain.errors import InputInvalid, ModelDiverged, PictureInvalid
 from edgetrain.federated.fleet.health import describe_cause
 from edgetrain.inputs.examples import describe_start, name_times
 from edgetrain.inputs.tables.table import Table
+from edgetrain.models.inference.answers import Answers
 
 Result = TypeVar("Result")
 #: The most instances that are answered at once.
@@ -157,12 +159,25 @@ class Answerer:
             origins, arrived = [{"file": part.file, part.unit: number} for number in part.numbers], None
         found = seen.answers.detections
         moment = datetime.fromtimestamp(arrived or time.time(), UTC).isoformat(timespec="milliseconds")
-        for at, (origin, document) in enumerate(zip(origins, seen.answers.to_documents(), strict=True)):
+        answers, model = self._choose_answers(running, part, seen)
+        for at, (origin, document) in enumerate(zip(origins, answers.to_documents(), strict=True)):
             rows = {} if found is None else {"detections": [detection.row() for detection in found[at]]}
-            self._tell({**origin, "time": moment, "version": seen.version, **rows, **document})
+            self._tell({**origin, "time": moment, "version": seen.version, **model, **rows, **document})
             self.answered += 1
         follower = find_follower(running.predictor)
         self._device.health.count(seen.version, len(origins) * (follower.rows_per_hop if follower else 1))
+
+    def _choose_answers(
+        self, running: Running, part: InputImage | Instances, seen: Seen
+    ) -> tuple[Answers, dict[str, str]]:
+        """Return the answers for the owner, and the field that names their model if the device may have a personal one."""
+        if (personal := self._device.personal) is None:
+            return seen.answers, {}
+        own = None
+        if seen.version == running.version:  # otherwise another version has just replaced it
+            inputs = [part.image] if isinstance(part, InputImage) else part.inputs
+            own = personal.answer(running.release, lambda predictor: predictor.predict(inputs, words=as_flag))
+        return (seen.answers, {"model": "shared"}) if own is None else (own, {"model": "personal"})
 
     def _report(self, running: Running, remarks: list[Notice | Refusal]) -> None:
         """Count and name input that got no answer. A fault of all rows, such as a missing column, is named once."""
@@ -187,7 +202,9 @@ def _name_place(part: InputImage | Instances) -> str:
     """Return the file of a single instance, with its frame, window, line or row."""
     if isinstance(part, InputImage):
         return part.name if part.frame is None else f"{part.name}, frame {part.frame}"
-    places = [f"window at {describe_start(span)}" for span in part.spans] or [f"{part.unit} {one}" for one in part.numbers]
+    places = [f"window at {describe_start(span)}" for span in part.spans] or [
+        f"{part.unit} {one}" for one in part.numbers
+    ]
     return ", ".join([part.file, *places])
 
 

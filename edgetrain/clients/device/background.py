@@ -30,14 +30,16 @@ class Background:
         pause: float = limits.DEVICE_POLL_SECONDS,
         *,
         threads: WatchedThreads | None = None,
+        name: str = "training",
     ) -> None:
-        """`say` receives the failures, and `pause` is the seconds after each. The thread is one of `threads`."""
+        """`say` receives the failures, and `pause` is the seconds after each. The thread is one of `threads`, with this `name`."""
+        self._name = name
         self._train, self._say, self._pause = train, say, pause
         self._started, self._stopped = threading.Event(), threading.Event()
         self._threads, self._is_ending = threads or WatchedThreads(), False
 
     def __enter__(self) -> Self:
-        self._thread = self._threads.start("training", self._work)
+        self._thread = self._threads.start(self._name, self._work)
         self._started.wait()
         return self
 
@@ -75,7 +77,7 @@ class Background:
             except (Exception, SystemExit) as error:  # the operator's code may call `sys.exit`
                 reason = describe_error(error)
             if reason != said:
-                self._say(f"training is paused, and tried again every {self._pause:g} seconds: {reason}")
+                self._say(f"{self._name} is paused, and tried again every {self._pause:g} seconds: {reason}")
                 said = reason
             self._sleep(self._pause)
 

@@ -15,6 +15,8 @@ from edgetrain.clients.device.inputs import Instances
 from edgetrain.clients.device.keeping import Keeper
 from edgetrain.clients.device.models import Models, Running
 from edgetrain.clients.device.own_model import OwnModel
+from edgetrain.clients.device.personal_inputs import find_obstacle
+from edgetrain.clients.device.personal_store import PersonalStore
 from edgetrain.clients.device.queue import Queue, Sighting
 from edgetrain.clients.device.recordings import find_follower
 from edgetrain.clients.device.scenes import as_rgb
@@ -65,8 +67,14 @@ class Device:
         say: Callable[[str], None],
         clock: Callable[[], float],
         keeper: Keeper | None = None,
+        personal: PersonalStore | None = None,
     ) -> None:
-        """`say` receives messages for people, and `keeper` doubtful images."""
+        """`say` receives messages for people, and `keeper` doubtful images.
+
+        No method here uses the `personal` models, so all that the device counts, keeps and sends comes from the shared version.
+        """
+        self.personal = personal
+        self._has_checked_personal = False
         self._keeper = keeper
         self._watcher = watcher
         self._stage: Stage | None = None
@@ -89,7 +97,9 @@ class Device:
 
         Raises:
             UsageError: images should be sent, but it is not a detector; or be kept or come from a camera, but it does not take them.
+                See also `check_personal`.
         """
+        self.check_personal()
         while (running := self.models.running) is not None:
             if (misfit := self._explain_misfit(running.predictor, has_camera=has_camera)) is None:
                 return running.predictor
@@ -102,6 +112,17 @@ class Device:
                 raise UsageError(misfit)
             self._say(message)
         return None
+
+    def check_personal(self) -> None:
+        """Raise `UsageError` if personal models are wanted, and the first version that runs cannot have any.
+
+        A later version answers without one, because the owner's choice must not fail a roll-out.
+        """
+        if self.personal is None or self._has_checked_personal or (running := self.models.running) is None:
+            return
+        if (obstacle := find_obstacle(running.predictor)) is not None:
+            raise UsageError(obstacle)
+        self._has_checked_personal = True
 
     def _explain_misfit(self, predictor: Predictor, *, has_camera: bool) -> str | None:
         if predictor.detector is None and self._choice.given not in {None, "none"}:

@@ -1,14 +1,17 @@
 """Read which version a device runs. Nothing is changed or locked, so another process may run the device meanwhile."""
 
+from collections.abc import Callable
 from pathlib import Path
 
 from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.home import IDENTITY_FILE
+from edgetrain.clients.device.personal_store import PersonalStore
 from edgetrain.clients.device.releases import Releases
 from edgetrain.clients.device.state import StateFile
 from edgetrain.common.text.folders import folders_in
 from edgetrain.contracts import Manifest
 from edgetrain.errors import UsageError
+from edgetrain.models.inference.predictor import Predictor
 
 
 def find_task_folder(path: Path) -> Path:
@@ -40,6 +43,12 @@ def find_installed(own: Path) -> tuple[Path, Manifest] | None:
         if (manifest := releases.manifest(release)) is not None:
             return releases.path(release), manifest
     return None
+
+
+def find_personal_predictor(installed: Path, say: Callable[[str], None]) -> Predictor | None:
+    """Return the personal model of the version in a folder from `find_installed`, if the device answers with one."""
+    store = PersonalStore(installed.parent.parent, Disk(), say)
+    return store.find_predictor(installed.name) if store.is_in_use else None
 
 
 def make_no_version_error(folder: Path) -> UsageError:

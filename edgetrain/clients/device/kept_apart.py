@@ -46,12 +46,8 @@ def require_outside_training(kept: Path, trainings: Path) -> None:
             )
 
 
-def claim_for_training(data: Path, training: Path, disk: Disk, settings: SiteData | None = None) -> None:
-    """Check that no folder of `--keep` is in `data`, and note `data` and its `settings` in the task's folder `training`.
-
-    Raises:
-        UsageError: there is such a folder.
-    """
+def require_corrected(data: Path) -> None:
+    """Raise `UsageError` if a folder of `--keep` is in `data`."""
     seen = set[Path]()
     for name, folders, files in os.walk(data, followlinks=True):
         if (folder := Path(name).resolve()) in seen:  # links may form a circle
@@ -62,6 +58,11 @@ def claim_for_training(data: Path, training: Path, disk: Disk, settings: SiteDat
                 f"the training data {data} include {folder}, the folder of `device run --keep`: {REASON}. Move the corrected "
                 f"files to a separate folder, and train on that; if nothing is kept there any more, delete {folder / MARK}"
             )
+
+
+def claim_for_training(data: Path, training: Path, disk: Disk, settings: SiteData | None = None) -> None:
+    """Check `data` as `require_corrected` does, and note it and its `settings` in the task's folder `training`."""
+    require_corrected(data)
     with suppress(OSError):  # on a full disk the mark still protects the next start
         _note(training / DATA_NOTE, data, disk)
         if settings is None or settings == SiteData():

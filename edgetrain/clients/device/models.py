@@ -75,7 +75,7 @@ class Models:
         """Start the version that ran last, or the previous one if that is damaged or fails. Only this task may use `folder`."""
         self._task, self._publisher, self._load = task, publisher, load
         self._lock = threading.RLock()
-        self._releases = Releases(folder / "versions", disk)
+        self.releases = Releases(folder / "versions", disk)
         self._file = StateFile(folder, disk)
         self._errors = self._proofs = 0
         self.running: Running | None = None
@@ -123,8 +123,8 @@ class Models:
 
     def _install(self, order: RolloutOrder, followed: dict[str, Any], offer: Offer, download: Download) -> str | None:
         version, running = offer.manifest.version, self.running
-        if running is not None and running.release == offer.release and self._releases.lacks_reference(offer.release):
-            self._releases.fetch(offer, download)
+        if running is not None and running.release == offer.release and self.releases.lacks_reference(offer.release):
+            self.releases.fetch(offer, download)
             with self._lock:
                 if self.running is running:
                     self._load_or_fall_back(offer.release)
@@ -135,7 +135,7 @@ class Models:
                 return None
         self._refuse_lost_version(order, offer)
         change = self._remember if offer.release == self.state.fallback else self._change
-        self._releases.fetch(offer, download)
+        self.releases.fetch(offer, download)
         self._compared = {}  # at most two models are in memory
         predictor = self._load_and_test(offer.release, offer.manifest.golden, change)
         with self._lock:
@@ -157,7 +157,7 @@ class Models:
         """After a restore, two signed manifests may have one number. Without a new order, the older never replaces the newer."""
         running = self.running
         if running is not None and (running.version, self.state.sequence) == (offer.manifest.version, order.sequence):
-            own = self._releases.manifest(running.release)
+            own = self.releases.manifest(running.release)
             if own is not None and offer.manifest.created_at < own.created_at:
                 raise RolloutOutdated(f"this device runs a newer version {own.version}: the offer may be a replay")
 
@@ -178,13 +178,13 @@ class Models:
         if starts > limits.DEVICE_TRIAL_STARTS:
             raise SelfTestFailed(CRASHED)
         change(testing=Trial(release=release, starts=starts))
-        return self._load(self._releases.path(release), golden)
+        return self._load(self.releases.path(release), golden)
 
     def _sweep(self, *, keeps_download: bool = False) -> None:
         with self._lock:
             state = self.state
             tested = None if state.testing is None else state.testing.release
-            self._releases.sweep([state.running, state.fallback, tested], keeps_download=keeps_download)
+            self.releases.sweep([state.running, state.fallback, tested], keeps_download=keeps_download)
 
     # --- predictions
 
@@ -287,16 +287,16 @@ class Models:
                 again = trial.model_copy(update={"starts": trial.starts + 1})
                 self._remember(trial=again)
             self._load_or_fall_back(state.running)
-        if self.running and self.state.failure is None and self._releases.lacks_reference(self.running.release):
+        if self.running and self.state.failure is None and self.releases.lacks_reference(self.running.release):
             self._remember(etag="")  # the API then offers its files again
         self._sweep(keeps_download=True)
 
     def _open(self, release: str) -> Running | None:
         """Load a stored release, or raise `SelfTestFailed`. Return None if its files are damaged."""
-        manifest = self._releases.manifest(release)
+        manifest = self.releases.manifest(release)
         if manifest is None:
             return None
-        predictor = self._load(self._releases.path(release), manifest.golden)
+        predictor = self._load(self.releases.path(release), manifest.golden)
         return Running(manifest.version, release, predictor, Doubts.read(manifest))
 
     def _load_or_fall_back(self, release: str) -> None:
@@ -332,7 +332,7 @@ class Models:
 
     def _describe_failure(self, version: int, sequence: int, reason: str) -> VersionFailure:
         """Return the report of a failure without the device's folder, whose path may have its owner's name."""
-        return _failure(version, sequence, reason.replace(f"{self._releases.path('')}/", ""))
+        return _failure(version, sequence, reason.replace(f"{self.releases.path('')}/", ""))
 
     def _run(self, running: Running) -> None:
         self._errors = self._proofs = 0

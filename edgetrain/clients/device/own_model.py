@@ -1,7 +1,8 @@
-"""Run a downloaded version that the device's owner has chosen, such as an int8 detector, in place of the one that is rolled out."""
+"""Run a model of the device's owner: a downloaded version in place of the one that is rolled out, or a version with personal weights."""
 
 from pathlib import Path
 
+import numpy as np
 from pydantic import ValidationError
 
 from edgetrain import keys
@@ -11,12 +12,19 @@ from edgetrain.clients.device.files import Download
 from edgetrain.clients.device.greeting import skip_greeting
 from edgetrain.clients.device.models import Running
 from edgetrain.clients.device.state import State
-from edgetrain.contracts import Manifest
-from edgetrain.errors import UsageError
-from edgetrain.inputs.encoders import Inputs
+from edgetrain.common.array_types import Array
+from edgetrain.contracts import Manifest, TaskSpec
+from edgetrain.errors import ProgramInvalid, UsageError
+from edgetrain.federated.auxiliary_tensors import Tensors
+from edgetrain.federated.templates import replace_weights
+from edgetrain.inputs.encoders import EncodedInputs, Inputs
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.inference.answers import Answers
+from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.self_test import load_tested
+from edgetrain.models.runtime.frozen_model import FrozenModel
+from edgetrain.models.runtime.learners import StandaloneProgram
+from edgetrain.models.runtime.training_program import TrainingProgram
 
 
 class OwnModel:
@@ -68,3 +76,40 @@ class OwnModel:
 
     def close(self) -> None:
         """Do nothing: no version is on trial."""
+
+
+class OwnPredictor(Predictor):
+    """A version with other weights. It reads its input and decides its classes as the version does."""
+
+    def __init__(self, folder: Path, own: Tensors, program: bytes | None = None) -> None:
+        """Load the version in `folder`. Its training `program` answers if one is given, which is slower (`can_take_weights`).
+
+        Raises:
+            ProgramInvalid, DataInvalid: a file is invalid, or the weights are not of this version.
+        """
+        super().__init__(folder)
+        if (spec := self.spec) is None:
+            raise ProgramInvalid(f"{folder} has a detector: expected a version with a {keys.SPEC_FILE}")
+        self._weights = own
+        self._program = None if program is None else TrainingProgram(program, spec)
+        if spec.is_standalone:
+            self.model = FrozenModel(StandaloneProgram(spec).learner.export(own))
+        elif program is None:
+            self.model = FrozenModel(replace_weights((folder / keys.MODEL_FILE).read_bytes(), spec, own))
+
+    def _compute_outputs(self, examples: EncodedInputs) -> Array:
+        if self._program is None:
+            return super()._compute_outputs(examples)
+        x = np.array([examples.x[row] for row in range(len(examples.x))], np.float32)
+        return self._program.infer(self._weights, x.reshape(len(x), *self._program.spec.x.shape))
+
+
+def can_take_weights(folder: Path, spec: TaskSpec, shared: Tensors) -> bool:
+    """Return whether a `model.tflite` can be made from other weights for the version in `folder`, whose own are `shared`.
+
+    That of a central training has no places for them.
+    """
+    if spec.is_standalone:
+        return True
+    model = (folder / keys.MODEL_FILE).read_bytes()
+    return bool(spec.frozen) and replace_weights(model, spec, shared) == model

@@ -83,10 +83,13 @@ class Runner:
         """Return the number of times that some input got no answer."""
         return self._answerer.unanswered
 
-    def once(self) -> None:
-        """Synchronise with the API, answer the available input, synchronise again, and end."""
+    def once(self, prepare: Callable[[], None] | None = None) -> None:
+        """Synchronise with the API, `prepare`, answer the available input, synchronise again, and end."""
         self._answers(self._device.sync)
         try:
+            if prepare is not None:
+                self._device.check_personal()
+                prepare()
             self._look(is_last=True)
             self._device.end_input()
         finally:

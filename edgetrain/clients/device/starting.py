@@ -22,11 +22,19 @@ from edgetrain.clients.device.http import Http
 from edgetrain.clients.device.identity import Identity, check_api_url, read_identity
 from edgetrain.clients.device.joining import Participant
 from edgetrain.clients.device.keeping import Keeper, KeepOptions
-from edgetrain.clients.device.kept_apart import claim_for_training, mark, require_outside_training
+from edgetrain.clients.device.kept_apart import (
+    claim_for_training,
+    mark,
+    read_claimed_data,
+    require_corrected,
+    require_outside_training,
+)
 from edgetrain.clients.device.ledger import has_spent
 from edgetrain.clients.device.machine import Machine
 from edgetrain.clients.device.models import Models
 from edgetrain.clients.device.own_model import OwnModel
+from edgetrain.clients.device.personal_store import PersonalStore
+from edgetrain.clients.device.personalising import Personaliser, PersonalOptions
 from edgetrain.clients.device.queue import Queue
 from edgetrain.clients.device.running import Pauses
 from edgetrain.clients.device.sharing import Sharing
@@ -55,10 +63,12 @@ def open_device(
     model: OwnModel | None = None,
     sharing: Sharing | None = None,
     day_seconds: float = limits.COUNTED_DAY_SECONDS,
+    is_personal: bool = False,
 ) -> Iterator[Device]:
     """Open the device in `folder` for one task. `send` selects the images to send (`Choice.parse`), `api` overrides the API's URL.
 
     With a `model`, the device runs that one, and follows no roll-out. For `sharing` and `day_seconds` see `Watcher`.
+    If it `is_personal`, it answers with the models that `create_personaliser` makes.
 
     Raises:
         UsageError: a setting is invalid, or the task already runs from this folder.
@@ -80,6 +90,10 @@ def open_device(
         locks.callback(watcher.store)
         skip_greeting()
         models = model or Models(own, task, identity.publisher, load_tested, disk)
+        personal = PersonalStore(own, disk, say)
+        if model is None:
+            personal.sweep()
+            personal.mark_use(is_in_use=is_personal)
         try:
             yield Device(
                 task=task,
@@ -92,11 +106,70 @@ def open_device(
                 say=say,
                 clock=time.time,
                 keeper=keeper,
+                personal=personal if is_personal else None,
             )
         except (UsageError, OSError, KeyboardInterrupt):  # such as bad input, or a closed pipe
             models.close()
             raise
         models.close()  # not after another error, which the version may have caused
+
+
+def choose_personal_options(
+    folder: Path,
+    task: str,
+    training: tuple[Path, Terms] | None,
+    examples: Path | None,
+    *,
+    only_when: Collection[Condition] = (),
+    cores: int | None = None,
+    every: float | None = None,
+) -> PersonalOptions:
+    """Return the options for personal models from the folder of this process's `training`, of `examples`, or of the last training.
+
+    Raises:
+        UsageError: there is no such folder, or both are given.
+    """
+    check_cores(cores)
+    found: tuple[Path, SiteData] | None
+    if training is not None and examples is not None:
+        raise UsageError("this device makes its personal model from the folder that it trains on: leave out --examples")
+    if training is not None:
+        data, terms = training
+        found = data, terms.rules.read
+        cores = usable_cores(cores, terms.policy.cores)
+    elif examples is not None:
+        found = examples, SiteData()
+    elif (found := read_claimed_data(folder / "training" / task)) is None:
+        raise UsageError(
+            "--personal needs labelled examples: give their folder with --examples, or with --train to take part in runs, too"
+        )
+    if not found[0].exists():
+        raise UsageError(f"{found[0]} does not exist: expected the folder for your examples, which may still be empty")
+    return PersonalOptions(found[0].absolute(), found[1], only_when, cores, every or limits.DEVICE_POLL_SECONDS)
+
+
+def create_personaliser(
+    folder: Path, device: Device, options: PersonalOptions, *, api: str | None, http: Http, say: Callable[[str], None]
+) -> Personaliser:
+    """Return what makes the personal models of a device that was opened in `folder`.
+
+    Raises:
+        UsageError: its task cannot have any, or the examples include a folder of `--keep`.
+    """
+    if device.personal is None or not isinstance(device.models, Models):
+        raise UsageError("--personal continues the version that is rolled out: leave out --model")
+    device.check_personal()
+    require_corrected(options.data)
+    return Personaliser(
+        models=device.models,
+        store=device.personal,
+        training=folder / "training" / device.task,
+        api=DeviceApi(*load_enrolment(folder, device.task, api), http, transfers=Transfers(http, say)),
+        options=options,
+        machine=Machine(),
+        disk=Disk(),
+        say=say,
+    )
 
 
 def _keeper(keep: KeepOptions, own: Path, locks: ExitStack, say: Callable[[str], None]) -> Keeper:

@@ -19,6 +19,7 @@ from edgetrain.clients.device.heartbeats import Heartbeats
 from edgetrain.clients.device.ledger import DeviceLedger, usable
 from edgetrain.clients.device.running import Pauses
 from edgetrain.clients.device.terms import Terms
+from edgetrain.clients.device.trained_examples import TrainedExamples, mark_round
 from edgetrain.clients.shared import layout, rules
 from edgetrain.clients.shared.handing_over import (
     describe_work,
@@ -47,6 +48,7 @@ from edgetrain.contracts import (
     UpdateOffer,
 )
 from edgetrain.contracts.declines import DECLINE_CAUSES, OTHER_CAUSE
+from edgetrain.contracts.personal_choice import find_personal_obstacle
 from edgetrain.errors import (
     ApiRefused,
     ApiUnavailable,
@@ -61,6 +63,7 @@ from edgetrain.errors import (
 )
 from edgetrain.federated import weights
 from edgetrain.federated.protocol.features import find_reason_to_decline
+from edgetrain.models.runtime.own_data import as_array
 from edgetrain.models.runtime.programs import Load
 from edgetrain.models.runtime.trainers.thread_limits import libraries_limited_to
 from edgetrain.models.runtime.updates import Tensors
@@ -132,6 +135,7 @@ class Trainer:
             DurableFolder(self._folder),
             KeptFiles(self._folder / "files", Disk(), api.transfers.download),
         )
+        self._trained = TrainedExamples(self._folder, Disk())
         #: The files of the current ticket, by their SHA-256.
         self._named: dict[str, TaskFile] = {}
         delivery = Delivery(
@@ -188,6 +192,7 @@ class Trainer:
             self._check(ticket, terms)
             with (
                 Heartbeats(lambda: self._api.heartbeat(ticket), ticket.heartbeat_seconds) as beats,
+                mark_round(self._folder),
                 libraries_limited_to(usable_cores(self._cores, self.terms.policy.cores)),
             ):
                 self._work(ticket, terms, about, beats, done)
@@ -275,6 +280,8 @@ class Trainer:
             done.num_examples = (
                 0 if ticket.is_evaluation or spec.counts_own_data else min(len(examples.x), ticket.max_examples)
             )  # if it fails
+            if not ticket.is_evaluation and find_personal_obstacle(spec) is None:
+                self._trained.add(as_array(examples.x), ticket, self._data.sha256)
             output, update, state, done.num_examples, done.tested = self._turns.take(
                 order,
                 model,

@@ -29,6 +29,7 @@ from edgetrain.contracts import (
 from edgetrain.contracts.assessment import ASSESSMENT
 from edgetrain.contracts.detectors import TRAINER_MIN_SCORE
 from edgetrain.contracts.heads import HEAD_RESULTS
+from edgetrain.contracts.learners import SOLVED_LAYER
 from edgetrain.contracts.metrics import CLIENT_MEANS, OVERLAPS
 from edgetrain.contracts.probabilities import PROBABILITIES, TASK_THRESHOLDS, THRESHOLDS
 from edgetrain.contracts.quality import QUALITY
@@ -44,6 +45,7 @@ PUBLISHED: Final = frozenset(
     | {"architecture", "run_id", "round", "program_id", "execution_arn", "code_version", "base_version", "sites"}
     | {CLIENT_MEANS, TRAINER_MIN_SCORE}  # which is the default in a private run
     | {THRESHOLDS, TASK_THRESHOLDS}  # the task's, or an operator's
+    | {SOLVED_LAYER}  # the task's
 )
 #: Files, and entries of a lineage, that are measured on the test set, and that a private run has only if that is public.
 PUBLIC_TEST_ENTRIES: Final = frozenset({QUALITY, ASSESSMENT, PROBABILITIES, HEAD_RESULTS, keys.REFERENCE_FILE})

@@ -7,12 +7,14 @@ from typing import Any
 
 from edgetrain.clients.device.device import Device
 from edgetrain.clients.device.models import Running
+from edgetrain.clients.device.personal_store import PersonalStore
 from edgetrain.clients.device.refusals import classify_unanswered
 from edgetrain.datasets.tables.frames import is_named, list_column_names
 from edgetrain.errors import InputInvalid, ModelDiverged, PictureInvalid, UsageError
 from edgetrain.federated.fleet.health import describe_cause
 from edgetrain.inputs.encoders import EncodedInputs
 from edgetrain.models.inference.answers import Answers
+from edgetrain.models.inference.predictor import Predictor
 from edgetrain.sdk.models.predictions import Predictions, answer_in_batches, join_predictions
 
 
@@ -24,7 +26,17 @@ def answer_rows(running: Running, rows: Any, device: Device | None = None) -> Pr
         return running.predictor.answer_examples(batch) if seen is None else seen.answers
 
     batches = answer_in_batches(running.predictor.encoder, rows, answer)
-    return replace(join_predictions(batches), version=running.version)
+    return replace(join_predictions(batches), version=running.version, model="shared")
+
+
+def answer_personally(personal: PersonalStore, running: Running, rows: Any) -> Predictions | None:
+    """Return the answers of a version's personal model, which are not counted; None if it has none, or that fails."""
+
+    def ask(predictor: Predictor) -> Predictions:
+        batches = answer_in_batches(predictor.encoder, rows, predictor.answer_examples)
+        return replace(join_predictions(batches), version=running.version, model="personal")
+
+    return personal.answer(running.release, ask)
 
 
 def answer_or_fall_back(device: Device, running: Running, rows: Any, say: Callable[[str], None]) -> Predictions:

@@ -11,13 +11,21 @@ from typing import TYPE_CHECKING, Any, Self, Unpack
 from edgetrain import limits
 from edgetrain.clients.device import http
 from edgetrain.clients.device.background import Background
+from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.home import choose_folder
 from edgetrain.clients.device.installed import make_no_version_error
 from edgetrain.clients.device.kept_apart import read_claimed_data
 from edgetrain.clients.device.outcomes import describe_contribution
+from edgetrain.clients.device.personal_store import PersonalStore
 from edgetrain.clients.device.running import Pauses
 from edgetrain.clients.device.sharing import Sharing
-from edgetrain.clients.device.starting import load_enrolment, open_device, open_training
+from edgetrain.clients.device.starting import (
+    choose_personal_options,
+    create_personaliser,
+    load_enrolment,
+    open_device,
+    open_training,
+)
 from edgetrain.clients.device.terms import Terms, terms_of_options
 from edgetrain.clients.device.threads import WatchedThreads
 from edgetrain.common.reporter import Reporter, choose_reporter
@@ -25,7 +33,7 @@ from edgetrain.common.text.paths import from_home
 from edgetrain.errors import ApiUnavailable, DeviceBusy, UsageError
 from edgetrain.sdk.arguments.data_options import attach_options
 from edgetrain.sdk.device.adding import ExampleFolder
-from edgetrain.sdk.device.answering import answer_or_fall_back, answer_rows
+from edgetrain.sdk.device.answering import answer_or_fall_back, answer_personally, answer_rows
 from edgetrain.sdk.device.versions import Versions
 from edgetrain.sdk.models.predictions import Predictions
 from edgetrain.sdk.sites.device_policy import read_device_terms, terms_of_policy
@@ -47,6 +55,9 @@ class Device:
         task: The task's name.
         folder: That of `edgetrain device enrol`. The default is `EDGETRAIN_DEVICE_DIR`, or else `~/.edgetrain-device`.
         train: Take part in the task's runs in the background, with the examples in this folder. It is created if it is missing.
+        personal: Continue each version on the device's labelled examples in the background, and answer with the result if it is
+            clearly better. That model never leaves the device.
+        examples: The folder for `personal` and `add` on a device that takes no part in runs. It is created if it is missing.
         policy: Only train and share counts within this policy (docs/site_policy.md).
         share_counts: Send histograms of the input and the answers to the operator.
         updates: If False, only read the versions that `edgetrain device run` installs, and never take its place.
@@ -56,7 +67,8 @@ class Device:
 
     Raises:
         DeviceNotEnrolled: The folder has no device.
-        DeviceBusy: Another process trains the task although `train` is given, or runs it although `share_counts` is.
+        DeviceBusy: Another process trains the task although `train` is given, or runs it although `share_counts` or
+            `personal` is.
     """
 
     def __init__(
@@ -65,6 +77,8 @@ class Device:
         folder: str | Path | None = None,
         *,
         train: str | Path | None = None,
+        personal: bool = False,
+        examples: str | Path | None = None,
         policy: str | Path | None = None,
         share_counts: bool = False,
         updates: bool = True,
@@ -72,7 +86,8 @@ class Device:
         api: str | None = None,
         progress: bool | Reporter = True,
     ) -> None:
-        _check_arguments(every, folder=folder, train=train, policy=policy)
+        _check_arguments(every, folder=folder, train=train, examples=examples, policy=policy)
+        _check_personal(personal, examples, updates=updates)
         if share_counts and not updates:
             raise UsageError("with updates=False, no answers are counted: leave out share_counts=True")
         self._task, self._home, self._updates = task, choose_folder(folder), updates
@@ -82,17 +97,41 @@ class Device:
         self._examples = ExampleFolder()
         data, terms = _choose_terms(task, train, policy, share_counts=share_counts)
         self._trained_on = None if data is None else (data.resolve(), terms.rules.read)
+        self._personal = PersonalStore(self._own, Disk(), self._say)
+        for_personal = None
+        if data is not None:
+            _create_folder(data, "train")
+        elif examples is not None:
+            _create_folder(from_home(examples), "examples")
+        if personal:
+            training = None if data is None else (data, terms)
+            given = None if examples is None else from_home(examples)
+            for_personal = choose_personal_options(self._home, task, training, given, every=every)
+            self._trained_on = for_personal.data.resolve(), for_personal.settings
         sharing = Sharing(terms) if share_counts else None
         start = partial(
-            open_device, self._home, task, send="none", api=api, http=http.UrllibHttp(), say=self._say, sharing=sharing
+            open_device,
+            self._home,
+            task,
+            send="none",
+            api=api,
+            http=http.UrllibHttp(),
+            say=self._say,
+            sharing=sharing,
+            is_personal=personal,
         )
         self._versions = Versions(self._own, start, Pauses.choose(every), self._say)
         with ExitStack() as opened:
             opened.callback(self._versions.close)
             if updates:
-                self._start_updates(share_counts=share_counts)
+                self._start_updates(share_counts=share_counts, personal=personal)
             if data is not None:
                 self._start_training(opened, data, terms, api, every)
+            if for_personal is not None and (device := self._versions.device) is not None:
+                maker = create_personaliser(
+                    self._home, device, for_personal, api=api, http=http.UrllibHttp(), say=self._say
+                )
+                opened.enter_context(Background(maker.run, self._say, threads=self._threads, name="personalising"))
             self._opened = opened.pop_all()
         atexit.register(self.close)
 
@@ -107,6 +146,8 @@ class Device:
     def predict(self, rows: "RowsLike", **options: "Unpack[PredictOptions]") -> Predictions:
         """Answer whatever `edgetrain.predict` takes, with its options, by the version that is rolled out. This needs no network.
 
+        The result's `model` says whether the shared model has answered, or the device's personal one.
+
         Raises:
             UsageError: No version has arrived yet, or the input is invalid.
         """
@@ -117,9 +158,15 @@ class Device:
             device = self._versions.device
             if (running := self._versions.find_running()) is None:
                 raise make_no_version_error(self._own)
-            if device is None:
-                return answer_rows(running, rows)
-            return answer_or_fall_back(device, running, rows, self._say)
+            if device is None:  # the other process decides whether the device has personal models
+                own = answer_personally(self._personal, running, rows) if self._personal.is_in_use else None
+                return answer_rows(running, rows) if own is None else own
+            shared = answer_or_fall_back(device, running, rows, self._say)
+            running = device.models.running
+            if device.personal is None or running is None or running.version != shared.version:
+                return shared
+            own = answer_personally(device.personal, running, rows)
+            return shared if own is None else own
 
     def update(self) -> int | None:
         """Ask for a new version now, and return `version`. Without a network, it prints a warning and keeps its version.
@@ -136,9 +183,10 @@ class Device:
         return self.version
 
     def add(self, rows: "RowsLike", labels: Any = None) -> tuple[Path, ...]:
-        """Store labelled examples for the next round, and return the files that have them. They never leave the device.
+        """Store labelled examples for training, and return the files that have them. They never leave the device.
 
-        They go to the folder on which the device trains the task, or last did: that of `train`, or of a command.
+        They go to the folder on which the device trains the task, or last did: that of `train`, or of a command. Without
+        training, they go to `examples`.
 
         Args:
             rows: Rows by column name, which for a task of logs are one recording; the file of a table or a log; arrays; or the
@@ -176,24 +224,21 @@ class Device:
             raise UsageError("this device is closed: open it again with edgetrain.Device")
         self._threads.check()
 
-    def _start_updates(self, *, share_counts: bool) -> None:
+    def _start_updates(self, *, share_counts: bool, personal: bool) -> None:
         if not self._versions.take_over():
             other = f"another process or object runs task {self._task} on this device"
             if share_counts:
                 raise DeviceBusy(f"{other}, and only its answers are counted: stop it, or leave out share_counts=True")
+            if personal:
+                raise DeviceBusy(
+                    f"{other}, and only that can make a personal model: stop it, or leave out personal=True"
+                )
             self._say(f"{other}: this one uses the same versions, and its answers are not counted")
         self._versions.start_polling(self._threads)
 
     def _start_training(
         self, opened: ExitStack, data: Path, terms: Terms, api: str | None, every: float | None
     ) -> None:
-        try:
-            if not data.exists():
-                data.mkdir(parents=True)
-        except OSError as error:
-            raise UsageError(
-                f"{data} cannot be created ({error.strerror}): expected another folder as train"
-            ) from error
         training = open_training(
             self._home,
             data.absolute(),
@@ -223,6 +268,28 @@ def _check_arguments(every: object, **paths: object) -> None:
     for name, path in paths.items():
         if path == "" or not isinstance(path, str | Path | None):
             raise UsageError(f"{name} is {path!r}: expected a path")
+
+
+def _check_personal(personal: object, examples: object, *, updates: bool) -> None:
+    if not isinstance(personal, bool):
+        raise UsageError(f"personal is {personal!r}: expected True or False. A folder is given as examples or train")
+    if examples is not None and not personal:
+        raise UsageError("examples is for a personal model: add personal=True, or use train to take part in runs")
+    if personal and not updates:
+        raise UsageError(
+            "with updates=False, this object answers with the personal model of the process that runs the task, if that makes "
+            "one: leave out personal=True"
+        )
+
+
+def _create_folder(folder: Path, argument: str) -> None:
+    try:
+        if not folder.exists():
+            folder.mkdir(parents=True)
+    except OSError as error:
+        raise UsageError(
+            f"{folder} cannot be created ({error.strerror}): expected another folder as {argument}"
+        ) from error
 
 
 def _choose_terms(

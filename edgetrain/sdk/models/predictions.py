@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, TextIO, Unpack
+from typing import TYPE_CHECKING, Any, Final, Literal, TextIO, Unpack
 
 import numpy as np
 import numpy.typing as npt
@@ -82,6 +82,7 @@ class Predictions(ArrayOperations):
         outputs: The description of each head, if the model has several. `values` then has their numbers in one row, as Keras returns them.
         series: For a long table, the series of each window: its value in the column that names it, or several joined by `/`.
         row_index: The labels of the answered rows in the DataFrame that was given, if each row has one answer.
+        model: On a device, whether the version's `shared` model has answered, or the device's `personal` one.
     """
 
     labels: tuple[str, ...]
@@ -100,6 +101,7 @@ class Predictions(ArrayOperations):
     row_index: Any = field(default=None, repr=False)
     outputs: tuple[Head, ...] = field(default=(), repr=False)
     series: tuple[str, ...] | None = None
+    model: Literal["shared", "personal"] | None = None
 
     def __len__(self) -> int:
         return len(self.values)
@@ -240,7 +242,28 @@ def predict_in_batches(
     model: str | Path, rows: "RowsLike", thresholds: "ThresholdsLike | None" = None
 ) -> Iterator[Predictions]:
     """Yield the result of `predict` in pieces, so that a long table or recording needs bounded memory."""
-    return _predict_opened(*open_predictor(model), rows, thresholds)
+    predictor, folder, version = open_predictor(model)
+    if version is None:
+        return _predict_opened(predictor, folder, version, rows, thresholds)
+    return _predict_as_device(predictor, folder, version, rows, thresholds)
+
+
+def _predict_as_device(
+    shared: Predictor, folder: Path, version: int, rows: "RowsLike", thresholds: "ThresholdsLike | None"
+) -> Iterator[Predictions]:
+    """Answer with the version in a device's `folder`, or with its personal model if the device does."""
+    from edgetrain.clients.device.installed import find_personal_predictor
+
+    notes: list[str] = []
+    with quiet():  # LiteRT prints a greeting
+        own = find_personal_predictor(folder, notes.append)
+    if own is not None:
+        notes.append(f"These are the answers of the device's personal model of version {version}")
+    batches = _predict_opened(own or shared, folder, version, rows, thresholds)
+    return (
+        replace(batch, model="shared" if own is None else "personal", notes=(*(() if at else notes), *batch.notes))
+        for at, batch in enumerate(batches)
+    )
 
 
 def _predict_opened(

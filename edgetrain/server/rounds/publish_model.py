@@ -26,6 +26,7 @@ from edgetrain.contracts import (
 from edgetrain.contracts.detectors import DOUBT_SCORE, TRAINER_MIN_SCORE
 from edgetrain.contracts.drift import EMPTY_REFERENCE
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
+from edgetrain.contracts.learners import SOLVED_LAYER
 from edgetrain.contracts.metrics import CLIENT_MEANS, METRICS_DEVIATION, TEST_PART, main_metric
 from edgetrain.contracts.results import ModelResults, RunQuality
 from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
@@ -68,6 +69,8 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     metrics = last.metrics or reported.metrics
     spec = read_spec(stores, run.task, run.program_id)
     scores = make_threshold_lineage(spec, run.thresholds)
+    if spec.is_solved and spec.learner is not None:
+        scores[SOLVED_LAYER] = spec.learner.model_dump(mode="json")
     if doubt_score is not None:
         scores[DOUBT_SCORE] = doubt_score
     if run.trainer is not None and spec.kind == "detection":

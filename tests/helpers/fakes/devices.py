@@ -136,6 +136,7 @@ class FakeFinder:
     kind: str
     found: tuple[Detection, ...] = (FOUND,)
 
+    spec = None
     form, detector = None, SimpleNamespace(min_score=0.3, spec=DetectorSpec.model_validate_json(detector("thing")))
     interface = describe_interface(detector.spec)
 

@@ -8,10 +8,9 @@ from pathlib import Path
 
 import numpy as np
 import pandas as pd
-from typer.testing import CliRunner
 
-from edgetrain.cli.app import app
 from localcloud.tests.helpers.waiting import eventually
+from tests.helpers.cli.operating import operate
 from tests.helpers.devices.core_install import make_core_command
 from tests.helpers.project import ROOT
 
@@ -30,12 +29,6 @@ def write_rows(file, seed):
     pressure, heat = np.random.default_rng(seed).uniform((0, 20), (10, 90), (200, 2)).round(2).T
     state = np.where(pressure > 5, "worn", "good")
     pd.DataFrame({"pressure": pressure, "heat": heat, "state": state}).to_csv(file, index=False)
-
-
-def operate(line):
-    done = CliRunner().invoke(app, line, catch_exceptions=False)
-    assert done.exit_code == 0, done.output
-    return done
 
 
 def read_advice(done, after="Next"):

@@ -6,7 +6,8 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.contracts import PeerMasks, PeerSeeds, PublishModelRequest, RunRecord
+from edgetrain.clients.device.personal_inputs import restore_learner
+from edgetrain.contracts import Manifest, PeerMasks, PeerSeeds, PublishModelRequest, RunRecord
 from edgetrain.contracts.learners import LearnerSettings, Linear
 from edgetrain.errors import DataInvalid, InvalidRunInput, ProgramInvalid, UpdateLate
 from edgetrain.federated import weights
@@ -264,3 +265,5 @@ def test_a_linear_layer_is_that_of_the_pooled_examples_and_its_version_an_ordina
     assert (verdict.findings, [one.recomputed for one in verdict.rounds]) == ((), [True])
     publish_model(made.stores, PublishModelRequest(run_id=RUN))
     assert b"learner" not in made.stores.models.get(keys.model_file("toy", 1, keys.SPEC_FILE))
+    manifest = Manifest.model_validate_json(made.stores.models.get(keys.model_file("toy", 1, keys.MANIFEST_FILE)))
+    assert restore_learner(SPEC, manifest) == spec, "a device can solve the layer again"

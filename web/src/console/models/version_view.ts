@@ -35,6 +35,7 @@ export async function showVersion(screen: Screen, task: string, number: number):
     assessment: _assessment,
     probabilities: _trades,
     client_means: _means,
+    solved_layer: _layer, // only devices need it
     ...lineage
   } = version.lineage;
   const parts = [

@@ -1,0 +1,85 @@
+"""Collect what a device's local step needs: the files and the task of a version, and the examples that may judge it."""
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+import numpy as np
+
+from edgetrain import keys
+from edgetrain.clients.device.data import DataFolder
+from edgetrain.clients.device.trained_examples import TrainedExamples
+from edgetrain.common.array_types import Array
+from edgetrain.contracts import SAMPLE_WEIGHT, FileEntry, Manifest, TaskSpec
+from edgetrain.contracts.learners import SOLVED_LAYER, LearnerSpec
+from edgetrain.contracts.personal_choice import find_personal_obstacle
+from edgetrain.models.inference.predictor import Predictor
+from edgetrain.models.runtime.own_data import as_array
+from edgetrain.tasks.example_identity import Keys, hash_rows
+
+
+class DividedExamples(NamedTuple):
+    """The arguments of `make_personal_model` that describe a device's examples."""
+
+    training: tuple[Array, Mapping[str, Array]]
+    held_out: tuple[Array, Mapping[str, Array]]
+    has_taken_part: bool
+
+
+def find_obstacle(predictor: Predictor) -> str | None:
+    """Return why a version's task cannot have personal models, as a sentence for the owner, or None if it can."""
+    if predictor.spec is None:
+        return (
+            f"task {predictor.interface.task} is a detector, which cannot have a personal model: leave out --personal"
+        )
+    return find_personal_obstacle(predictor.spec)
+
+
+def restore_learner(spec: TaskSpec, manifest: Manifest) -> TaskSpec:
+    """Return a version's task with the learner that solves its last layer, which its `task.json` leaves out."""
+    if SOLVED_LAYER not in manifest.lineage:
+        return spec
+    return spec.model_copy(update={"learner": LearnerSpec.model_validate(manifest.lineage[SOLVED_LAYER])})
+
+
+def list_training_files(spec: TaskSpec, manifest: Manifest) -> dict[str, FileEntry | None]:
+    """Return the entries of the files from which a version is trained further, by name; None for one that it lacks."""
+    entries = {entry.name: entry for entry in manifest.files}
+    names = [keys.WEIGHTS_FILE] if spec.is_standalone else [keys.WEIGHTS_FILE, keys.PROGRAM_FILE]
+    return {name: entries.get(name) for name in names}
+
+
+def identify_labelled(data: DataFolder, spec: TaskSpec) -> Keys:
+    """Return a key for each of the folder's examples, which changes with its input and with its label."""
+    read, label = data.examples(spec), spec.y[0].name
+    parts = (read.x, read.y), (read.test_x, read.test_y)
+    return np.concatenate([hash_rows(as_array(x)) + hash_rows(y[label]) * np.uint64(3) for x, y in parts])
+
+
+def count_changes(before: Keys, now: Keys) -> int:
+    """Return the number of examples that were added or the number that were removed, whichever is larger. Copies count."""
+    kinds, places = np.unique(np.concatenate([before, now]), return_inverse=True)
+    counts_before, counts_now = (np.bincount(part, minlength=len(kinds)) for part in np.split(places, [len(before)]))
+    return max(len(before), len(now)) - int(np.minimum(counts_before, counts_now).sum())
+
+
+def divide_examples(data: DataFolder, spec: TaskSpec, trained: TrainedExamples, manifest: Manifest) -> DividedExamples:
+    """Return the folder's examples, with only such ones held out as the version has not trained on.
+
+    If it has trained on none of them, only the folder's own test set is held out. Otherwise the test set is that of a round.
+    """
+    whole = data.examples(spec)
+    as_new = DividedExamples((as_array(whole.x), whole.y), (as_array(whole.test_x), whole.test_y), has_taken_part=False)
+    if not trained.may_have_trained(manifest):
+        return as_new
+    read = data.examples(spec, least_tests=1)
+    x, test_x = as_array(read.x), as_array(read.test_x)
+    is_seen = trained.find_seen(test_x, manifest)
+    if not (trained.has_unknown_past or is_seen.any() or trained.find_seen(x, manifest).any()):
+        return as_new
+    y = read.y
+    if is_seen.any():  # a round without metrics has trained on them
+        moved = {SAMPLE_WEIGHT: np.ones((len(test_x), *spec.steps), np.float32), **read.test_y}
+        x = np.concatenate([x, test_x[is_seen]])
+        y = {name: np.concatenate([values, moved[name][is_seen]]) for name, values in y.items()}
+    test_y = {name: values[~is_seen] for name, values in read.test_y.items()}
+    return DividedExamples((x, y), (test_x[~is_seen], test_y), has_taken_part=True)

@@ -1,0 +1,173 @@
+"""Store a device's personal models, one for each release, and answer with them.
+
+A release's folder has files that are named by their SHA-256, and `choice.json`, which names some of them. That record is replaced
+last, in one step, so an interruption leaves the earlier personal model or the new one.
+"""
+
+import hashlib
+from collections.abc import Callable, Collection
+from contextlib import suppress
+from pathlib import Path
+from typing import Final, TypeVar
+
+import numpy as np
+from pydantic import ValidationError
+
+from edgetrain.clients.device.disk import Disk, replace_file
+from edgetrain.clients.device.own_model import OwnPredictor
+from edgetrain.clients.device.threads import describe_error
+from edgetrain.contracts import Contract
+from edgetrain.contracts.base import Sha256
+from edgetrain.contracts.personal_choice import Choice
+from edgetrain.errors import DataInvalid, EdgetrainError
+from edgetrain.federated import weights
+from edgetrain.models.inference.predictor import Predictor
+from edgetrain.tasks.example_identity import Keys
+
+FOLDER: Final = "personal"
+RECORD_FILE: Final = "choice.json"
+#: An empty file that tells other processes that the device answers with its personal models.
+IN_USE_FILE: Final = "in_use"
+#: What a model raises if it cannot be loaded or cannot answer.
+FAILURES: Final = (EdgetrainError, OSError, RuntimeError, ValueError, MemoryError)
+Result = TypeVar("Result")
+
+
+class PersonalRecord(Contract):
+    """What the local step has chosen for a release. Files are named by their SHA-256."""
+
+    choice: Choice
+    #: The choice and its reason, for the owner.
+    summary: str
+    #: The file with the keys of the examples that the step had.
+    examples: Sha256
+    #: None if the choice is the shared model.
+    weights: Sha256 | None = None
+    #: The training program, if it has to answer because the weights do not fit into the version's `model.tflite`.
+    program: Sha256 | None = None
+
+
+class PersonalStore:
+    """The personal models in a task's folder `own`. One thread may save while others, also of other processes, answer."""
+
+    def __init__(self, own: Path, disk: Disk, say: Callable[[str], None]) -> None:
+        self.folder, self._versions = own / FOLDER, own / "versions"
+        self._disk, self._say = disk, say
+        self._loaded: tuple[str, PersonalRecord, Predictor | None] | None = None
+        self._has_failed = False
+
+    @property
+    def is_in_use(self) -> bool:
+        """Whether the process that runs the task, or last did, answers with personal models."""
+        return (self.folder / IN_USE_FILE).exists()
+
+    def mark_use(self, *, is_in_use: bool) -> None:
+        """Set `is_in_use`, unless the disk takes nothing. `save` makes up for that."""
+        with suppress(OSError):
+            if is_in_use:
+                self.folder.mkdir(exist_ok=True)
+                (self.folder / IN_USE_FILE).touch()
+            else:
+                (self.folder / IN_USE_FILE).unlink(missing_ok=True)
+
+    # --- answering
+
+    def answer(self, release: str, ask: Callable[[Predictor], Result]) -> Result | None:
+        """Return what `ask` gets from a release's personal model. None means that the shared model's answer counts.
+
+        A failure is only told to the owner, so that it cannot show in the device's health.
+        """
+        if (predictor := self.find_predictor(release)) is None:
+            return None
+        try:
+            return ask(predictor)
+        except FAILURES as error:
+            if not self._has_failed:
+                self._say(f"the shared model answers input on which the personal one fails: {describe_error(error)}")
+            self._has_failed = True
+            return None
+
+    def find_predictor(self, release: str) -> Predictor | None:
+        """Return a release's personal model, if it has one that can be loaded. Only the last one stays in memory."""
+        if (record := self.read_record(release)) is None or record.weights is None:
+            self._loaded = None
+            return None
+        if self._loaded is None or self._loaded[:2] != (release, record):
+            self._loaded, self._has_failed = None, False
+            try:
+                self._loaded = release, record, self._load(release, record.weights, record.program)
+            except FAILURES as error:
+                if self.read_record(release) != record:  # it was replaced meanwhile
+                    return self.find_predictor(release)
+                self._say(f"the shared model answers, because the personal one is damaged: {describe_error(error)}")
+                self._loaded = release, record, None
+        return self._loaded[2]
+
+    def _load(self, release: str, own: str, program: str | None) -> Predictor:
+        body = None if program is None else self.read_file(release, program)
+        return OwnPredictor(self._versions / release, weights.decode(self.read_file(release, own)), body)
+
+    # --- files
+
+    def read_record(self, release: str) -> PersonalRecord | None:
+        """Return a release's record; None if it is missing or damaged."""
+        try:
+            return PersonalRecord.model_validate_json((self.folder / release / RECORD_FILE).read_bytes())
+        except (OSError, ValidationError):
+            return None
+
+    def read_file(self, release: str, sha256: str) -> bytes:
+        """Return the content of a release's file, or raise `OSError` if it is missing, and `DataInvalid` if it is damaged."""
+        body = (file := self.folder / release / sha256).read_bytes()
+        if hashlib.sha256(body).hexdigest() != sha256:
+            raise DataInvalid(f"{file} does not match its checksum")
+        return body
+
+    def read_examples(self, release: str, record: PersonalRecord) -> Keys | None:
+        """Return the keys of the examples that a record was made from; None if any of its files is missing or damaged."""
+        try:
+            if record.weights is not None:
+                self.read_file(release, record.weights)
+            return np.frombuffer(self.read_file(release, record.examples), "<u8")
+        except (OSError, DataInvalid):
+            return None
+
+    def save(
+        self, release: str, choice: Choice, summary: str, examples: Keys, own: bytes | None, program: str | None
+    ) -> None:
+        """Replace a release's record and its `own` weights, after checking that they can be loaded.
+
+        Raises:
+            OSError: the disk is full or broken. The earlier record stays.
+        """
+        self.mark_use(is_in_use=True)
+        record = PersonalRecord(
+            choice=choice,
+            summary=summary,
+            examples=self._write_file(release, examples.astype("<u8").tobytes()),
+            weights=None if own is None else self._write_file(release, own),
+            program=program,
+        )
+        if record.weights is not None:
+            self._load(release, record.weights, program)
+        replace_file(self._disk, self.folder / release / RECORD_FILE, record.model_dump_json().encode())
+        self._loaded = None  # it may be the failure to load these very files
+
+    def _write_file(self, release: str, body: bytes) -> str:
+        sha256 = hashlib.sha256(body).hexdigest()
+        replace_file(self._disk, self.folder / release / sha256, body)
+        return sha256
+
+    def sweep_files(self, release: str, keep: Collection[str]) -> None:
+        """Remove a release's files except these, its record, and what that names."""
+        record = self.read_record(release)
+        kept = {RECORD_FILE, *keep, *(() if record is None else (record.examples, record.weights))}
+        for path in (self.folder / release).glob("*"):
+            if path.name not in kept:
+                self._disk.remove(path)
+
+    def sweep(self) -> None:
+        """Remove the personal models of releases that the device no longer has."""
+        for path in self.folder.glob("*"):
+            if path.is_dir() and not (self._versions / path.name).exists():
+                self._disk.remove(path)

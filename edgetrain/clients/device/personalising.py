@@ -1,0 +1,336 @@
+"""Make a device's personal model after each roll-out, and again when its examples have clearly changed (ADR 18)."""
+
+import math
+import shutil
+import time
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final
+
+import numpy as np
+
+from edgetrain import keys, limits
+from edgetrain.clients.device import personal_inputs
+from edgetrain.clients.device.api import DeviceApi
+from edgetrain.clients.device.background import Sleep
+from edgetrain.clients.device.conditions import Condition
+from edgetrain.clients.device.data import DataFolder
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.files import download_file
+from edgetrain.clients.device.machine import Machine
+from edgetrain.clients.device.models import Models, Running
+from edgetrain.clients.device.own_model import can_take_weights
+from edgetrain.clients.device.personal_store import PersonalStore
+from edgetrain.clients.device.threads import describe_error
+from edgetrain.clients.device.trained_examples import TrainedExamples, is_in_round
+from edgetrain.clients.shared.results import hash_versions, list_versions
+from edgetrain.common.cores import usable_cores
+from edgetrain.common.pieces import sha256_of_file
+from edgetrain.common.text.figures import counted
+from edgetrain.common.text.printable import shortened
+from edgetrain.contracts import FileEntry, Manifest, SiteData, TaskFile, TaskSpec
+from edgetrain.contracts.metrics import main_metric
+from edgetrain.contracts.personal_choice import KEPT_REASONS
+from edgetrain.errors import ApiUnavailable, DataFileInvalid, EdgetrainError, UsageError
+from edgetrain.federated import weights
+from edgetrain.federated.auxiliary_tensors import Tensors
+from edgetrain.models.personal.result import PersonalModel
+from edgetrain.models.personal.step import make_personal_model
+from edgetrain.models.runtime.programs import load_built, on_usable_cores
+from edgetrain.models.runtime.trainers.thread_limits import libraries_limited_to
+from edgetrain.tasks.example_identity import Keys
+
+#: A personal model is made anew after this many examples, and this share of them, were added, corrected or removed.
+MIN_CHANGED_EXAMPLES: Final = 10
+MIN_CHANGED_SHARE: Final = 0.25
+#: A folder that keeps changing keeps the work busy for at most this share of the time.
+MAX_TIME_SHARE: Final = 0.1
+#: The longest work on one personal model, without its pauses.
+MAX_STEP_SECONDS: Final = 3_600
+#: The time between two checks for another version, for a round, and for the owner's conditions.
+CHECK_SECONDS: Final = 1.0
+#: After the program has ended this often in a row during the work, as for lack of memory, the work rests for a day.
+MAX_CRASHES: Final = 2
+REST_SECONDS: Final = 86_400
+#: A file that grows by one byte when the work begins, and is removed when it ends.
+ATTEMPTS_FILE: Final = "attempts"
+
+
+@dataclass(frozen=True)
+class PersonalOptions:
+    """The folder with the labelled examples, the `settings` for reading it, and the owner's limits."""
+
+    data: Path
+    settings: SiteData = field(default_factory=SiteData)
+    only_when: Collection[Condition] = ()
+    cores: int | None = None
+    #: The shortest time between two looks at the folder.
+    seconds: float = limits.DEVICE_POLL_SECONDS
+
+
+class Personaliser:
+    """Keeps the personal model of the running version current. It only downloads: it has no way to report anything."""
+
+    def __init__(
+        self,
+        *,
+        models: Models,
+        store: PersonalStore,
+        training: Path,
+        api: DeviceApi,
+        options: PersonalOptions,
+        machine: Machine,
+        disk: Disk,
+        say: Callable[[str], None],
+        clock: Callable[[], float] = time.monotonic,
+    ) -> None:
+        """`training` is the task's training folder, which a device that has never trained lacks."""
+        self._models, self._store, self._training, self._api = models, store, training, api
+        self._options, self._machine, self._disk = options, machine, disk
+        self._say, self._clock, self._said = say, clock, ""
+        #: The release, the data's files and the record after the last complete look.
+        self._looked_at: object = None
+        self._notes: tuple[str, ...] = ()
+
+    def run(self, sleep: Sleep) -> None:
+        """Look when another version runs, and otherwise at intervals, until `sleep` raises."""
+        looked_for, due = None, -math.inf
+        while True:
+            running = self._models.running
+            if running is not looked_for or self._clock() >= due:
+                looked_for = running
+                began = time.thread_time()
+                self.look(sleep)
+                due = self._clock() + max(self._options.seconds, (time.thread_time() - began) / MAX_TIME_SHARE)
+            sleep(CHECK_SECONDS)
+
+    def look(self, sleep: Sleep | None = None) -> None:
+        """Make the running version's personal model if one is due.
+
+        Without `sleep`, work that would have to pause is given up. Failures are told to the owner, and change no answer.
+        """
+        self._store.sweep()
+        if (running := self._models.running) is None:
+            return
+        try:
+            self._look(running, sleep)
+        except (EdgetrainError, OSError, MemoryError) as error:
+            if self._is_running(running):  # otherwise its files may be gone
+                self._say_once(f"version {running.version}: no personal model is made now: {describe_error(error)}")
+
+    def _look(self, running: Running, sleep: Sleep | None) -> None:
+        release, versions = running.release, list_versions(self._options.data)
+        state = release, hash_versions(versions)
+        if self._looked_at == (state, self._store.read_record(release)):
+            return
+        spec = running.predictor.spec
+        if (obstacle := personal_inputs.find_obstacle(running.predictor)) is not None or spec is None:
+            raise UsageError(obstacle)
+        if (manifest := self._models.releases.manifest(release)) is None:
+            raise UsageError("the version's files are damaged: start the program again, which downloads them")
+        spec = personal_inputs.restore_learner(spec, manifest)
+        files = self._fetch_files(release, spec, manifest)
+        pacer = _Pacer(self._explain_pause, lambda: self._is_running(running), self._say_once, sleep, self._clock)
+        if math.isinf(pacer.read_time()):
+            return
+        with self._count_attempt(release), libraries_limited_to(self._options.cores):
+            try:
+                data = self._open_data() if versions else None
+                examples = np.empty(0, np.uint64) if data is None else personal_inputs.identify_labelled(data, spec)
+            except DataFileInvalid:
+                self._looked_at = state, self._store.read_record(release)  # the same files would fail again
+                raise
+            if self._is_due(running, examples):
+                self._personalise(running, spec, manifest, files, data, examples, pacer)
+        if pacer.has_given_up:
+            return
+        self._store.sweep_files(release, [entry.sha256 for entry in files.values()])
+        self._looked_at = state, self._store.read_record(release)
+
+    def _is_running(self, running: Running) -> bool:
+        now = self._models.running
+        return now is not None and now.release == running.release
+
+    def _open_data(self) -> DataFolder:
+        """Open the examples. Their notes are left out, because most are about the metrics of rounds."""
+        return DataFolder(self._options.data, lambda _: None, self._options.settings, cores=usable_cores())
+
+    def _is_due(self, running: Running, examples: Keys) -> bool:
+        """Return whether a version needs a new personal model. If not, tell the owner which one it has."""
+        record = self._store.read_record(running.release)
+        before = None if record is None else self._store.read_examples(running.release, record)
+        if record is None or before is None:
+            return True
+        changes = personal_inputs.count_changes(before, examples)
+        if changes >= max(MIN_CHANGED_EXAMPLES, MIN_CHANGED_SHARE * len(before)):
+            return True
+        self._say_once(record.summary)
+        return False
+
+    def _personalise(
+        self,
+        running: Running,
+        spec: TaskSpec,
+        manifest: Manifest,
+        files: Mapping[str, FileEntry],
+        data: DataFolder | None,
+        examples: Keys,
+        pacer: "_Pacer",
+    ) -> None:
+        """Take the local step, and store and tell its choice."""
+        release, about = running.release, f"version {running.version}, {counted(len(examples), 'labelled example')}"
+        if data is None:
+            summary = f"{about}: this device keeps the shared model, because {KEPT_REASONS['too_few_examples']}"
+            self._store.save(release, "shared", summary, examples, None, None)
+            self._say_once(summary)
+            return
+        self._say_once(f"{about}: making a personal model")
+        self._tell_notes(data.examples(spec).notes)
+        shared = weights.decode(self._store.read_file(release, files[keys.WEIGHTS_FILE].sha256))
+        program = None if spec.is_standalone else files[keys.PROGRAM_FILE].sha256
+        body = b"" if program is None else self._store.read_file(release, program)
+        divided = personal_inputs.divide_examples(data, spec, TrainedExamples(self._training, self._disk), manifest)
+        made = make_personal_model(
+            on_usable_cores(load_built(body, spec)),
+            shared,
+            divided.training,
+            divided.held_out,
+            has_taken_part=divided.has_taken_part,
+            until=MAX_STEP_SECONDS,
+            clock=pacer.read_time,
+        )
+        if pacer.has_given_up:
+            return
+        summary = f"{about}: {_describe_choice(made, shared)}"
+        own = None if made.choice == "shared" else weights.encode(made.weights)
+        if own is None or can_take_weights(self._models.releases.path(release), spec, shared):
+            program = None
+        self._require_room(len(own or b"") + examples.nbytes, release)
+        self._store.save(release, made.choice, summary, examples, own, program)
+        self._say_once(summary)
+
+    def _fetch_files(self, release: str, spec: TaskSpec, manifest: Manifest) -> dict[str, FileEntry]:
+        """Download a version's weights and program unless they are here, and return their entries of its signed manifest.
+
+        This does not wait for examples, so that it reveals nothing about them, and so that the step needs no network later.
+        """
+        files, folder = dict[str, FileEntry](), self._store.folder / release
+        for name, entry in personal_inputs.list_training_files(spec, manifest).items():
+            if entry is None:
+                raise UsageError(f"the version has no {name}, so it cannot be trained further")
+            files[name] = entry
+        if missing := [entry for entry in files.values() if not _has_file(folder, entry)]:
+            self._require_room(sum(entry.size for entry in missing), release)
+            offered = self._api.model(manifest.task, "").model
+            if offered is None or offered.version != manifest.version or not files.keys() <= offered.files.keys():
+                raise ApiUnavailable("the API no longer offers this version's weights")
+            folder.mkdir(parents=True, exist_ok=True)
+            for entry in missing:
+                file = TaskFile(url=offered.files[entry.name], sha256=entry.sha256, size=entry.size)
+                download_file(self._disk, folder / entry.sha256, file, self._api.transfers.download, entry.name)
+        return files
+
+    def _require_room(self, size: int, release: str) -> None:
+        """Raise `UsageError` unless the disk can take these bytes, and then still the next version."""
+        version = self._models.releases.path(release)
+        needed = size + sum(file.stat().st_size for file in version.iterdir())
+        if (free := shutil.disk_usage(version).free) < needed:
+            raise UsageError(
+                f"the disk has {math.floor(free / limits.MIB):,} MB free: expected {math.ceil(needed / limits.MIB):,} MB, "
+                "which leave room for the next version"
+            )
+
+    @contextmanager
+    def _count_attempt(self, release: str) -> Iterator[None]:
+        """Keep work that ends the whole program from doing so at each start, and from failing a version on trial."""
+        file = self._store.folder / release / ATTEMPTS_FILE
+        about = file.stat() if file.exists() else None
+        if about is not None and about.st_size >= MAX_CRASHES and abs(time.time() - about.st_mtime) < REST_SECONDS:
+            raise UsageError(
+                f"the program has ended {about.st_size} times while it made one, perhaps for lack of memory. "
+                f"It tries again after a day, or when you delete {file}"
+            )
+        try:
+            with file.open("ab") as attempts:
+                self._disk.write(attempts, b".")
+            yield
+        finally:
+            self._disk.remove(file)
+
+    def _explain_pause(self) -> str | None:
+        """Return why the work has to wait now, if it has to."""
+        if is_in_round(self._training):
+            return "a round needs the cores"
+        wanted = self._options.only_when
+        lacking = self._machine.lacks(wanted, self._machine.availability(examples=1)) if wanted else None
+        return None if lacking is None else f"this machine is not {lacking}"
+
+    def _tell_notes(self, notes: tuple[str, ...]) -> None:
+        for note in notes:
+            if note not in self._notes:
+                self._say(shortened(note))
+        self._notes = notes
+
+    def _say_once(self, text: str) -> None:
+        if text != self._said:
+            self._say(text)
+            self._said = text
+
+
+class _Pacer:
+    """The clock of the local step. Reading it waits while the work has to pause, and such pauses do not count."""
+
+    def __init__(
+        self,
+        explain_pause: Callable[[], str | None],
+        is_wanted: Callable[[], bool],
+        say: Callable[[str], None],
+        sleep: Sleep | None,
+        clock: Callable[[], float],
+    ) -> None:
+        self._explain_pause, self._is_wanted, self._say = explain_pause, is_wanted, say
+        self._sleep, self._clock = sleep, clock
+        self._checked_at = -math.inf
+        #: The clock's time at the start, plus the pauses since.
+        self._origin = clock()
+        #: Whether another version runs by now, or the work could not pause.
+        self.has_given_up = False
+
+    def read_time(self) -> float:
+        """Return the seconds of work so far. After the work was given up, every deadline has passed."""
+        if not self.has_given_up and (now := self._clock()) >= self._checked_at + CHECK_SECONDS:
+            self.has_given_up = not self._wait()
+            self._checked_at = self._clock()
+            self._origin += self._checked_at - now
+        return math.inf if self.has_given_up else self._clock() - self._origin
+
+    def _wait(self) -> bool:
+        """Wait until the work may continue, and return whether it should."""
+        while self._is_wanted():
+            if (reason := self._explain_pause()) is None:
+                return True
+            self._say(f"the personal model waits: {reason}")
+            if self._sleep is None:
+                break
+            self._sleep(CHECK_SECONDS)
+        return False
+
+
+def _has_file(folder: Path, entry: FileEntry) -> bool:
+    return (folder / entry.sha256).is_file() and sha256_of_file(folder / entry.sha256) == entry.sha256
+
+
+def _describe_choice(made: PersonalModel, shared: Tensors) -> str:
+    """Return what the step has chosen, with its reason or its figures."""
+    if made.reason is not None:
+        return f"this device keeps the shared model, because {KEPT_REASONS[made.reason]}"
+    origin = "the shared model, continued on them"
+    if made.choice == "alone":
+        origin = "one that was trained only on them"
+    own, of_shared = made.measure(), made.measure(instead=shared)
+    sentence = f"this device answers with a personal model: {origin}"
+    if (metric := main_metric(own)) not in own.keys() & of_shared.keys():
+        return sentence
+    return f"{sentence}. Its {metric} is {own[metric]:.4g}, and the shared model's {of_shared[metric]:.4g}"
