@@ -29,6 +29,8 @@ MAX_GROWING_EXAMPLES: Final = 1000
 MAX_TERMS: Final = 64
 #: The share of the further trees in the inner product of two examples.
 OWN_TREES: Final = 0.25
+#: So few that a byte can count them.
+TREES_AT_ONCE: Final = 32
 
 
 @dataclass(frozen=True)
@@ -43,10 +45,11 @@ class _LeafDesign:
     def compute_gram(self, rows: Array) -> Float64:
         gram = self.terms[rows] @ self.terms[rows].T
         for scale in np.unique(self.scales):
-            reached = self.reached[self.scales == scale][:, rows]
-            # Leaves of one tree are close to each other, so two bytes tell them apart.
-            leaves = reached.astype(np.uint16)
-            gram += scale * scale * (leaves[:, :, None] == leaves[:, None]).sum(0, dtype=np.uint16)
+            # The nodes of one tree are consecutive, so two bytes tell its leaves apart.
+            leaves = self.reached.take(rows, 1)[self.scales == scale].astype(np.uint16)
+            for some in np.split(leaves, range(TREES_AT_ONCE, len(leaves), TREES_AT_ONCE)):
+                is_same = some[:, :, None] == some[:, None]
+                gram += scale * scale * is_same.view(np.uint8).sum(0, dtype=np.uint8)
         return gram
 
     def multiply(self, weights: Float64) -> Float64:
@@ -68,12 +71,10 @@ def continue_forest(
     values = encode_features(learner.features, examples.x)
     targets = examples.targets - examples.targets.mean(0)
     if spec.kind == "regression":
-        targets /= np.where(targets.any(0), targets.std(0), 1)
+        targets /= np.where(targets.std(0) > 0, targets.std(0), 1)
     terms, factors = _choose_terms(learner, forest, values, targets)
     rows = rng.permutation(len(values))[:MAX_GROWING_EXAMPLES]
-    grown = add_random_trees(
-        forest, values[rows], targets[rows][:, targets.any(0)] if targets.any() else targets[rows], rng
-    )
+    grown = add_random_trees(forest, values[rows], targets[rows], rng)
     is_category = np.array([one.categories > 0 for one in learner.features])
     scores = np.zeros((len(values), len(forest.bias)))
     reached = learner.kernels(grown, is_category).walk(grown.roots, values, scores)
@@ -81,7 +82,8 @@ def continue_forest(
     if forest.linear is not None:
         forest.linear.add_scores(values, scores)
 
-    old, new = len(forest.roots), len(grown.roots) - len(forest.roots)
+    old = len(forest.roots)
+    new = len(grown.roots) - old
     scales = np.sqrt(np.repeat([(1 - OWN_TREES) / old, OWN_TREES / max(new, 1)], [old, new]))
     design = _LeafDesign(terms.compute_terms(values).T * factors, reached, scales, len(grown.left))
     correction, own = refit(spec, design, examples, scores, len(forest.bias))

@@ -10,9 +10,9 @@ from edgetrain.common.array_types import Array, Float64
 #: The penalties that are tried, for features whose squares add up to about 1.
 PENALTIES: Final = 10.0 ** np.arange(-3, 2.6, 0.5)
 #: The most examples that choose the penalty. The time for that grows with their cube.
-MAX_SAMPLE: Final = 256
+MAX_SAMPLE: Final = 200
 #: With more examples, the weights are found by this many steps of conjugate gradients.
-STEPS: Final = 25
+STEPS: Final = 16
 
 
 class Design(Protocol):

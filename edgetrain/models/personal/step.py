@@ -25,8 +25,8 @@ MIN_TRAINING_EXAMPLES: Final = 10
 MIN_JUDGING_EXAMPLES: Final = 5
 
 
-class _TooFewExamples(Exception):  # noqa: N818 (it never leaves this module)
-    pass
+class _TooFewExamples(Exception):
+    """Too few examples have a weight, or can be tested."""
 
 
 def make_personal_model(

@@ -28,13 +28,13 @@ FURTHER_TABLE_ROUNDS: Final = (2, 6, 16)
 #: The rounds of a network that is trained alone, and of one for tables.
 ROUNDS_ALONE: Final = 10
 TABLE_ROUNDS_ALONE: Final = 30
-#: A learner trains alone if the model that was fitted to the client's labels has at least this share in the continued one.
-MIN_OWN_SHARE: Final = 0.5
-#: On fewer examples, that model is better than trees that are trained alone, which take ten times as long.
+#: A learner trains alone if the unchanged shared model has at most this share in the continued one.
+MAX_SHARED_SHARE: Final = 0.5
+#: On fewer examples, a refitted forest is better than trees that are trained alone, which take ten times as long.
 MIN_EXAMPLES_FOR_TREES: Final = 500
 
 
-class OutOfTime(Exception):  # noqa: N818 (it never leaves this package)
+class OutOfTime(Exception):
     """The deadline has passed."""
 
 
@@ -75,7 +75,7 @@ class LocalTrainer:
         spec = self.program.spec
         if spec.learner is None:
             return self.first is not None
-        return shares[-1] >= MIN_OWN_SHARE and (spec.is_solved or examples >= MIN_EXAMPLES_FOR_TREES)
+        return shares[0] <= MAX_SHARED_SHARE and (spec.is_solved or examples >= MIN_EXAMPLES_FOR_TREES)
 
     def train_alone(self, examples: Examples) -> Tensors | None:
         """Return the model of only these examples, or None if it diverges or misses the deadline."""

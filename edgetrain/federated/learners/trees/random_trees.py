@@ -29,7 +29,8 @@ def add_random_trees(forest: Forest, values: Float32, targets: Float64, rng: np.
     """
     values = np.nan_to_num(values, nan=-MAX_FLOAT)
     varying = np.flatnonzero(values.max(0) > values.min(0))
-    if not len(varying):
+    targets = targets[:, np.ptp(targets, axis=0) > 0]
+    if not len(varying) or not targets.size:
         return forest
     # Nodes are numbered as in a heap: those of level d from 2^d on, and the children of n are 2n and 2n + 1.
     feature = np.zeros((TREES, 2 << DEPTH), np.int32)

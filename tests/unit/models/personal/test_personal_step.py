@@ -1,0 +1,238 @@
+"""The local step for trees and solved layers."""
+
+import numpy as np
+import pytest
+from sklearn.metrics import balanced_accuracy_score, mean_absolute_error
+
+from edgetrain.contracts import SAMPLE_WEIGHT, TensorSpec
+from edgetrain.contracts.learners import RescaledLinear, Trees
+from edgetrain.contracts.tasks import INPUT_KIND
+from edgetrain.errors import DataInvalid, UsageError
+from edgetrain.federated.learners.registry import add_learner
+from edgetrain.inputs.audio.spec import Sound
+from edgetrain.inputs.logs.spec import Windows
+from edgetrain.models.inference.onnx_model import load_onnx_runtime
+from edgetrain.models.personal import training
+from edgetrain.models.personal.examples import Examples
+from edgetrain.models.personal.folds import split_examples
+from edgetrain.models.personal.step import make_personal_model
+from edgetrain.models.runtime.alone import train_alone
+from edgetrain.models.runtime.frozen import answers_of
+from edgetrain.models.runtime.learners import StandaloneProgram
+from edgetrain.models.runtime.metrics.evaluation import evaluate
+from edgetrain.models.runtime.metrics.tallies import examples_of, metrics_of
+from edgetrain.tasks.export.tables.graphs import export_trees
+from tests.helpers import boosting, linear
+
+KINDS = [("regression", 1), ("regression", 2), ("classification", 2), ("classification", 4), ("multilabel", 2)]
+
+
+def make_trees(kind="regression", labels=1, version=2, **more):
+    metrics = ("mean_absolute_error",) if kind == "regression" else ("accuracy",)
+    spec = boosting.make_spec(boosting.MIXED, kind, labels).model_copy(update={"metrics": metrics} | more)
+    return StandaloneProgram(add_learner(spec, Trees(depth=4, version=version)))
+
+
+def make_layer(kind="regression", labels=1, **more):
+    y = TensorSpec(name="y", shape=() if kind == "classification" else (labels,))
+    like = make_trees(kind, labels).spec
+    return linear.Program(linear.make_spec(10, labels, kind, y=(y,), loss=like.loss, metrics=like.metrics, **more))
+
+
+def draw(program, count, seed, *, is_odd=False):
+    """Return rows with gaps and categories. At an odd client, the size has the opposite effect."""
+    rng, spec = np.random.default_rng(seed), program.spec
+    size, age, gap = rng.random((3, count))
+    shop = rng.integers(8, size=count)
+    x = np.column_stack([size, np.where(gap < 0.2, 0.5, age), gap < 0.2, shop[:, None] == np.arange(7)])
+    level = (3 * (1 - size if is_odd else size) + x[:, 1] / 2 + shop % 2 / 2) / 4.01
+    numbers = level[:, None] * (1 + np.arange(len(spec.labels)))
+    y = {"classification": np.floor(level * len(spec.labels)), "multilabel": numbers > 0.6}.get(spec.kind)
+    y = numbers + rng.normal(0, 0.02, numbers.shape) if y is None else y
+    return Examples(np.float32(x), {"y": np.float32(y)})
+
+
+def train(program, examples):
+    first = program.learner.make_initial_model() if program.spec.is_standalone else {}
+    rounds = min(program.spec.learner.rounds, 14)
+    return train_alone(program, first, *examples, program.spec.client, rounds, seed=0, client="all")[0]
+
+
+def measure_error(program, weights, examples):
+    answers, labels = program.infer(weights, examples.x), examples.y["y"]
+    if program.spec.kind == "regression":
+        return mean_absolute_error(labels, answers)
+    return np.mean(labels != (answers > 0 if program.spec.kind == "multilabel" else answers.argmax(1)))
+
+
+@pytest.fixture(scope="module")
+def trees():
+    program = make_trees()
+    return program, train(program, draw(program, 800, 0))
+
+
+@pytest.mark.parametrize("make", [make_trees, make_layer])
+@pytest.mark.parametrize(("kind", "labels"), KINDS)
+@pytest.mark.parametrize("has_taken_part", [True, False])
+def test_a_client_that_differs_gets_a_better_model(make, kind, labels, has_taken_part):
+    program = make(kind, labels)
+    shared = train(program, draw(program, 800, 0))
+    own, held, new = (draw(program, count, count, is_odd=True) for count in (230, 30, 500))
+    made = make_personal_model(program, shared, own, held if has_taken_part else None, has_taken_part=has_taken_part)
+    assert (made.choice != "shared", made.reason) == (True, None)
+    assert measure_error(program, made.weights, new) < measure_error(program, shared, new) / 2
+    assert {name: one.dtype for name, one in made.weights.items()} == {name: one.dtype for name, one in shared.items()}
+    assert examples_of(made.tally()) == (30 if has_taken_part else 230)
+
+
+@pytest.mark.parametrize(("kind", "labels"), KINDS)
+@pytest.mark.parametrize("version", [1, 2])
+def test_personal_trees_answer_alike_in_litert_and_onnx(kind, labels, version):
+    program = make_trees(kind, labels, version)
+    shared = train(program, draw(program, 400, 0))
+    own, held, new = (draw(program, count, count, is_odd=True) for count in (100, 30, 200))
+    weights = make_personal_model(program, shared, own, held).weights
+    assert len(weights["roots"]) > len(shared["roots"])
+    frozen, wanted = program.learner.export(weights), program.infer(weights, new.x)
+    np.testing.assert_allclose(answers_of(frozen, new.x), wanted, atol=1e-4)
+    session = load_onnx_runtime().InferenceSession(export_trees(program.spec, weights, frozen))
+    np.testing.assert_allclose(session.run(None, {"input": new.x})[0], wanted, atol=1e-4)
+
+
+def test_a_layer_keeps_its_rescaling_and_its_single_logit():
+    class Rescaled(linear.Program):
+        def infer(self, weights, x):
+            return super().infer(weights, x) * 50 - 7
+
+    program = Rescaled(make_layer(settings=RescaledLinear(scale=50, offset=-7)).spec)
+    single = make_layer("classification", 2, outputs=1)
+    for one in (program, single):
+        shared = train(one, draw(one, 800, 0))
+        own, held, new = (draw(one, count, count, is_odd=True) for count in (150, 30, 500))
+        trainer = training.LocalTrainer(one, shared, None, one.spec.client, 0, "", None, float)
+        _, corrected, refitted = trainer.continue_shared(own).models
+        if one is program:
+            assert max(measure_error(one, model, new) for model in (corrected, refitted)) < 0.02
+        else:
+            assert np.mean((one.infer(refitted, new.x)[:, 0] > 0) == new.y["y"]) > 0.9
+        assert make_personal_model(one, shared, own, held).choice != "shared"
+
+
+def test_it_is_deterministic_and_leaves_the_shared_weights_unchanged(trees):
+    program, shared = trees
+    before = boosting.join_bytes(shared)
+    own, held = (draw(program, count, count, is_odd=True) for count in (100, 30))
+    one, other = (make_personal_model(program, shared, own, held, seed=3, client="a").weights for _ in range(2))
+    assert boosting.join_bytes(one) == boosting.join_bytes(other) != before == boosting.join_bytes(shared)
+
+
+@pytest.mark.parametrize(
+    ("own", "held", "options", "reason"),
+    [
+        (100, 0, {}, "no_held_out_examples"),
+        (9, 30, {}, "too_few_examples"),
+        (100, 4, {}, "too_few_examples"),
+        (0, 0, {"has_taken_part": False}, "too_few_examples"),
+        (100, 30, {"until": 5, "clock": lambda: 6}, "out_of_time"),
+    ],
+)
+def test_the_shared_model_is_kept_with_a_reason(trees, own, held, options, reason):
+    program, shared = trees
+    parts = (draw(program, count, 1, is_odd=True) for count in (own, held))
+    made = make_personal_model(program, shared, *parts, **options)
+    assert (made.choice, made.reason, examples_of(made.tally())) == ("shared", reason, held)
+    assert boosting.join_bytes(made.weights) == boosting.join_bytes(shared)
+
+
+def test_only_held_out_examples_judge(trees):
+    program, shared = trees
+    own, held = draw(program, 100, 1, is_odd=True), draw(program, 30, 2)
+    made = make_personal_model(program, shared, own, held)
+    assert (made.choice, made.reason) == ("shared", "no_clear_gain")
+    assert made.measure() == pytest.approx(evaluate(program, shared, *held), rel=1e-4)
+
+
+def test_the_figure_is_that_of_choices_without_each_example_and_adds_up(trees):
+    program, shared = trees
+    own, held = draw(program, 100, 1, is_odd=True), draw(program, 30, 2, is_odd=True)
+    held.y["y"][:15] = draw(program, 30, 2).y["y"][:15]
+    made, errors = make_personal_model(program, shared, own, held), 0
+    assert sorted(np.concatenate([fold.rows for fold in made.folds])) == [*range(30)]
+    for rows, _ in made.folds:
+        without = make_personal_model(program, shared, own, held.select(np.setdiff1d(np.arange(30), rows)))
+        errors += len(rows) * measure_error(program, without.weights, held.select(rows))
+    assert errors / 30 != pytest.approx(measure_error(program, made.weights, held), rel=1e-3)
+    halves = made.tally(np.arange(11)) + made.tally(np.arange(11, 30))
+    assert metrics_of(program.spec, halves)["mean_absolute_error"] == pytest.approx(errors / 30, rel=1e-4)
+
+
+def test_training_alone_wins_if_it_is_clearly_best_and_is_not_repeated(trees, monkeypatch):
+    program, shared = trees
+    monkeypatch.setattr(training, "MIN_EXAMPLES_FOR_TREES", 20)
+    own, held = (draw(program, count, count, is_odd=True) for count in (20, 60))
+    assert make_personal_model(program, shared, own, held).alone is not None
+    expert = train(program, draw(program, 2000, 5, is_odd=True))
+    monkeypatch.setattr(training, "train_alone", None)
+    made = make_personal_model(program, shared, own, held, alone=expert)
+    assert (made.choice, made.weights is expert) == ("alone", True)
+
+
+def test_a_class_that_a_new_device_lacks_stays_possible():
+    program = make_trees("classification", 4)
+    shared = train(program, draw(program, 800, 0))
+    own = draw(program, 100, 1, is_odd=True)
+    made = make_personal_model(program, shared, own.select(own.y["y"] < 3), has_taken_part=False)
+    logits = program.infer(made.weights, own.x)
+    assert made.choice == "continued"
+    assert (logits.max(1) - logits[:, 3]).max() < 20
+
+
+def test_a_client_without_the_rare_class_does_not_unlearn_it():
+    program = make_trees("classification", 2, thresholds=(0.9, 0.1))
+
+    def draw_rare(count, seed):
+        x, _ = draw(program, count, seed)
+        return Examples(x, {"y": np.float32(x[:, 0] > 0.9)})
+
+    shared, new = train(program, draw_rare(1500, 0)), draw_rare(1000, 3)
+    own, held = (one.select(one.y["y"] == 0) for one in (draw_rare(200, 1), draw_rare(30, 2)))
+    logits = program.infer(make_personal_model(program, shared, own, held).weights, new.x)
+    assert balanced_accuracy_score(new.y["y"], logits[:, 1] - logits[:, 0] > np.log(1 / 9)) > 0.9
+
+
+@pytest.mark.parametrize("make", [make_trees, make_layer])
+def test_constant_examples_and_those_without_weight_do_no_harm(make):
+    program = make(weighted=True)
+    shared = train(program, draw(program, 400, 0))
+    x, y = draw(program, 1, 1).select(np.zeros(30, int))
+    same = Examples(x, {"y": y["y"] + 5})
+    made = make_personal_model(program, shared, same, same)
+    assert measure_error(program, made.weights, same) < 0.01
+    weightless = Examples(x, {**same.y, SAMPLE_WEIGHT: np.zeros(30, np.float32)})
+    assert make_personal_model(program, shared, weightless, same).reason == "too_few_examples"
+
+
+def test_detectors_and_wrong_labels_are_refused(trees):
+    program, shared = trees
+    own = draw(program, 30, 1)
+    with pytest.raises(DataInvalid, match="holds nan"):
+        make_personal_model(program, shared, own, Examples(own.x, {"y": own.y["y"] * np.nan}))
+    detector = linear.Program(program.spec.model_copy(update={"kind": "detection"}))
+    with pytest.raises(UsageError, match="is a detector"):
+        make_personal_model(detector, shared, own, own)
+
+
+@pytest.mark.parametrize(("ahead", "apart"), [(0, 4), (6, 3)])
+def test_a_log_is_tested_on_later_stretches_that_overlap_no_training(trees, ahead, apart):
+    kind = Windows(channels=("a",), rate=1, length=8, hop=2, ahead=ahead)
+    spec = trees[0].spec.model_copy(update={"preprocessing": {INPUT_KIND: kind.to_json()}})
+    splits = split_examples(spec, draw(trees[0], 100, 0))
+    assert np.concatenate([one.tested for one in splits]).tolist() == [*range(40, 100)]
+    assert [one.tested.min() - one.trained.max() for one in splits] == [apart] * 3
+
+
+def test_no_copy_of_a_tested_sound_trains(trees):
+    spec = trees[0].spec.model_copy(update={"preprocessing": {INPUT_KIND: Sound(copies=2).to_json()}})
+    splits = split_examples(spec, draw(trees[0], 60, 0))
+    assert sorted(np.concatenate([one.tested for one in splits])) == [*range(0, 60, 3)]
+    assert not any(np.isin(one.trained // 3, one.tested // 3).any() for one in splits)
