@@ -7,6 +7,35 @@ DYNAMO_RUNS: Final = "RUNS"
 DYNAMO_PRIVACY: Final = "PRIVACY"
 DYNAMO_SEAL: Final = "SEAL"
 DYNAMO_VERSION: Final = "VERSION#"
+#: The partition of the index of runs, and its row which says that the runs of earlier versions have been added.
+DYNAMO_RUN_INDEX: Final = "RUN-INDEX"
+DYNAMO_EARLIER_RUNS: Final = "EARLIER"
+DYNAMO_RUN_TIME: Final = "TIME#"
+
+
+def dynamo_run_place(run_id: str) -> str:
+    """Return the sort key of a run's number and comparisons in the index."""
+    return f"ID#{run_id}"
+
+
+def dynamo_run_numbers(task: str) -> str:
+    """Return the beginning of the sort keys of a task's runs in the index."""
+    return f"NUMBER#{task}#"
+
+
+def dynamo_run_number(task: str, number: int) -> str:
+    """Return the sort key of one of a task's runs in the index. The highest number comes first."""
+    return f"{dynamo_run_numbers(task)}{10**9 - number:09d}"
+
+
+def dynamo_run_time(seconds: float, run_id: str) -> str:
+    """Return the sort key of a run among those of all tasks in the index. The newest comes first."""
+    return f"{DYNAMO_RUN_TIME}{10**14 - round(seconds * 1000):015d}#{run_id}"
+
+
+def dynamo_run_count(task: str | None) -> str:
+    """Return the sort key of the number of a task's runs in the index; without a task, the beginning of all such keys."""
+    return "COUNT#" if task is None else f"COUNT#{task}#"
 
 
 def dynamo_round(run_id: str, round_number: int) -> str:
@@ -196,6 +225,11 @@ def dynamo_newest_code(name: str, *, is_site: bool) -> str:
 
 def dynamo_report(device: str, task: str) -> str:
     return f"{device}#{task}"
+
+
+def dynamo_device_states(device: str) -> str:
+    """Return the partition of the changes of a device's version and health, newest first."""
+    return f"DEVICE-STATES#{device}"
 
 
 def dynamo_failures(task: str, sequence: int | str) -> str:

@@ -117,6 +117,9 @@ STATES: Final[dict[str, StateSpec]] = {
             ),
             state_table=(
                 RUN_ROWS,
+                # It numbers the run, and once those that earlier versions stored.
+                Rows(actions=("GetItem", "PutItem", "Query"), partitions=(row_keys.DYNAMO_RUN_INDEX,)),
+                Rows(actions=("Query",), partitions=(row_keys.DYNAMO_RUNS,)),
                 Rows(actions=("GetItem",), partitions=(BUDGETS, row_keys.DYNAMO_ROLLOUTS)),
                 READS_SITES,
                 *READS_TASK_DEVICES,

@@ -15,6 +15,7 @@ from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.task_data import import_data
 from edgetrain.sdk.doctor.findings import Finding, fail, ok, warn
 from edgetrain.sdk.tasks.programs import upload_program
+from edgetrain.server.state.run_index import StoredRunIndex
 from edgetrain.storage.base import read_record
 from edgetrain.storage.executions import Execution
 from edgetrain.storage.rows import TableRows
@@ -86,6 +87,7 @@ def delete_round(federation: Federation, rows: TableRows, name: str) -> None:
     execution = _await_end(federation, name)
     if execution is not None and execution.status == "RUNNING":
         federation.executions.stop(execution.arn, "the check has ended")
+    StoredRunIndex(rows, federation.state_table.runs).remove_only_run(name)
     rows.delete(row_keys.DYNAMO_RUNS, name)
     clients = [row_keys.dynamo_client(name, format_client_id(number)) for number in range(CLIENTS)]
     for partition in (*clients, row_keys.dynamo_round(name, 1), row_keys.dynamo_model(name)):

@@ -120,6 +120,11 @@ def read_query(request: Request, kind: type[Message]) -> Message:
         raise _wrong(f"{name} is {found}: expected {_described(name, properties_of(kind)[name])}") from error
 
 
+def refuse_next(last: str) -> RequestRefused:
+    """Return the error for a value of `next` that no page has given."""
+    return _wrong(f"next is {shown(last)}: expected the value of next from a previous page")
+
+
 def page_after(items: Mapping[str, Item], last: str | None, size: int) -> tuple[list[Item], str | None]:
     """Return the page of items that follows the id `last`, and the value of `next` for the page after it.
 
@@ -129,7 +134,7 @@ def page_after(items: Mapping[str, Item], last: str | None, size: int) -> tuple[
     ids = list(items)
     if last is not None:
         if last not in items:
-            raise _wrong(f"next is {shown(last)}: expected the value of next from a previous page")
+            raise refuse_next(last)
         ids = ids[ids.index(last) + 1 :]
     return [items[one] for one in ids[:size]], ids[size - 1] if len(ids) > size else None
 

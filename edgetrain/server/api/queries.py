@@ -88,9 +88,11 @@ class RunsQuery(Contract):
         default="newest",
         description="The order. `rounds`: the most finished ones first. `result`: each task's best first",
     )
-    view: Literal["overview"] | None = Field(
+    view: Literal["overview", "nested", "brief"] | None = Field(
         default=None,
-        description=f"Look only at the newest runs and at {limits.OVERVIEW_RUNS:,} others, which is quick with any history",
+        description="`nested`: comparisons come in `comparisons` with the run that caused them, a `search` for a number finds "
+        "the runs with that number, and the newest runs are quick with any history. `brief`: without strategies, results and "
+        f"privacy. `overview`: look only at the newest runs and at {limits.OVERVIEW_RUNS:,} others",
     )
     next: Identifier | None = Field(default=None, description=NEXT)
 
@@ -98,6 +100,7 @@ class RunsQuery(Contract):
 class ModelsQuery(Contract):
     """`GET /models`."""
 
+    task: Identifier | None = Field(default=None, description="Only this task")
     view: Literal["overview"] | None = Field(
         default=None,
         description="List no version's files, which is quicker. `versions` then counts earlier deleted ones, too",
@@ -107,6 +110,7 @@ class ModelsQuery(Contract):
 class OptionsQuery(Contract):
     """`GET /plans/options`."""
 
+    task: Identifier | None = Field(default=None, description="List only this task")
     like: Identifier | None = Field(default=None, description="A run whose settings a new one should have")
     data: Identifier | None = Field(default=None, description="A task whose imported data to describe (operators)")
     next: Identifier | None = Field(default=None, description=f"With `data`. {NEXT}")
@@ -115,6 +119,7 @@ class OptionsQuery(Contract):
 class TrainingsQuery(Contract):
     """`GET /trainings`."""
 
+    task: Identifier | None = Field(default=None, description="Only trainings of this task")
     id: Identifier | None = Field(default=None, description="Only this training, with the metrics of its epochs")
     next: Identifier | None = Field(default=None, description=NEXT)
 
@@ -152,6 +157,9 @@ class DevicesQuery(FleetQuery):
     task: str | None = Field(
         default=None, pattern=PART_OF_NAME, description="Only this task's devices, by id. A page may be empty"
     )
+    id: str | None = Field(
+        default=None, pattern=PART_OF_NAME, description="Only the device with this id, with its `history`"
+    )
 
 
 class FleetChangeQuery(Contract):
@@ -167,6 +175,14 @@ class ChangesQuery(Contract):
         default=limits.DEFAULT_CHANGES_PAGE, ge=1, le=limits.CHANGES_PAGE, description="Maximum number on a page"
     )
     next: str | None = Field(default=None, pattern=POSITION, description=NEXT)
+    device: str | None = Field(
+        default=None,
+        pattern=PART_OF_NAME,
+        description=f"Only changes of the device with this id, among the next {limits.SEARCHED_CHANGES:,}. A page may be empty",
+    )
+    fleet: str | None = Field(
+        default=None, pattern=PART_OF_NAME, description="Only, or also, changes of this whole fleet"
+    )
 
 
 class WorkQuery(Availability):

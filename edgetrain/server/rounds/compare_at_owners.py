@@ -1,20 +1,15 @@
 """Judge the version of a run with `promote` on its devices or at its sites, as a schedule does."""
 
-import hashlib
-from typing import Final
+from functools import partial
 
-from edgetrain.contracts import Manifest, ReportedRound, RunRecord
+from edgetrain.contracts import Manifest, RunRecord
 from edgetrain.contracts.metrics import main_metric
 from edgetrain.models.evaluation.comparison import Decision, decide_promotion
 from edgetrain.server.comparison.evidence import read_live_terms
 from edgetrain.server.comparison.judging import decide_unmeasured, judge_pair
-from edgetrain.server.comparison.measuring import Evaluation, VersionPair, measure_pair, read_result
+from edgetrain.server.comparison.measuring import Evaluation, find_finished_result, measure_pair, pair_versions
 from edgetrain.server.rounds.shared import RoundStores
-from edgetrain.server.state.run_history import find_row
 from edgetrain.server.validation.places import explain_missing_place
-
-#: Of a run's id in those of its evaluations, which leaves room for a hash and their suffixes.
-RUN_CHARACTERS: Final = 48
 
 
 def compare_at_owners(
@@ -27,16 +22,8 @@ def compare_at_owners(
     if live is None:
         return _decide_first(run, new)
     place = None if run.compared_at == "nowhere" else run.compared_at
-    digest = hashlib.sha256(f"{run.run_id} {new.version} {live.version}".encode()).hexdigest()
-    pair = VersionPair(run, new, live.version, place, f"{run.run_id[:RUN_CHARACTERS]}-{digest[:8]}")
-
-    def find_result(evaluation: Evaluation) -> ReportedRound | None:
-        row = find_row(stores.state_table, evaluation.run_id)
-        if row is None or row.status != "SUCCEEDED":
-            return None
-        return read_result(stores, evaluation.run_id)
-
-    results = measure_pair(stores, pair, find_result)
+    pair = pair_versions(run, new, live.version, place)
+    results = measure_pair(stores, pair, partial(find_finished_result, stores))
     if isinstance(results, Evaluation):
         if not has_failed:
             return results

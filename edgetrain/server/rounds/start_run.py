@@ -66,7 +66,9 @@ def start_run(stores: RoundStores, request: StartRunRequest, *, clock: Clock = t
     given = check_resumable(record, request.input)
     check_example_epsilon(record, given.rounds)
     _put_initial_model(stores, record, initial)
+    stores.state_table.run_index.add_earlier()
     row = stores.state_table.create_run(first_row(record))
+    stores.state_table.run_index.add(row)
     if not _is_complete(row, given.rounds):
         check_not_deleted(stores, record, row.rounds_done + 1)
         check_patience_left(stores.runs, record, row)

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 
 from edgetrain.contracts import PrivacyBudget, Receipt, Refusal, RunRow
 from edgetrain.errors import RunNotFound, UpdateLate
+from edgetrain.server.state.run_index import RunIndex
 
 
 @dataclass
@@ -18,6 +19,11 @@ class MemoryStateTable:
     blocked: set[tuple[str, int, str]] = field(default_factory=set)
     versions: dict[str, list[str]] = field(default_factory=dict)
     budgets: dict[str, PrivacyBudget] = field(default_factory=dict)
+
+    @property
+    def run_index(self) -> RunIndex:
+        """See `StateTable`."""
+        return RunIndex(self.runs)
 
     def create_run(self, row: RunRow) -> RunRow:
         """See `StateTable`."""
@@ -39,6 +45,10 @@ class MemoryStateTable:
         first = set(sorted(self.run_rows)[:limit])
         rows = (row for row in self.run_rows.values() if row.run_id in first)
         return sorted(rows, key=lambda row: row.created_at, reverse=True)
+
+    def find_runs(self, run_ids: Iterable[str]) -> list[RunRow]:
+        """See `StateTable`."""
+        return [self.run_rows[run_id] for run_id in dict.fromkeys(run_ids) if run_id in self.run_rows]
 
     def put_receipt(self, receipt: Receipt) -> Receipt:
         """See `StateTable`."""

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Protocol
 from edgetrain.common import row_keys
 from edgetrain.contracts import PrivacyBudget, Receipt, Refusal, RunRow
 from edgetrain.errors import RunNotFound, UpdateLate
+from edgetrain.server.state.run_index import RunIndex, StoredRunIndex
 from edgetrain.storage.rows import ABSENT, TableRows, row_key
 
 if TYPE_CHECKING:
@@ -16,6 +17,11 @@ if TYPE_CHECKING:
 
 class StateTable(Protocol):
     """The state table as the steps of a round use it. Reads are strongly consistent."""
+
+    @property
+    def run_index(self) -> RunIndex:
+        """The runs' numbers, and their order."""
+        ...
 
     def create_run(self, row: RunRow) -> RunRow:
         """Add a run's row unless there is one; return the stored row."""
@@ -38,6 +44,10 @@ class StateTable(Protocol):
 
     def runs(self, limit: int | None = None) -> list[RunRow]:
         """Return all runs, or the first `limit` by id, newest first."""
+        ...
+
+    def find_runs(self, run_ids: Iterable[str]) -> list[RunRow]:
+        """Return the rows of those of these runs that exist, in order."""
         ...
 
     def put_receipt(self, receipt: Receipt) -> Receipt:
@@ -100,6 +110,7 @@ class DynamoStateTable:
     def __init__(self, client: "DynamoDBClient", table: str, *, sleep: Callable[[float], None] = time.sleep) -> None:
         self._client, self._table = client, table
         self._rows = TableRows(client, table, sleep=sleep)
+        self.run_index = StoredRunIndex(self._rows, self.runs)
 
     # --- runs
 
@@ -119,6 +130,10 @@ class DynamoStateTable:
         """See `StateTable`."""
         rows = islice(self._rows.all(row_keys.DYNAMO_RUNS, RunRow), limit)
         return sorted(rows, key=lambda row: (row.created_at, row.run_id), reverse=True)
+
+    def find_runs(self, run_ids: Iterable[str]) -> list[RunRow]:
+        """See `StateTable`."""
+        return self._rows.get_many([(row_keys.DYNAMO_RUNS, run_id) for run_id in dict.fromkeys(run_ids)], RunRow)
 
     # --- rounds
 

@@ -333,6 +333,20 @@ export const RolloutDocument = record({
 });
 export type RolloutDocument = Read<typeof RolloutDocument>;
 
+export const RunResult = record({
+  shown: ShownMetric,
+  value: number,
+});
+export type RunResult = Read<typeof RunResult>;
+
+export const VersionSummary = record({
+  version: number,
+  created_at: anyText,
+  result: optional(RunResult),
+  warning: optional(anyText),
+});
+export type VersionSummary = Read<typeof VersionSummary>;
+
 export const ModelEntry = record({
   task: anyText,
   versions: number,
@@ -340,6 +354,7 @@ export const ModelEntry = record({
   is_detector: flag,
   endpoint: optional(ServedVersion),
   rollout: optional(RolloutDocument),
+  summaries: orElse(listOf(VersionSummary), []),
 });
 export type ModelEntry = Read<typeof ModelEntry>;
 
@@ -348,6 +363,14 @@ export const ModelList = record({
   can_roll_out: flag,
 });
 export type ModelList = Read<typeof ModelList>;
+
+export const ComparisonStep = record({
+  comparison: Comparison,
+  place: optional(oneOf("cloud", "devices", "sites", "files")),
+  run: optional(fields),
+  obstacle: optional(anyText),
+});
+export type ComparisonStep = Read<typeof ComparisonStep>;
 
 export const PromotionEntry = record({
   id: anyText,
@@ -368,12 +391,6 @@ export const RunPrivacy = record({
 });
 export type RunPrivacy = Read<typeof RunPrivacy>;
 
-export const RunResult = record({
-  shown: ShownMetric,
-  value: number,
-});
-export type RunResult = Read<typeof RunResult>;
-
 export const RunPromotion = record({
   is_promoted: flag,
   why: anyText,
@@ -388,6 +405,9 @@ export type RunPromotion = Read<typeof RunPromotion>;
 export const RunEntry = record({
   run_id: anyText,
   task: anyText,
+  number: optional(number),
+  caused_by: optional(anyText),
+  measured_version: optional(number),
   status: oneOf("RUNNING", "SUCCEEDED", "FAILED", "ABORTED", "TIMED_OUT"),
   rounds_done: number,
   rounds: number,
@@ -417,6 +437,7 @@ export const RunList = record({
   next: optional(anyText),
   total: orElse(number, 0),
   is_complete: orElse(flag, true),
+  comparisons: orElse(listOf(RunEntry), []),
   differences: orElse(listOf(Difference), []),
 });
 export type RunList = Read<typeof RunList>;
@@ -675,6 +696,7 @@ export type PlanOptions = Read<typeof PlanOptions>;
 export const TrainingEntry = record({
   training_id: anyText,
   task: anyText,
+  number: number,
   status: oneOf("RUNNING", "PROMOTED", "REJECTED", "FAILED", "ABORTED", "TIMED_OUT", "UNFINISHED"),
   started_at: anyText,
   deleted_at: optional(anyText),
@@ -736,8 +758,33 @@ export const DeviceTraining = record({
   refused: number,
   reason: optional(anyText),
   suspended_at: optional(anyText),
+  is_absent: orElse(flag, false),
 });
 export type DeviceTraining = Read<typeof DeviceTraining>;
+
+export const DeviceState = record({
+  at: anyText,
+  task: anyText,
+  version: optional(number),
+  health: oneOf("healthy", "waiting", "silent", "unhealthy", "revoked"),
+  causes: listOf(anyText),
+});
+export type DeviceState = Read<typeof DeviceState>;
+
+export const DeviceRun = record({
+  counted: orElse(number, 0),
+  refused: orElse(number, 0),
+  at: anyText,
+  task: anyText,
+  run_id: anyText,
+});
+export type DeviceRun = Read<typeof DeviceRun>;
+
+export const DeviceHistory = record({
+  states: listOf(DeviceState),
+  runs: listOf(DeviceRun),
+});
+export type DeviceHistory = Read<typeof DeviceHistory>;
 
 export const DeviceEntry = record({
   device: anyText,
@@ -751,6 +798,7 @@ export const DeviceEntry = record({
   software: optional(anyText),
   models: listOf(DeviceModelEntry),
   training: listOf(DeviceTraining),
+  history: optional(DeviceHistory),
 });
 export type DeviceEntry = Read<typeof DeviceEntry>;
 
@@ -888,6 +936,7 @@ export const TaskSchedule = record({
   asked_at: optional(anyText),
   is_removed: orElse(flag, false),
   is_paused: orElse(flag, false),
+  is_paused_by_operator: orElse(flag, false),
   paused_at: optional(anyText),
   pause_reason: optional(anyText),
   paused_by_rollout: optional(number),
@@ -979,6 +1028,17 @@ export const Monitoring = record({
   evaluations: listOf(EvaluationPoint),
 });
 export type Monitoring = Read<typeof Monitoring>;
+
+export const StoredSchedule = record({
+  entry: ScheduleEntry,
+  notes: listOf(anyText),
+});
+export type StoredSchedule = Read<typeof StoredSchedule>;
+
+export const ScheduleStages = record({
+  stages: optional(StagePlan),
+});
+export type ScheduleStages = Read<typeof ScheduleStages>;
 
 export const Change = record({
   id: anyText,

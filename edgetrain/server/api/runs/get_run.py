@@ -20,7 +20,7 @@ def get_run(runs: Runs, rounds: WatchedRounds, request: Request) -> Response:
     row, done, admin = state.row, measured_rounds(state.row), is_admin(request)
     finished = rounds.finished(row.run_id, range(after + 1, min(after + limits.ROUNDS_PAGE, done) + 1), admin=admin)
     last = after + len(finished)
-    entry = rounds.described(runs.entry(state, admin=admin), done, admin=admin)
+    entry = rounds.described(runs.entry(state, runs.find_number(row), admin=admin), done, admin=admin)
     reply = WatchedRun(
         run=entry.model_copy(update={"has_diverged": admin and rounds.has_diverged(state)}),
         rounds=tuple(round_ for round_ in finished if round_ is not None),

@@ -2,16 +2,16 @@
 
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from functools import partial
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from edgetrain import limits
 from edgetrain.contracts import CUSTOM_STRATEGY, STRATEGY_DEFAULTS, RowResult, RunRow, metric_of
 from edgetrain.contracts.executions import Status
+from edgetrain.errors import RunNotFound
 from edgetrain.server.api.callers import is_admin
-from edgetrain.server.api.http import Request, Response, fresh, page_after, read_query
+from edgetrain.server.api.http import Request, Response, fresh, page_after, read_query, refuse_next
 from edgetrain.server.api.queries import RunsQuery
-from edgetrain.server.api.runs.messages import RunList
+from edgetrain.server.api.runs.messages import RunEntry, RunList
 from edgetrain.server.api.runs.status import Runs, measured_rounds
 from edgetrain.server.api.runs.watched_rounds import AT_ONCE, WatchedRounds
 
@@ -27,41 +27,86 @@ STATUS_WORDS: Final[Mapping[str, tuple[Status, ...]]] = {
 }
 
 
-def list_runs(runs: Runs, rounds: WatchedRounds, request: Request) -> Response:
-    """Return one page of the runs that the query selects.
+class _Page(NamedTuple):
+    """The rows of one page, with the fields of `RunList` that describe all pages."""
 
-    The state table sorts rows by id and not by time, so all rows are read and sorted here: a thousand runs are half a megabyte, one
-    request. The rows have what the search and the order need. All else is looked up only for the runs on the page.
+    rows: list[RunRow]
+    next: str | None
+    total: int
+    is_complete: bool = True
+
+
+def list_runs(runs: Runs, rounds: WatchedRounds, request: Request) -> Response:
+    """Return one page of the runs that the query selects. Their records are read only for the runs on the page.
 
     Raises:
         RequestRefused: a parameter is wrong.
     """
-    query, admin = read_query(request, RunsQuery), is_admin(request)
-    stored = runs.rows() if query.view is None else runs.list_recent_rows()
-    rows, is_searched = _found(runs, rounds, [row for row in stored if _is_selected(row, query)], query.search)
-    results = rounds.results(rows) if query.sort == "result" else {}
-    rows.sort(key=_order(query.sort, results))
-    page, following = page_after({row.run_id: row for row in rows}, query.next, limits.RUNS_PAGE)
-    states = [runs.settled(row) for row in page]
-    entries = [runs.entry(state, admin=admin) for state in states]
+    query = read_query(request, RunsQuery)
+    admin = is_admin(request)
+    is_nested = query.view == "nested"
+    is_in_index = is_nested and query.sort == "newest" and query.search is None and query.ids is None
+    page = _read_page(runs, query) if is_in_index else _search_rows(runs, rounds, query)
+    places = runs.index.find_places(row.run_id for row in page.rows)
+
+    def describe(row: RunRow) -> RunEntry:
+        state = runs.settled(row)
+        entry = runs.entry(state, places.get(row.run_id), admin=admin)
+        return entry if query.view == "brief" else rounds.described(entry, measured_rounds(state.row), admin=admin)
+
+    caused = [run_id for place in places.values() for run_id in place.comparisons] if is_nested else []
+    if caused:
+        places |= runs.index.find_places(caused)
     with ThreadPoolExecutor(AT_ONCE) as pool:
-        described = tuple(
-            pool.map(partial(rounds.described, admin=admin), entries, (measured_rounds(state.row) for state in states))
-        )
-    recorded = [entry.run_id for entry in described if entry.strategy is not None]
+        entries = tuple(pool.map(describe, page.rows))
+        comparisons = tuple(pool.map(describe, runs.find_rows(caused)))
+    recorded = [entry.run_id for entry in entries if entry.strategy is not None]
+    has_differences = query.ids is not None and query.view not in ("nested", "brief")
     return fresh(
         RunList(
-            runs=described,
-            next=following,
-            total=len(rows),
-            is_complete=is_searched and (query.sort != "result" or len(results) == len(rows)),
-            differences=() if query.ids is None else rounds.differences(recorded, admin=admin),
+            runs=entries,
+            next=page.next,
+            total=page.total,
+            is_complete=page.is_complete,
+            comparisons=comparisons,
+            differences=rounds.differences(recorded, admin=admin) if has_differences else (),
         )
     )
 
 
-def _is_selected(row: RunRow, query: RunsQuery) -> bool:
-    return query.task in (None, row.task) and (query.ids is None or row.run_id in query.ids.split(","))
+def _read_page(runs: Runs, query: RunsQuery) -> _Page:
+    """Read only the rows of one page of the index."""
+    try:
+        page = runs.index.page(query.task, after=query.next, limit=limits.RUNS_PAGE)
+    except RunNotFound as error:
+        raise refuse_next(str(query.next)) from error
+    return _Page(runs.find_rows(page.run_ids), page.run_ids[-1] if page.has_more else None, page.total)
+
+
+def _search_rows(runs: Runs, rounds: WatchedRounds, query: RunsQuery) -> _Page:
+    """Search and sort the rows here, because the state table has them by id. A thousand are half a megabyte, one request."""
+    rows = [row for row in _read_rows(runs, query) if query.task in (None, row.task)]
+    search = query.search
+    if query.view == "nested":
+        places = runs.index.find_places(row.run_id for row in rows)
+        caused = {run_id for place in places.values() for run_id in place.comparisons}
+        rows = [row for row in rows if row.run_id not in caused]
+        if search is not None and search.isdecimal():  # most ids contain every digit
+            numbered = {run_id for run_id, place in places.items() if place.number == int(search)}
+            rows = [row for row in rows if row.run_id in numbered or row.run_id == search]
+            search = None
+    rows, is_searched = _found(runs, rounds, rows, search)
+    results = rounds.results(rows) if query.sort == "result" else {}
+    rows.sort(key=_order(query.sort, results))
+    page, following = page_after({row.run_id: row for row in rows}, query.next, limits.RUNS_PAGE)
+    return _Page(page, following, len(rows), is_searched and (query.sort != "result" or len(results) == len(rows)))
+
+
+def _read_rows(runs: Runs, query: RunsQuery) -> list[RunRow]:
+    """Return the rows in which a query searches, newest first."""
+    if query.ids is not None:
+        return sorted(runs.find_rows(query.ids.split(",")), key=lambda row: (row.created_at, row.run_id), reverse=True)
+    return runs.list_recent_rows() if query.view == "overview" else runs.rows()
 
 
 def _found(runs: Runs, rounds: WatchedRounds, rows: list[RunRow], search: str | None) -> tuple[list[RunRow], bool]:

@@ -56,6 +56,13 @@ class RunEntry(Contract):
 
     run_id: Identifier
     task: Identifier
+    number: int | None = Field(
+        default=None,
+        description="Its number among the task's runs, which never changes. A comparison has that of the run that caused it. "
+        "Null while the run is being started, or if it was refused.",
+    )
+    caused_by: Identifier | None = optional("For a comparison: the run whose version it compares with the live one.")
+    measured_version: int | None = optional("The version that a run without rounds measures.")
     status: Status
     rounds_done: int = Field(ge=0, le=limits.MAX_ROUNDS)
     rounds: int = Field(ge=0, description="Requested number of rounds; 0 if it only measures a version.")
@@ -100,8 +107,12 @@ class RunList(Contract):
         default=True,
         description="False if there was no time to look at all runs for `search` or `sort=result`. Ask again for the others.",
     )
+    comparisons: tuple[RunEntry, ...] = Field(
+        default=(), description="With `view=nested`: the comparisons that these runs have caused, oldest first."
+    )
     differences: tuple[Difference, ...] = Field(
-        default=(), description="With `ids`. Only administrators get the names of sites and clients."
+        default=(),
+        description="With `ids`, except in the views `nested` and `brief`. Only administrators get the names of sites and clients.",
     )
 
 

@@ -6,7 +6,7 @@ from edgetrain import contracts, limits
 from edgetrain.common import key_patterns as patterns
 from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, Objects, Rows
-from edgetrain.common.shared_grants import READS_TASK_DEVICES
+from edgetrain.common.shared_grants import CHANGES_SCHEDULES, READS_TASK_DEVICES
 from edgetrain.server.api import queries, samples
 from edgetrain.server.api.routes.base import (
     CHANGES_NOTHING,
@@ -30,9 +30,17 @@ WATCHERS: Final = ("detect", "runs", "admin")
 #: The records of a round.
 RECORDS: Final = (patterns.COHORT, patterns.SEALED, patterns.CLOSED, patterns.EVALUATED, patterns.REPORTED)
 READS_RUN: Final = Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_RUNS,))
-LISTS_RUNS: Final = Rows(actions=("GetItem", "Query"), partitions=(row_keys.DYNAMO_RUNS,))
+LISTS_RUNS: Final = Rows(
+    actions=("GetItem", "BatchGetItem", "Query"), partitions=(row_keys.DYNAMO_RUNS, row_keys.DYNAMO_RUN_INDEX)
+)
+#: Until the index has the runs of earlier versions, a run's number is computed from all rows.
+READS_NUMBERS: Final = (
+    Rows(actions=("GetItem", "BatchGetItem"), partitions=(row_keys.DYNAMO_RUN_INDEX,)),
+    Rows(actions=("Query",), partitions=(row_keys.DYNAMO_RUNS,)),
+)
 
-# It reads what StartRun and ReservePrivacy check, the devices, and the records of recent rounds. It reads no example, and writes nothing.
+# It reads what StartRun and ReservePrivacy check, the devices, and the records of recent rounds. It reads no example.
+# It writes only schedules, which need the same checks, and the results of comparisons. It can neither start a run nor allow a roll-out.
 # It knows whether there is a mask keeper, but may not ask it: the records have the seeds of masks.
 PLAN_RUN: Final = Function(
     name="PlanRun",
@@ -47,7 +55,9 @@ PLAN_RUN: Final = Function(
                 patterns.SERVED,
                 patterns.DETECTORS,
                 patterns.ONNX_SPECS,
-            )
+                patterns.COMPARISONS,
+            ),
+            writes=(patterns.COMPARISONS,),
         ),
         runs=Objects(reads=(patterns.RUN, *RECORDS)),
         state_table=(
@@ -71,6 +81,7 @@ PLAN_RUN: Final = Function(
                 ),
             ),
             *READS_TASK_DEVICES,
+            *CHANGES_SCHEDULES,
         ),
     ),
     variables=(DATA, RUNS, MODELS, STATE_TABLE, "CLIENT_MEMORY_MB", "SERVER_MEMORY_MB", "MASK_KEEPER"),
@@ -137,6 +148,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
                     Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_RUNS, patterns.OPEN_ROUNDS)),
                     Rows(actions=("BatchGetItem",), partitions=(patterns.CLIENT_ROWS, patterns.SITE_WORK)),
                     Rows(actions=("Query",), partitions=(patterns.TICKETS,)),
+                    *READS_NUMBERS,
                 ),
             ),
             variables=(MACHINE, RUNS, STATE_TABLE),

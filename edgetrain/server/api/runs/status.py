@@ -1,7 +1,7 @@
 """Look up the status of runs and of their executions for the API."""
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Final
@@ -16,6 +16,7 @@ from edgetrain.server.api.http import shown
 from edgetrain.server.api.runs.messages import RunEntry
 from edgetrain.server.api.runs.reasons import reason_of
 from edgetrain.server.state.run_history import RunState, assume_execution, settled
+from edgetrain.server.state.run_numbers import RunPlace
 from edgetrain.server.state.starting import RunExecution, find_latest_execution, find_running_execution
 from edgetrain.server.state.state_table import StateTable
 from edgetrain.storage.executions import Execution, Executions
@@ -58,10 +59,23 @@ class Runs:
     ) -> None:
         self._state_table, self._executions, self._clock = state_table, executions, clock
         self._describe = KnownExecutions(executions.describe, clock).describe
+        self.index = state_table.run_index
+        self._numbered: dict[tuple[str, str], RunPlace] = {}
 
     def rows(self) -> list[RunRow]:
         """Return all rows, newest first."""
         return self._state_table.runs()
+
+    def find_rows(self, run_ids: Iterable[str]) -> list[RunRow]:
+        """Return the rows of those of these runs that exist, in order."""
+        return self._state_table.find_runs(run_ids)
+
+    def find_number(self, row: RunRow) -> RunPlace | None:
+        """Return a place with a run's number and cause. These never change, so callers who poll read them once."""
+        key = (row.run_id, row.created_at)
+        if key not in self._numbered and (place := self.index.find_places([row.run_id]).get(row.run_id)):
+            self._numbered[key] = place
+        return self._numbered.get(key)
 
     def list_recent_rows(self) -> list[RunRow]:
         """Return a bounded number of rows, newest first. The table has them by id, so Step Functions names the newest ones."""
@@ -116,7 +130,7 @@ class Runs:
         self._executions.stop(running, "stopped through the API")
         return "ABORTED"
 
-    def entry(self, state: RunState, *, admin: bool) -> RunEntry:
+    def entry(self, state: RunState, place: RunPlace | None, *, admin: bool) -> RunEntry:
         """Return the public view of a run. Only administrators get the names of clients, which its error and its promotion may have."""
         row, ended = state.row, state.status != "RUNNING"
         execution = self._describe(row.execution_arn) if ended else None
@@ -127,6 +141,8 @@ class Runs:
         return RunEntry(
             run_id=row.run_id,
             task=row.task,
+            number=None if place is None else place.number,
+            caused_by=None if place is None else place.caused_by,
             status=state.status,
             rounds_done=row.rounds_done,
             rounds=row.rounds,

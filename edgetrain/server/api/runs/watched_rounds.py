@@ -89,6 +89,7 @@ class WatchedRounds:
             update={
                 "error": redact_cause(record, entry.error) if admin else entry.error,
                 "strategy": record.method,
+                "measured_version": record.input.base_version if record.input.is_evaluation else None,
                 "is_masked": record.input.secure_aggregation,
                 "has_peers": isinstance(record.masks, PeerMasks),
                 "privacy": self._privacy(entry.run_id, entry.rounds_done),

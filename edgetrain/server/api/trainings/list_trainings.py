@@ -1,6 +1,7 @@
 """`GET /trainings`: list the central trainings in pages, newest first. Only administrators may."""
 
-from collections.abc import Callable
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import cache, partial
 
@@ -26,13 +27,13 @@ class Trainings:
         self._runs, self._record = runs, cache(self._read)
         self._describe = KnownExecutions(describe).describe
 
-    def records(self, only: str | None) -> dict[str, TrainingRecord]:
-        """Return the records by id, newest first: all, or `only` one."""
+    def list_records(self) -> list[TrainingRecord]:
+        """Return all records, newest first."""
         with ThreadPoolExecutor(AT_ONCE) as pool:
-            found = list(pool.map(self._record, (one for one in training_ids(self._runs) if only in (None, one))))
-        return {one.training_id: one for one in sorted(found, key=lambda one: one.created_at, reverse=True)}
+            found = list(pool.map(self._record, training_ids(self._runs)))
+        return sorted(found, key=lambda one: (one.created_at, one.training_id), reverse=True)
 
-    def entry(self, record: TrainingRecord, *, has_history: bool) -> TrainingEntry:
+    def entry(self, record: TrainingRecord, numbers: Mapping[str, int], *, has_history: bool) -> TrainingEntry:
         """Return a training with its score and its outcome, as far as it has them."""
         status, outcome = settled_training(self._runs, self._describe, record)
         scored = find_record(self._runs, keys.training_file(record.training_id, keys.SCORED_FILE), ScoredModel)
@@ -41,6 +42,7 @@ class Trainings:
         return TrainingEntry(
             training_id=record.training_id,
             task=record.task,
+            number=numbers[record.training_id],
             status=status,
             started_at=record.created_at,
             deleted_at=find_deletion_time(self._runs, record.training_id),
@@ -65,7 +67,24 @@ def list_trainings(trainings: Trainings, request: Request) -> Response:
     """
     check_admin(request)
     query = read_query(request, TrainingsQuery)
-    page, following = page_after(trainings.records(query.id), query.next, limits.RUNS_PAGE)
+    records = trainings.list_records()
+    selected = {
+        one.training_id: one
+        for one in records
+        if query.id in (None, one.training_id) and query.task in (None, one.task)
+    }
+    page, following = page_after(selected, query.next, limits.RUNS_PAGE)
+    describe = partial(trainings.entry, numbers=_number_trainings(records), has_history=query.id is not None)
     with ThreadPoolExecutor(AT_ONCE) as pool:
-        entries = tuple(pool.map(partial(trainings.entry, has_history=query.id is not None), page))
+        entries = tuple(pool.map(describe, page))
     return fresh(TrainingList(trainings=entries, next=following))
+
+
+def _number_trainings(newest_first: Sequence[TrainingRecord]) -> dict[str, int]:
+    """Return each training's number within its task. Pruning keeps the records, so it changes no number."""
+    numbers: dict[str, int] = {}
+    counts = Counter[str]()
+    for record in reversed(newest_first):
+        counts[record.task] += 1
+        numbers[record.training_id] = counts[record.task]
+    return numbers

@@ -16,6 +16,7 @@ class TrainingEntry(Contract):
 
     training_id: Identifier
     task: Identifier
+    number: int = Field(ge=1, description="Its number among the task's trainings, in the order of their start.")
     status: TrainingStatus = Field(
         description="`ABORTED`: it was stopped. `UNFINISHED`: it has no outcome, and AWS no longer knows its execution."
     )

@@ -266,6 +266,7 @@ def test_how_a_run_stands(api: Api) -> None:
     assert entry.model_dump() == {
         "run_id": "one",
         "task": "digits",
+        "number": 1,
         "status": "RUNNING",
         "rounds_done": 1,
         "rounds": 5,
@@ -666,3 +667,30 @@ def test_metrics_of_devices_come_with_their_number_and_without_their_names(api: 
         (None, {"kind": "device", "clients": 0, "examples": 0, "why": "nobody came"}),
     ]
     assert not any(name in found.model_dump_json() for name in ("porch", "roof"))
+
+
+def test_comparisons_are_nested_under_numbered_runs(api: Api) -> None:
+    for number in range(1, 23):
+        api.clock += 1
+        start(api, f"r{number + 70}")
+    start(api, "r92-0a1b2c3d-live", rounds=0, base_version=3)
+    first = listed(api, "?view=nested")
+    assert ([run.number for run in first.runs], first.total) == (list(range(22, 2, -1)), 22)
+    assert [(run.number, run.caused_by, run.measured_version) for run in first.comparisons] == [(22, "r92", 3)]
+    second = listed(api, f"?view=nested&next={first.next}")
+    assert ([run.number for run in second.runs], second.next, second.comparisons) == ([2, 1], None, ())
+    assert [run.run_id for run in listed(api, "?view=nested&search=7").runs] == ["r77"]
+    assert listed(api, "?view=nested&search=r92").comparisons == first.comparisons
+    assert listed(api, "?view=nested&sort=name").total == 22
+    assert listed(api, "?view=nested&task=another").total == 0
+    assert watched(api, "r92-0a1b2c3d-live").run == first.comparisons[0]
+    assert (listed(api).total, listed(api).comparisons) == (23, ())
+
+
+def test_brief_runs_need_no_record(api: Api) -> None:
+    for run_id in ("one", "two"):
+        start(api, run_id)
+    reads = list[str]()
+    api.federation.runs.get = lambda key, **_: reads.append(key)
+    found = listed(api, "?view=brief&ids=two,missing,one")
+    assert ([(run.run_id, run.number) for run in found.runs], reads) == ([("two", 2), ("one", 1)], [])

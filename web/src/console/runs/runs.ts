@@ -31,10 +31,20 @@ const STARTED = new Map<string, number>();
 export class Runs {
   constructor(private readonly api: Api) {}
 
-  /** Fetch a page of runs. `selection` has the query's `search` and `sort`; without them it has all runs, newest first. */
+  /** Fetch a page of runs. `selection` has the other parameters of the query; without them it has all runs, newest first. */
   page(next: string | null, selection = ""): Promise<Page> {
     const query = [selection, next === null ? "" : path`next=${next}`].filter(Boolean).join("&");
     return this.#request(query === "" ? "/runs" : `/runs?${query}`, responses.RunList);
+  }
+
+  /** Fetch the numbers and statuses of runs. */
+  async briefly(runs: readonly string[]): Promise<readonly Run[]> {
+    return (await this.#request(path`/runs?view=brief&ids=${runs.join(",")}`, responses.RunList)).runs;
+  }
+
+  /** Fetch the comparisons that a run has caused. */
+  async comparisons(run: string): Promise<readonly Run[]> {
+    return (await this.#request(path`/runs?view=nested&ids=${run}`, responses.RunList)).comparisons;
   }
 
   /** Fetch the settings in which runs differ. */

@@ -1,0 +1,185 @@
+"""The index of runs: their numbers, and their order by task and by time. Their own rows are sorted by id."""
+
+from collections.abc import Callable, Iterable
+from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime
+from typing import Final, NamedTuple
+
+from edgetrain.common import row_keys
+from edgetrain.common.row_keys import DYNAMO_RUN_INDEX as INDEX
+from edgetrain.contracts import Contract, RunRow
+from edgetrain.errors import RunNotFound
+from edgetrain.server.state.run_numbers import (
+    RunPlace,
+    add_comparison,
+    find_cause,
+    find_cause_beginning,
+    number_runs,
+    place_run,
+)
+from edgetrain.storage.rows import WRITES_AT_ONCE, TableRows
+
+#: A repeated StartRun looks among this many of its task's newest numbers for one that it has claimed already.
+RECENT_NUMBERS: Final = 100
+
+
+class RunPage(NamedTuple):
+    """Some runs without the comparisons, newest first, and the number of those on all pages."""
+
+    run_ids: list[str]
+    has_more: bool
+    total: int
+
+
+class RunIndex:
+    """An index that stores nothing, and is computed from all rows."""
+
+    def __init__(self, list_rows: Callable[[], list[RunRow]]) -> None:
+        self._list_rows = list_rows
+
+    def add_earlier(self) -> None:
+        """Add the runs that earlier versions stored. Call it before a new run's row is created."""
+
+    def add(self, row: RunRow) -> None:
+        """Give a run its place, unless it has one."""
+
+    def find_places(self, run_ids: Iterable[str]) -> dict[str, RunPlace]:
+        """Return the places of runs by id. One that is being started may have none yet."""
+        places = number_runs(self._list_rows())
+        return {run_id: places[run_id] for run_id in run_ids if run_id in places}
+
+    def page(self, task: str | None, *, after: str | None, limit: int) -> RunPage:
+        """Return the runs of a task, or of all tasks, that follow the run `after`.
+
+        Raises:
+            RunNotFound: the list has no run `after`.
+        """
+        places = reversed(number_runs(self._list_rows()).values())
+        run_ids = [place.run_id for place in places if _is_listed(place, task)]
+        if after is not None and after not in run_ids:
+            raise _not_listed(after)
+        start = 0 if after is None else run_ids.index(after) + 1
+        return RunPage(run_ids[start : start + limit], start + limit < len(run_ids), len(run_ids))
+
+
+class _Count(Contract):
+    """How many runs a task has; or how many runs of earlier versions were added to the index."""
+
+    runs: int
+
+
+class StoredRunIndex(RunIndex):
+    """The index in the state table. It is computed until the first start of a run has added those of earlier versions."""
+
+    def __init__(self, rows: TableRows, list_rows: Callable[[], list[RunRow]]) -> None:
+        super().__init__(list_rows)
+        self._rows = rows
+        self._was_complete = False
+
+    def add_earlier(self) -> None:
+        """See `RunIndex`. Callers that do this at the same time write the same rows."""
+        if self._is_complete():
+            return
+        places = number_runs(self._list_rows()).values()
+        if self._is_complete():  # another caller was quicker, so the rows may include new runs
+            return
+        counts = {place.task: place.number for place in places if place.caused_by is None}
+        entries: list[tuple[str, Contract]] = [(key, place) for place in places for key in _list_keys(place)]
+        entries += ((row_keys.dynamo_run_count(task), _Count(runs=count)) for task, count in counts.items())
+        with ThreadPoolExecutor(WRITES_AT_ONCE) as pool:
+            list(pool.map(lambda entry: self._rows.add(INDEX, *entry), entries))
+        self._rows.put(INDEX, row_keys.DYNAMO_EARLIER_RUNS, _Count(runs=len(places)))
+
+    def add(self, row: RunRow) -> None:
+        """See `RunIndex`. The row by id is written last, so that a retry completes an attempt that was interrupted."""
+        if self._find_place(row.run_id) is not None:
+            return
+        cause = self._find_cause(row)
+        if cause is None:
+            place = self._claim_number(row)
+            self._rows.put(INDEX, _key_by_time(place), place)
+            self._raise_count(place)
+        else:
+            place = place_run(row, cause.number, cause)
+            key = row_keys.dynamo_run_place(cause.run_id)
+            self._rows.change(INDEX, key, RunPlace, lambda stored: add_comparison(stored or cause, row.run_id))
+        self._rows.add(INDEX, row_keys.dynamo_run_place(row.run_id), place)
+
+    def remove_only_run(self, run_id: str) -> None:
+        """Remove a run whose task has no other, and is being deleted."""
+        if (place := self._find_place(run_id)) is not None:
+            for key in (row_keys.dynamo_run_count(place.task), *_list_keys(place)):
+                self._rows.delete(INDEX, key)
+
+    def find_places(self, run_ids: Iterable[str]) -> dict[str, RunPlace]:
+        """See `RunIndex`."""
+        if not self._is_complete():
+            return super().find_places(run_ids)
+        wanted = [(INDEX, row_keys.dynamo_run_place(run_id)) for run_id in dict.fromkeys(run_ids)]
+        return {place.run_id: place for place in self._rows.get_many(wanted, RunPlace)}
+
+    def page(self, task: str | None, *, after: str | None, limit: int) -> RunPage:
+        """See `RunIndex`."""
+        if not self._is_complete():
+            return super().page(task, after=after, limit=limit)
+        start = None
+        if after is not None:
+            last = self._find_place(after)
+            if last is None or not _is_listed(last, task):
+                raise _not_listed(after)
+            start = _key_by_time(last) if task is None else row_keys.dynamo_run_number(task, last.number)
+        prefix = row_keys.DYNAMO_RUN_TIME if task is None else row_keys.dynamo_run_numbers(task)
+        places, following = self._rows.page(INDEX, RunPlace, limit=limit, prefix=prefix, after=start)
+        counts = self._rows.all(INDEX, _Count, row_keys.dynamo_run_count(task))
+        return RunPage([place.run_id for place in places], following is not None, sum(count.runs for count in counts))
+
+    def _is_complete(self) -> bool:
+        if not self._was_complete:
+            self._was_complete = self._rows.get(INDEX, row_keys.DYNAMO_EARLIER_RUNS, _Count) is not None
+        return self._was_complete
+
+    def _find_place(self, run_id: str) -> RunPlace | None:
+        return self._rows.get(INDEX, row_keys.dynamo_run_place(run_id), RunPlace)
+
+    def _find_cause(self, row: RunRow) -> RunPlace | None:
+        if (beginning := find_cause_beginning(row)) is None:
+            return None
+        places = self._rows.all(INDEX, RunPlace, row_keys.dynamo_run_place(beginning))
+        return find_cause(row, {place.run_id: place for place in places})
+
+    def _claim_number(self, row: RunRow) -> RunPlace:
+        """Take the task's next number. Of two runs that start at the same time, one gets it, and the other tries again."""
+        prefix = row_keys.dynamo_run_numbers(row.task)
+        while True:
+            recent, _ = self._rows.page(INDEX, RunPlace, limit=RECENT_NUMBERS, prefix=prefix)
+            if (own := next((place for place in recent if place.run_id == row.run_id), None)) is not None:
+                return own
+            place = place_run(row, recent[0].number + 1 if recent else 1)
+            if self._rows.add(INDEX, row_keys.dynamo_run_number(row.task, place.number), place):
+                return place
+
+    def _raise_count(self, place: RunPlace) -> None:
+        def raise_count(stored: _Count | None) -> _Count:
+            return _Count(runs=max(place.number, 0 if stored is None else stored.runs))
+
+        self._rows.change(INDEX, row_keys.dynamo_run_count(place.task), _Count, raise_count)
+
+
+def _is_listed(place: RunPlace, task: str | None) -> bool:
+    return place.caused_by is None and task in (None, place.task)
+
+
+def _not_listed(run_id: str) -> RunNotFound:
+    return RunNotFound(f"the list has no run {run_id!r}")
+
+
+def _key_by_time(place: RunPlace) -> str:
+    return row_keys.dynamo_run_time(datetime.fromisoformat(place.created_at).timestamp(), place.run_id)
+
+
+def _list_keys(place: RunPlace) -> list[str]:
+    """Return the sort keys under which a run is stored, the one by id last. A comparison has only that one."""
+    by_id = row_keys.dynamo_run_place(place.run_id)
+    if place.caused_by is not None:
+        return [by_id]
+    return [row_keys.dynamo_run_number(place.task, place.number), _key_by_time(place), by_id]
