@@ -15,7 +15,12 @@ export const SMALL_TASK = "objects";
 /** Return the task with which a view of all models opens. The user's own tasks come before the pretrained detectors. */
 export function findDefaultTask(entries: readonly { readonly task: string }[]): string | undefined {
   const tasks = entries.map(({ task }) => task);
-  return tasks.find((task) => task !== COCO_TASK && task !== SMALL_TASK) ?? tasks[0];
+  return tasks.find((task) => !isPretrainedTask(task)) ?? tasks[0];
+}
+
+/** Return whether a task is one of the detectors that come with a deployment. */
+export function isPretrainedTask(task: string): boolean {
+  return task === COCO_TASK || task === SMALL_TASK;
 }
 
 const CHOSEN = "edgetrain.detector";

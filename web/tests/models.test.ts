@@ -25,6 +25,7 @@ const ROLLOUT: Rollout = {
   comparison: null,
 };
 const MODEL: Model = {
+  summaries: [],
   task: "objects",
   versions: 3,
   newest: 3,

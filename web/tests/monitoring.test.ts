@@ -8,7 +8,6 @@ import { explainPause } from "../src/console/models/schedules_view";
 import { parsePercents } from "../src/console/models/stages";
 import { stillServedWords } from "../src/console/models/words";
 import { formatDuration } from "../src/console/numbers";
-import { listSignals } from "../src/console/overview";
 import { Monitoring, type TaskSchedule } from "../src/console/responses";
 
 const NOON = new Date(2026, 2, 27, 12, 10).getTime();
@@ -49,18 +48,6 @@ test("plots places and test data apart, and leaves out what was not measured", (
     ["Distance on devices", true, 0, 0.4, undefined],
     ["Error at sites", false, 7, 5],
     ["Error on the test set", false, 7, undefined],
-  ]);
-});
-
-test("lists alarms first, each with the page that explains it", () => {
-  const common = { causes: null, task: "pumps", since: "2026-03-01T00:00:00Z", summary: "Why." };
-  const lines = listSignals([
-    { ...common, kind: "schedule", version: 0, is_alarming: false },
-    { ...common, kind: "endpoint", version: 3, is_alarming: true },
-  ]);
-  expect(lines).toEqual([
-    ["#models/pumps,v.3", "pumps version 3", expect.stringMatching(/^Alarm since .* Why\.$/)],
-    ["#models/pumps", "Schedule of pumps", expect.stringMatching(/^Since /)],
   ]);
 });
 

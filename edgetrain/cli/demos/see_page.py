@@ -3,12 +3,18 @@
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from edgetrain.common.whole_files import save_file
 
 if TYPE_CHECKING:
     from playwright.sync_api import Browser, Locator, Page
+
+#: A tab of the web app -> the entry of the navigation that has it.
+ENTRIES: Final = {
+    **dict.fromkeys(("Devices", "Sites"), "Clients"),
+    **dict.fromkeys(("Detection", "Handwriting", "Predict", "Feedback"), "Try"),
+}
 
 
 class SeePage:
@@ -79,8 +85,13 @@ class SeePage:
 
 
 def open_tab(page: "Page", name: str) -> None:
-    """Follow a link at the top of the page."""
-    page.get_by_role("navigation", name="Views").get_by_role("link", name=name).click()
+    """Follow a link of the navigation. If it is a tab below one of the entries, open that entry first."""
+    entries = page.get_by_role("navigation", name="Views")
+    entries.wait_for()
+    wanted = page.get_by_role("navigation").get_by_role("link", name=name, exact=True)
+    if wanted.count() == 0:
+        entries.get_by_role("link", name=ENTRIES[name]).click()
+    wanted.first.click()
 
 
 @contextmanager

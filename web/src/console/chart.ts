@@ -3,7 +3,7 @@
 import { shape } from "../page/charts";
 import { make } from "../page/elements";
 import { type Axis, buildTimeAxis, labelMarks, roundMarks, valueMarks } from "./axes";
-import { plain } from "./numbers";
+import { measured, plain } from "./numbers";
 import type { PlottedAnswers, Timeline } from "./responses";
 
 export interface Point {
@@ -16,7 +16,22 @@ export interface Point {
 export type Line = readonly Point[];
 
 /** A point at any place of an axis. */
-type Placed = Omit<Point, "round"> & { readonly at: number; readonly isAlarming?: boolean };
+interface Placed extends Omit<Point, "round"> {
+  readonly at: number;
+  readonly isAlarming?: boolean;
+  readonly isLive?: boolean;
+  /** The ends of a vertical line through the point. */
+  readonly interval?: readonly [low: number, high: number] | null;
+  /** A text above the point. */
+  readonly note?: string;
+}
+
+/** A version's result, with its confidence interval if that is known. */
+export interface VersionPoint {
+  readonly version: number;
+  readonly value: number;
+  readonly interval: readonly [low: number, high: number] | null;
+}
 
 /** A named line whose places are times in milliseconds. */
 export interface Series {
@@ -30,7 +45,10 @@ export const MAX_LINES = 8;
 const MAX_DOTS = 30;
 /** The characters that fit below a plot on a phone. */
 const MAX_AXIS_CHARACTERS = 28;
+/** The versions whose values fit next to each other on a phone. */
+const MAX_NOTES = 5;
 const RING = { class: "alarm", r: 6 };
+const LIVE_RING = { class: "live", r: 7 };
 
 /** Draw lines. The image is hidden from screen readers: a table or a text near it has to say the same. */
 export function chart(title: string, isShare: boolean, lines: readonly Line[], step = "round"): HTMLElement {
@@ -45,11 +63,55 @@ export function timeChart(title: string, isShare: boolean, series: readonly Seri
   const lines = series.map(({ points }) => points);
   const figure = drawLines(title, isShare, lines, buildTimeAxis(lines.flat().map(({ at }) => at)), true);
   const key = series.map(({ name, points }, index) => points.length > 0 && make("li", {}, sample(index), name));
-  const ring = shape("svg", { class: "sample", viewBox: "0 0 34 14", "aria-hidden": "true" });
-  ring.append(shape("circle", { ...RING, cx: 17, cy: 7 }));
   const hasAlarm = lines.flat().some(({ isAlarming }) => isAlarming);
-  figure.append(make("ul", { className: "key" }, ...key, hasAlarm && make("li", {}, ring, "alarm")));
+  figure.append(
+    make(
+      "ul",
+      { className: "key" },
+      ...key,
+      hasAlarm && make("li", {}, drawKey("circle", { ...RING, cx: 17, cy: 7 }), "alarm"),
+    ),
+  );
   return figure;
+}
+
+/** Draw the results of versions, oldest first, at equal distances. The `live` one has a ring. */
+export function versionsChart(
+  title: string,
+  isShare: boolean,
+  versions: readonly VersionPoint[],
+  live: number | null,
+): HTMLElement {
+  const points = versions.map(({ version, value, interval }, at): Placed => {
+    const isLive = version === live;
+    return {
+      at,
+      value,
+      interval,
+      isLive,
+      ...((isLive || versions.length <= MAX_NOTES) && { note: measured(value, isShare) }),
+    };
+  });
+  const names = versions.map(({ version }) => String(version));
+  const every = Math.ceil(names.join("  ").length / MAX_AXIS_CHARACTERS);
+  const marks = names.map((name, at) => [at, name] as const).filter(([at]) => (names.length - 1 - at) % every === 0);
+  const axis = { first: -0.5, last: versions.length - 0.5, marks, title: "version" };
+  const figure = drawLines(title, isShare, [points], axis, !isShare);
+  const ring = drawKey("circle", { ...LIVE_RING, cx: 17, cy: 7 });
+  const whisker = drawKey("line", { class: "interval", x1: 17, x2: 17, y1: 0, y2: 14 });
+  const key = [
+    points.some(({ isLive }) => isLive) && make("li", {}, ring, "live"),
+    points.some(({ interval }) => interval) && make("li", {}, whisker, "95\u00a0% confidence"),
+  ];
+  figure.append(make("ul", { className: "key", hidden: !key.some(Boolean) }, ...key));
+  return figure;
+}
+
+/** Draw one shape for the key of a chart. */
+function drawKey(kind: string, attributes: Record<string, string | number>): SVGElement {
+  const svg = shape("svg", { class: "sample", viewBox: "0 0 34 14", "aria-hidden": "true" });
+  svg.append(shape(kind, attributes));
+  return svg;
 }
 
 /** Draw one client's forecasts and their true values over time. */
@@ -75,7 +137,7 @@ function drawLines(
   axis: Axis,
   fromZero: boolean,
 ): HTMLElement {
-  const values = lines.flat().flatMap(({ value, band }) => [value, ...(band ?? [])]);
+  const values = lines.flat().flatMap(({ value, band, interval }) => [value, ...(band ?? interval ?? [])]);
   const marks = valueMarks(values, isShare, fromZero);
   const [low, high] = [marks[0] as number, marks.at(-1) as number];
   const x = (at: number) => ((100 * (at - axis.first)) / (axis.last - axis.first)).toFixed(2);
@@ -96,8 +158,25 @@ function drawLines(
     const dots = points.length <= MAX_DOTS && lines.length === 1 ? points : points.slice(-1);
     plot.append(
       stretched,
+      ...points.flatMap(({ at, interval }) =>
+        interval
+          ? [
+              shape("line", {
+                class: "interval",
+                x1: `${x(at)}%`,
+                x2: `${x(at)}%`,
+                y1: `${y(interval[0])}%`,
+                y2: `${y(interval[1])}%`,
+              }),
+            ]
+          : [],
+      ),
       ...dots.map((point) => circle(point, { class: `line-${index}`, r: 3.5 })),
       ...points.filter(({ isAlarming }) => isAlarming).map((point) => circle(point, RING)),
+      ...points.filter(({ isLive }) => isLive).map((point) => circle(point, LIVE_RING)),
+      ...points.flatMap(({ at, value, note }) =>
+        note ? [label(note, "note", { x: `${x(at)}%`, y: `${y(value)}%`, dy: -13 })] : [],
+      ),
     );
   }
   return frameChart(title, plot, labels, axis.marks.at(-1)?.[1] ?? "");

@@ -4,23 +4,24 @@ import "./console.css";
 import "./chart.css";
 import "./forms.css";
 import "./table.css";
+import "./tasks/tasks.css";
 import type { Link, PageName } from "../links";
 import { showPredict } from "../predict/predict";
 import { showChanges } from "./changes_view";
 import { showDevices } from "./fleet/devices_view";
 import { showSites } from "./fleet/sites_view";
-import { showOverview } from "./overview";
 import { showNewRun } from "./runs/new_run";
 import { showRuns } from "./runs/run_list";
 import { showRun } from "./runs/run_view";
 import { type Context, Screen } from "./screen";
+import { showHome } from "./tasks/home";
 import { showTask } from "./tasks/sections";
 import { showTraining, showTrainings } from "./trainings_view";
 
 type View = (screen: Screen, names: readonly string[]) => Promise<void>;
 
 const VIEWS: Partial<Record<PageName, View>> = {
-  overview: showOverview,
+  overview: showHome,
   runs: (screen, [id]) => (id === undefined ? showRuns(screen, []) : showRun(screen, id)),
   compare: showRuns,
   "new-run": (screen, [like]) => (screen.rights.runs ? showNewRun(screen, like ?? null) : showRuns(screen, [])),

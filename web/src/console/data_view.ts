@@ -5,7 +5,7 @@ import { type Child, make, setText } from "../page/elements";
 import { taskDevicesCard } from "./fleet/task_devices";
 import { paragraph } from "./models/verdict";
 import { ago, measured, moment, plain } from "./numbers";
-import { card, code, figures, hint, link, statusLine, taskPills, toolbar, withBar } from "./parts";
+import { card, code, figures, hint, link, statusLine, withBar } from "./parts";
 import { path, request } from "./readers";
 import { type DataClient, type DataCounts, PlanOptions, type StartableTask, type TaskData } from "./responses";
 import type { Screen } from "./screen";
@@ -16,36 +16,22 @@ const PRIVATE =
   "classes, so they are not shown.";
 const PRIVATE_CLASSES = "A run has protected single examples. Its epsilon does not cover counts by class.";
 
-export async function showData(screen: Screen, wanted: string | null): Promise<void> {
-  const fetchOptions = (query: string) => request(screen.api, `/plans/options${query}`, PlanOptions);
-  const findFirst = ({ tasks }: PlanOptions) => (tasks.find(({ clients }) => clients > 0) ?? tasks[0])?.task;
-  const name = wanted ?? findFirst(await fetchOptions(""));
-  const how = hint("To import data, use ", code("edgetrain data import"), ".");
-  if (name === undefined) {
-    screen.show(card("There are no tasks yet", how));
-    return;
-  }
-  const { tasks, data } = await fetchOptions(path`?data=${name}`);
-  const [task, pills] = [tasks.find((one) => one.task === name), taskPills("data", tasks, name)];
+export async function showData(screen: Screen, name: string): Promise<void> {
+  const fetchOptions = (query: string) =>
+    request(screen.api, path`/plans/options?task=${name}&data=${name}` + query, PlanOptions);
+  const [{ tasks, data }, devices] = await Promise.all([fetchOptions(""), taskDevicesCard(screen, name)]);
+  const task = tasks.find((one) => one.task === name);
   if (task === undefined) {
-    screen.show(pills, card(`There is no task ${name}`, how));
+    screen.show(devices, hint("No client can train this task, because it has no training program."));
     return;
   }
-  const about = toolbar(make("p", { className: "lead" }, task.title), link(linkTo("models", name), "Models", "button"));
-  const sites = task.sites.length > 0 && make("p", {}, `These sites keep their own data: ${task.sites.join(", ")}.`);
-  const devices = await taskDevicesCard(screen, name);
+  const sites = task.sites.length > 0 && sitesCard(task);
   if (data === null) {
-    const elsewhere =
-      sites || make("p", {}, "Devices are listed here when they report on this task, or ask for its work.");
-    screen.show(
-      pills,
-      about,
-      ...(devices === null ? [card("No data were imported", elsewhere, how)] : [sites, devices]),
-    );
+    screen.show(devices, sites, otherClientsCard(task));
     return;
   }
   const { counts } = data;
-  const fetchPage = async (next: string) => (await fetchOptions(path`?data=${name}&next=${next}`)).data;
+  const fetchPage = async (next: string) => (await fetchOptions(path`&next=${next}`)).data;
   const cards =
     counts === null
       ? [card("Clients", hint(data.is_private ? PRIVATE : "Its trainer counts the examples only during a run."))]
@@ -54,7 +40,30 @@ export async function showData(screen: Screen, wanted: string | null): Promise<v
           data.is_private ? card("Classes", hint(PRIVATE_CLASSES)) : classesCard(counts),
           clientsCard(screen, task.clients + counts.test_only_clients, counts, fetchPage),
         ];
-  screen.show(pills, about, dataFigures(task, data), sites, ...cards, devices);
+  const imported = [dataFigures(task, data), ...cards];
+  screen.show(...(task.devices > 0 ? [devices, sites, ...imported] : [...imported, sites, devices]));
+}
+
+function sitesCard({ sites }: StartableTask): HTMLElement {
+  return card(
+    "Sites",
+    make("p", {}, `These sites keep their own data: ${sites.join(", ")}. `, link(linkTo("sites"), "All sites")),
+  );
+}
+
+/** Explain how a task without an import gets other clients than devices. */
+function otherClientsCard({ task, sites }: StartableTask): HTMLElement {
+  const how = hint(
+    "If the data may leave their owners, import them with ",
+    code(`edgetrain data import --task ${task}`),
+    ".",
+  );
+  const invitation = hint(
+    "An organisation that trains in its own account or on its own server joins as a ",
+    link(linkTo("sites"), "site"),
+    ".",
+  );
+  return card("No data were imported", how, sites.length === 0 && invitation);
 }
 
 function dataFigures(task: StartableTask, { counts, stored_at: time, is_changed: isChanged }: TaskData): HTMLElement {

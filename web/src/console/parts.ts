@@ -70,10 +70,12 @@ export function twoLines(main: Child, below: Child): HTMLElement {
 }
 
 export type Figure = readonly [name: string, value: string, note: string];
+/** A figure that may have links. */
+export type Tile = readonly [name: string, value: Child, note: Child];
 
 /** Create the headline figures of a view. */
-export function figures(all: readonly Figure[]): HTMLElement {
-  const one = ([name, value, note]: Figure) =>
+export function figures(all: readonly Tile[]): HTMLElement {
+  const one = ([name, value, note]: Tile) =>
     make("div", {}, make("dt", {}, name), make("dd", {}, value, make("small", {}, note)));
   return make("dl", { className: "figures" }, ...all.map(one));
 }

@@ -2,13 +2,16 @@
 
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from typing import Final
 
 from edgetrain.contracts.devices import RolloutDocument
+from edgetrain.errors import RequestRefused
 from edgetrain.models.inference.versions import is_detector
 from edgetrain.server.api.http import Request, Response, fresh, read_query
 from edgetrain.server.api.models.catalogue import Catalogue
 from edgetrain.server.api.models.messages import ModelEntry, ModelList, ServedVersion
+from edgetrain.server.api.models.summaries import summarise_version
 from edgetrain.server.api.queries import ModelsQuery
 from edgetrain.server.state.fleet.devices import DeviceStore
 
@@ -25,29 +28,35 @@ def list_models(
     can_roll_out: bool,
     has_endpoints: bool,
 ) -> Response:
-    """Return all of them. `first_versions` is as in `Catalogue.labelled`.
+    """Return all of them, or the one that the query names. `first_versions` is as in `Catalogue.labelled`.
 
     Raises:
         RequestRefused: a parameter is wrong.
     """
-    is_overview = read_query(request, ModelsQuery).view is not None
+    query = read_query(request, ModelsQuery)
+    is_overview = query.view is not None
 
     def describe(task: str) -> ModelEntry | None:
         versions = catalogue.list_up_to_newest(task) if is_overview else catalogue.published(task).get(task)
         if not versions:
             return None
         rollout = devices.rollout(task)
+        live = catalogue.live(task, first_versions)
+        manifests = [catalogue.manifest(task, versions[0])]
+        if live is not None and live != versions[0]:
+            with suppress(RequestRefused):  # a deployment may name a first version that is not installed yet
+                manifests.append(catalogue.manifest(task, live))
         return ModelEntry(
             task=task,
             versions=len(versions),
             newest=versions[0],
-            is_detector=is_detector(catalogue.manifest(task, versions[0])),
-            endpoint=ServedVersion(
-                version=catalogue.live(task, first_versions), is_changing=False, is_deployed=has_endpoints
-            ),
+            is_detector=is_detector(manifests[0]),
+            endpoint=ServedVersion(version=live, is_changing=False, is_deployed=has_endpoints),
             rollout=None if rollout is None else RolloutDocument.of(rollout),
+            summaries=tuple(map(summarise_version, manifests)),
         )
 
+    tasks = catalogue.list_tasks() if query.task is None else [query.task]
     with ThreadPoolExecutor(AT_ONCE) as pool:
-        entries = tuple(filter(None, pool.map(describe, catalogue.list_tasks())))
+        entries = tuple(filter(None, pool.map(describe, tasks)))
     return fresh(ModelList(models=entries, can_roll_out=can_roll_out))

@@ -1,12 +1,15 @@
 """The API's requests and responses about which versions endpoints and devices run."""
 
-from typing import Annotated, Literal, Self
+from typing import Annotated, Any, Literal, Self
 
 from pydantic import Field, model_validator
 
 from edgetrain.contracts import Contract, Identifier
+from edgetrain.contracts.assessment import TestedBy
 from edgetrain.contracts.base import optional
 from edgetrain.contracts.devices import RolloutDocument, StagePlan
+from edgetrain.contracts.verdicts import Comparison
+from edgetrain.server.api.runs.messages import RunResult
 
 VersionNumber = Annotated[int, Field(ge=1, lt=10**9, strict=True)]
 
@@ -19,6 +22,15 @@ class ServedVersion(Contract):
     is_deployed: bool = Field(description="False in a deployment without endpoints: nothing answers with the version.")
 
 
+class VersionSummary(Contract):
+    """A version in brief."""
+
+    version: int = Field(ge=1)
+    created_at: str = Field(description="UTC, ISO 8601.")
+    result: RunResult | None = Field(description="Its main metric; null if it was not measured.")
+    warning: str | None = Field(description="Set if the version is poor.")
+
+
 class ModelEntry(Contract):
     """A task that has published versions."""
 
@@ -28,6 +40,7 @@ class ModelEntry(Contract):
     is_detector: bool = Field(description="True if the newest version finds objects in images.")
     endpoint: ServedVersion | None
     rollout: RolloutDocument | None
+    summaries: tuple[VersionSummary, ...] = Field(default=(), description="Of the newest version and the live one.")
 
 
 class ModelList(Contract):
@@ -35,6 +48,28 @@ class ModelList(Contract):
 
     models: tuple[ModelEntry, ...]
     can_roll_out: bool = Field(description="False if the deployment does not let the API sign roll-outs.")
+
+
+class ComparisonRequest(Contract):
+    """Two versions of a task."""
+
+    version: VersionNumber = Field(description="Both are measured where the run of this version would compare it.")
+    beside: VersionNumber = Field(description="The other version, usually the live one.")
+
+    @model_validator(mode="after")
+    def _refuse_same(self) -> Self:
+        if self.version == self.beside:
+            raise ValueError("expected two different versions")
+        return self
+
+
+class ComparisonStep(Contract):
+    """The state of a comparison. It has ended if `run` is null."""
+
+    comparison: Comparison = Field(description="By the versions' published metrics, until `is_same_data` is true.")
+    place: TestedBy | None = Field(default=None, description="Where `run` measures.")
+    run: dict[str, Any] | None = Field(default=None, description="The input of the run that has to succeed first.")
+    obstacle: str | None = Field(default=None, description="Why they cannot be measured on the same examples.")
 
 
 class PromotionRequest(Contract):

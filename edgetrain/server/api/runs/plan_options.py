@@ -2,9 +2,11 @@
 
 import time
 from collections.abc import Callable
-from typing import Any
+from functools import partial
+from typing import Any, Final
 
 from edgetrain import keys
+from edgetrain.common.at_once import map_at_once
 from edgetrain.contracts import (
     STRATEGY_DEFAULTS,
     ClientOverrides,
@@ -42,6 +44,8 @@ from edgetrain.server.validation.client_settings import merged_settings
 from edgetrain.server.validation.private_defaults import find_dp_sgd
 from edgetrain.storage.base import find_record
 
+TASKS_AT_ONCE: Final = 8
+
 
 def get_plan_options(
     stores: Stores,
@@ -65,11 +69,17 @@ def get_plan_options(
     elif query.next is not None:
         raise RequestRefused("next is given without data: expected both, or neither", code="parameter_invalid")
     joined = [row for row in sites.sites() if row.left_at is None and row.suspended_at is None]
-    specs = {task: spec for task in trained_tasks(stores.models) if (spec := find_current_spec(stores.models, task))}
-    devices = {task: 0 if fleet is None else fleet.count(task, clock()).may_train for task in specs}
+    names = [task for task in trained_tasks(stores.models) if query.task in (None, task)]
+    found = map_at_once(partial(find_current_spec, stores.models), names, TASKS_AT_ONCE)
+    specs = {task: spec for task, spec in zip(names, found, strict=True) if spec is not None}
+
+    def describe(task: str) -> StartableTask:
+        devices = 0 if fleet is None else fleet.count(task, clock()).may_train
+        return _task(stores, task, specs[task], joined, devices)
+
     return fresh(
         PlanOptions(
-            tasks=tuple(_task(stores, task, spec, joined, devices[task]) for task, spec in specs.items()),
+            tasks=tuple(map_at_once(describe, specs, TASKS_AT_ONCE)),
             strategies=tuple(STRATEGY_DEFAULTS),
             like=None if query.like is None else _input_like(stores, query.like, specs),
             data=None if query.data is None else describe_task_data(stores, query.data, query.next),

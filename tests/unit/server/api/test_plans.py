@@ -157,6 +157,8 @@ def test_the_options_have_the_budget_and_the_sites_that_can_take_part(console: C
     assert (task["task"], task["clients"], task["sites"]) == ("toy", 10, ["north"])
     assert task["budget"] == {"epsilon": 5, "spent": console.world.cohort_record().privacy.epsilon, "delta": 1e-5}
     assert all(parse_input({"task": "toy", "strategy": {"name": name}}) for name in options["strategies"])
+    listed = [console.ask("GET", f"/plans/options?task={name}").json["tasks"] for name in ("toy", "other")]
+    assert listed == [[task], []]
 
 
 def change_task(console: Console, **fields: object) -> None:

@@ -1,6 +1,7 @@
 """Promote and roll out versions through the API."""
 
 import json
+from unittest.mock import ANY
 
 import pytest
 
@@ -70,6 +71,7 @@ def test_the_list_has_each_task_with_what_runs(console: Console) -> None:
         "is_detector": False,
         "endpoint": {"version": None, "is_changing": False, "is_deployed": True},
         "rollout": None,
+        "summaries": ANY,  # see test_overview.py
     }
     assert entry(console) == {
         "task": "objects",
@@ -78,6 +80,7 @@ def test_the_list_has_each_task_with_what_runs(console: Console) -> None:
         "is_detector": True,
         "endpoint": {"version": 1, "is_changing": False, "is_deployed": True},
         "rollout": None,
+        "summaries": ANY,
     }
 
 

@@ -24,7 +24,7 @@ import { type Catalogue, type Model, Models, type Rollout, type Version } from "
 import { drawSchedule } from "./schedules_view";
 import { drawStages, isAdvancing } from "./stages";
 import { askPromotion, askRollback, askRollout, showFiles } from "./version_dialogs";
-import { linkToVersion, metricsOf, modelFigures, originOf, rolloutWords, usesOf, withWarning } from "./words";
+import { describeNewRollout, linkToVersion, metricsOf, modelFigures, originOf, usesOf, withWarning } from "./words";
 
 /** Show a task's versions; by default those of the user's first task. */
 export async function showModels(screen: Screen, task: string | null): Promise<void> {
@@ -183,19 +183,7 @@ class ModelView {
   async #rolled(rollout: Rollout | null): Promise<void> {
     await this.#refresh(); // also after a refusal, which may mean that another operator has changed the roll-out
     if (rollout !== null) {
-      setText(
-        this.#status,
-        withWarning(
-          [
-            `Version ${rollout.version} is ${rolloutWords(rollout)}. Devices get it when they next ask.`,
-            rollout.notice,
-            rollout.still_served,
-          ]
-            .filter(Boolean)
-            .join(" "),
-          rollout,
-        ),
-      );
+      setText(this.#status, describeNewRollout(rollout));
     }
   }
 

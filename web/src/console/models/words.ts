@@ -78,6 +78,12 @@ export function withWarning(sentence: string, { warning }: { readonly warning: s
   return warning ? `${sentence} ${warning}` : sentence;
 }
 
+/** Describe a roll-out or a rollback that was just made. */
+export function describeNewRollout(rollout: Rollout): string {
+  const offer = `Version ${rollout.version} is ${rolloutWords(rollout)}. Devices get it when they next ask.`;
+  return withWarning([offer, rollout.notice, rollout.still_served].filter(Boolean).join(" "), rollout);
+}
+
 /** Name the places where a version is in use. */
 export function usesOf({ endpoint, rollout }: Model, version: number): readonly string[] {
   const rolling = rollout?.state === "ROLLING";

@@ -1,0 +1,27 @@
+"""Describe a version in brief, so that a list of tasks needs no further request for each of them."""
+
+from edgetrain.contracts import Manifest
+from edgetrain.contracts.metrics import METRICS_DEVIATION
+from edgetrain.models.evaluation.verdicts import verdict_on
+from edgetrain.server.api.models.messages import VersionSummary
+from edgetrain.server.api.runs.messages import RunResult
+from edgetrain.server.api.runs.watched_rounds import shown_of
+
+
+def summarise_version(manifest: Manifest) -> VersionSummary:
+    """Return a version's main metric and its warning. If it was measured on new clients, that value is the main one."""
+    verdict = verdict_on(manifest)
+    result = None
+    if manifest.metrics:
+        shown = shown_of(manifest.metrics, manifest.lineage.get(METRICS_DEVIATION), manifest.client_means)
+        result = RunResult(shown=shown, value=manifest.metrics[shown.name])
+        new_clients = verdict and verdict.assessment and verdict.assessment.new_clients
+        if new_clients and shown.name in new_clients.scores:
+            titled = shown.model_copy(update={"title": f"{shown.title} for new clients"})
+            result = RunResult(shown=titled, value=new_clients.scores[shown.name])
+    return VersionSummary(
+        version=manifest.version,
+        created_at=manifest.created_at,
+        result=result,
+        warning=None if verdict is None else verdict.warning,
+    )

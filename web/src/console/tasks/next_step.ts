@@ -1,0 +1,179 @@
+/** Chooses the one next step for a task. */
+
+import { linkTo, linkToTask } from "../../links";
+import type { Rights } from "../../signin/rights";
+import { linkToVersion, rolloutWords } from "../models/words";
+import { keepNumbersWhole } from "../numbers";
+import type { Comparison } from "../responses";
+import { nameRun } from "../runs/names";
+import { statusWords } from "../runs/words";
+import { listProblems } from "./problems";
+import { findLive, findNewest, findRunning, hasClients, type TaskState } from "./state";
+import { describeClients } from "./words";
+
+export interface Step {
+  /** What the state is, in a few words. */
+  readonly title: string;
+  readonly why: string;
+  /** The text of the button. */
+  readonly action: string;
+  /** The page that the button opens, or the change that it offers. */
+  readonly to: string | { readonly change: "promote" | "roll out"; readonly version: number };
+}
+
+export interface Situation {
+  readonly state: TaskState;
+  readonly rights: Rights;
+  readonly canRollOut: boolean;
+  /** The newest version beside the live one, if they differ. */
+  readonly comparison: Comparison | null;
+}
+
+/** In this order. Each returns null if it does not apply, or if the user may not take its step. */
+const RULES = [solveProblem, followRun, promote, rollOut, addClients, train, automate];
+
+export function chooseStep(situation: Situation): Step {
+  for (const rule of RULES) {
+    const step = rule(situation);
+    if (step !== null) {
+      return step;
+    }
+  }
+  return use(situation);
+}
+
+function solveProblem({ state, rights }: Situation): Step | null {
+  const [first] = listProblems(state);
+  if (!rights.runs || !first?.isUrgent) {
+    return null;
+  }
+  return { title: first.name, why: first.words, action: "Look at the problem", to: first.href };
+}
+
+function followRun({ state }: Situation): Step | null {
+  const run = findRunning(state);
+  if (run === undefined) {
+    return null;
+  }
+  const title = `${nameRun(run)} is in progress`;
+  return { title, why: statusWords(run, null), action: "Follow the run", to: linkTo("runs", run.run_id) };
+}
+
+/** Return whether the newest version should not replace the live one. */
+function isNewestRejected({ state, comparison }: Situation): boolean {
+  const newest = findNewest(state);
+  const rollout = state.model?.rollout;
+  const wasHalted = rollout?.state === "HALTED" && rollout.version === newest?.version;
+  return Boolean(newest?.warning) || comparison?.is_worse === true || wasHalted;
+}
+
+function promote(situation: Situation): Step | null {
+  const { state, rights, comparison } = situation;
+  const version = state.model?.newest;
+  const live = findLive(state);
+  if (!rights.operates || version === undefined || version === live?.version || isNewestRejected(situation)) {
+    return null;
+  }
+  return {
+    title: `Version ${version} is not live yet`,
+    why: keepNumbersWhole(comparison?.summary ?? "When you promote it, it answers requests to the API."),
+    action: `Promote version ${version}`,
+    to: { change: "promote", version },
+  };
+}
+
+function rollOut({ state, rights, canRollOut }: Situation): Step | null {
+  const live = findLive(state);
+  if (!rights.operates || !canRollOut || live === undefined || live.warning || state.devices.length === 0) {
+    return null;
+  }
+  const { version } = live;
+  const rollout = state.model?.rollout ?? null;
+  const to = { change: "roll out", version } as const;
+  if (rollout?.state === "ROLLING" && rollout.stages?.is_complete === false) {
+    return {
+      title: `Version ${rollout.version} is being rolled out`,
+      why: `It is ${rolloutWords(rollout)}. The stages advance automatically.`,
+      action: "Follow the roll-out",
+      to: linkToTask(state.task, "versions"),
+    };
+  }
+  if (rollout === null || rollout.version < version) {
+    const why = "Devices download a version when it is rolled out, and then answer without a network.";
+    return { title: `The devices do not have version ${version}`, why, action: `Roll out version ${version}`, to };
+  }
+  if (rollout.state === "ROLLING" && rollout.version === version && rollout.percent < 100) {
+    const why = `It is ${rolloutWords(rollout)}.`;
+    return { title: `Only some devices get version ${version}`, why, action: "Extend the roll-out", to };
+  }
+  return null;
+}
+
+function addClients({ state: { task, plan }, rights }: Situation): Step | null {
+  if (!rights.operates || plan === null || hasClients(plan)) {
+    return null;
+  }
+  return {
+    title: "No client has data for this task",
+    why: "Get a code for your devices, and they train on the data that they keep. You can also import data, or invite sites.",
+    action: "Add devices",
+    to: linkToTask(task, "clients"),
+  };
+}
+
+function train(situation: Situation): Step | null {
+  const { state, comparison } = situation;
+  const { task, plan } = state;
+  if (plan === null || !hasClients(plan)) {
+    return null;
+  }
+  const to = linkToTask(task, "runs", "new");
+  const newest = findNewest(state);
+  if (newest === undefined) {
+    return { title: "There is no model yet", why: `${describeClients(plan)} can train it.`, action: "Start a run", to };
+  }
+  if (!isNewestRejected(situation)) {
+    return null;
+  }
+  const why = keepNumbersWhole(newest.warning ?? comparison?.summary ?? "");
+  return { title: `Version ${newest.version} is not good enough`, why, action: "Start another run", to };
+}
+
+function automate({ state, rights }: Situation): Step | null {
+  const { task, plan, schedules } = state;
+  if (!rights.operates || plan === null) {
+    return null;
+  }
+  const to = linkToTask(task, "versions");
+  const retraining = schedules.find(({ schedule }) => schedule.purpose === "retrain")?.schedule;
+  if (retraining?.is_paused) {
+    const why = retraining.pause_reason ?? "The task is not retrained until you resume it.";
+    return { title: "The schedule is paused", why, action: "Show the schedule", to };
+  }
+  // Imported data do not change by themselves, so retraining on them would bring nothing new.
+  if (retraining !== undefined || plan.devices + plan.sites.length === 0) {
+    return null;
+  }
+  const why = "A schedule retrains it on new data within a budget, and promotes a version unless it is worse.";
+  return { title: "Keep the model up to date", why, action: "Set a schedule", to };
+}
+
+function use({ state }: Situation): Step {
+  const { task, model } = state;
+  const live = findLive(state);
+  if (live !== undefined) {
+    const why = "Give it an input here, or copy the request for your own program.";
+    return { title: `Version ${live.version} is live`, why, action: "Try the model", to: linkToTask(task, "try") };
+  }
+  if (model !== null) {
+    const why = "It answers requests when an operator has promoted a version.";
+    return {
+      title: "No version is live",
+      why,
+      action: "Show the newest version",
+      to: linkToVersion(task, model.newest),
+    };
+  }
+  const why = "A run publishes a version when it finishes.";
+  return { title: "There is no model yet", why, action: "Show the runs", to: linkToTask(task, "runs") };
+}

@@ -1,0 +1,123 @@
+/** A task's first screen: its next step, its figures, its problems and its charts. */
+
+import { linkTo } from "../../links";
+import { make, setText } from "../../page/elements";
+import { disconnectedWords } from "../../retrying";
+import { type Model, Models, type Version } from "../models/models";
+import { askPromotion, askRollout } from "../models/version_dialogs";
+import { describeNewRollout, withWarning } from "../models/words";
+import { card, hint, link, statusLine } from "../parts";
+import type { Comparison } from "../responses";
+import type { Screen } from "../screen";
+import { drawAnswers } from "./answers";
+import { drawFleet, drawQuality } from "./charts";
+import { chooseStep, type Step } from "./next_step";
+import { drawProblems, listProblems } from "./problems";
+import { fetchStates, findLive, findRunning, hasClients, type TaskState } from "./state";
+import { Slot, Updates } from "./updating";
+import { findTitle } from "./words";
+
+export function showTaskOverview(screen: Screen, task: string): Promise<void> {
+  return new TaskView(screen, task).open();
+}
+
+class TaskView {
+  readonly #models: Models;
+  readonly #status = statusLine("task-status");
+  readonly #slots = {
+    notes: new Slot(),
+    step: new Slot(),
+    answers: new Slot(),
+    problems: new Slot(),
+    charts: new Slot(),
+  };
+  #model: Model | null = null;
+
+  constructor(
+    private readonly screen: Screen,
+    private readonly task: string,
+  ) {
+    this.#models = new Models(screen.api);
+  }
+
+  async open(): Promise<void> {
+    const updates = new Updates(this.screen);
+    await updates.follow(() => this.#refresh());
+    this.screen.show(updates.status, this.#status, ...Object.values(this.#slots).map(({ element }) => element));
+  }
+
+  /** Fetch and show the task's state. Returns whether it is about to change. */
+  async #refresh(): Promise<boolean> {
+    const { api, rights } = this.screen;
+    const { tasks, gaps, canRollOut, hasMoreDevices } = await fetchStates(api, rights, this.task);
+    const [state] = tasks;
+    const notes = [findTitle(state?.plan ?? null), ...gaps].filter((note) => note !== null);
+    this.#slots.notes.show(make("div", {}, ...notes.map((note) => hint(note))));
+    if (state === undefined) {
+      const title = rights.runs && gaps.length === 0 ? `There is no task ${this.task}` : `${this.task} has no model`;
+      this.#slots.step.show(card(title, make("p", {}, link(linkTo("overview"), "Show all tasks"))));
+      return false;
+    }
+    const [versions, comparison] = await Promise.all([this.#fetchVersions(state), this.#compareNewest(state)]);
+    this.#model = state.model;
+    const step = chooseStep({ state, rights, canRollOut, comparison });
+    this.#slots.step.show(this.#drawStep(step));
+    this.#slots.answers.show(drawAnswers(state, rights, gaps.length === 0));
+    this.#slots.problems.show(drawProblems(listProblems(state).filter(({ words }) => words !== step.why)));
+    const fleet = rights.operates && drawFleet(state, hasMoreDevices);
+    this.#slots.charts.show(make("div", { className: "task-charts" }, drawQuality(state, versions), fleet));
+    const awaitsDevices = state.devices.some(({ models }) => models.some(({ health }) => health === "waiting"));
+    return findRunning(state) !== undefined || awaitsDevices || (state.plan !== null && !hasClients(state.plan));
+  }
+
+  /** Fetch the newest page of versions. */
+  async #fetchVersions({ model }: TaskState): Promise<readonly Version[]> {
+    return model === null ? [] : (await this.#models.versions(this.task, null)).versions;
+  }
+
+  async #compareNewest(state: TaskState): Promise<Comparison | null> {
+    const live = findLive(state)?.version;
+    const newest = state.model?.newest;
+    return live === undefined || newest === undefined || live === newest
+      ? null
+      : this.#models.compare(this.task, newest, live);
+  }
+
+  #drawStep({ title, why, action, to }: Step): HTMLElement {
+    const control =
+      typeof to === "string"
+        ? link(to, action, "button primary")
+        : this.screen.button(action, () => this.#change(to.change, to.version), { look: "primary" });
+    const words = make("div", {}, make("small", {}, "Next step"), make("h2", {}, title), make("p", {}, why));
+    return make("section", { className: "next-step", ariaLabel: "Next step" }, words, control);
+  }
+
+  async #change(change: "promote" | "roll out", number: number): Promise<void> {
+    const version = await this.#models.version(this.task, number);
+    const model = this.#model;
+    if (model !== null && version !== null) {
+      await (change === "promote" ? this.#promote(model, version) : this.#rollOut(model, version));
+    }
+    await this.#refresh();
+  }
+
+  async #promote(model: Model, version: Version): Promise<void> {
+    const promotion = await askPromotion(this.screen, this.#models, model, version);
+    if (promotion === null) {
+      return;
+    }
+    const say = (words: string) => setText(this.#status, words);
+    say(`Promoting version ${version.version}. This continues if you leave the page.`);
+    await this.#models
+      .promoted(this.task, promotion, (failure) => say(disconnectedWords(failure)), this.screen.signal)
+      .finally(() => say(""));
+    say(withWarning(`The endpoint serves version ${version.version}.`, promotion));
+  }
+
+  async #rollOut(model: Model, version: Version): Promise<void> {
+    const rollout = await askRollout(this.screen, this.#models, model, version);
+    if (rollout !== null) {
+      setText(this.#status, describeNewRollout(rollout));
+    }
+  }
+}
