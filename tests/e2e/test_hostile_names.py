@@ -189,14 +189,14 @@ def test_names_stay_text_in_every_view(site: Site, see: Open) -> None:
     expect(tab).to_have_title(f"Run {NAME} - Edgetrain")
     for link, part in {
         f"compare/{PART},other": "#differences td",
-        "data": "#at-data:has(table[aria-label='Devices of the task']) table[aria-label=Clients] tbody",
+        "data": "#at-task:has(table[aria-label='Devices of the task']) table[aria-label=Clients] tbody",
         "new-run": "#estimate",
         f"new-run/{PART}": "fieldset.fields > .tick:has-text(': ')",
         "trainings": "table[aria-label='Central trainings'] tbody",
         f"trainings/{PART}": "#training-status",
         "sites": "#at-sites td[data-title=Software]",
         "changes": "#at-changes td[data-title=Details]",
-        "models": "#at-models tbody",
+        "models": "#at-task tbody",
     }.items():
         tab.goto(f"{site.url}/#{link}")
         stays_text(tab, part)
@@ -206,7 +206,7 @@ def test_names_stay_text_in_every_view(site: Site, see: Open) -> None:
         stays_text(tab, "dialog[open]")
         tab.keyboard.press("Escape")
     tab.get_by_role("button", name="Details").click()
-    stays_text(tab, "#at-models:has(.facts)")
+    stays_text(tab, "#at-task:has(.facts)")
     tab.get_by_text("Evaluations (1)").click()
     stays_text(tab, "td[data-title=Finding]")
     tab.goto(f"{site.url}/#overview")
@@ -241,7 +241,7 @@ def test_the_data_of_an_earlier_version_in_pages_and_private_or_missing_data(sit
         options["data"] = shown
         tab.goto(f"{site.url}/#handwriting")
         tab.goto(f"{site.url}/#data")
-        expect(tab.locator("#at-data")).to_contain_text(words)
+        expect(tab.locator("#at-task")).to_contain_text(words)
     options["data"] = data
     with tab.expect_request(lambda request: request.url.endswith("&next=first")):
         tab.get_by_role("button", name="Show more clients").click()

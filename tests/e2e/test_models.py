@@ -38,7 +38,7 @@ def test_a_version_has_its_origin_and_its_files(site: Site, see: Open, player: P
     expect(row).to_contain_text(f"{version.metrics['accuracy']:.1%}".replace("%", " %"))
     expect(row.get_by_role("button")).to_have_text(["Details", "Download"])
     row.get_by_role("button", name="Details").click()
-    expect(tab.locator("#at-models")).to_contain_text(version.lineage["dataset_id"])
+    expect(tab.locator("#at-task")).to_contain_text(version.lineage["dataset_id"])
     confusion = verdict_on(version).assessment.confusion
     cells = tab.get_by_role("table", name="Confusion matrix").get_by_role("row").nth(4).get_by_role("cell")
     expect(cells).to_have_text([str(confusion["3"].get(str(digit), 0)) for digit in range(10)])
@@ -210,7 +210,7 @@ def test_faulty_counts_lead_from_the_first_screen_to_a_chart(
     watch.expect("500")
     tab.route("**/monitoring", lambda route: route.fulfill(status=500))
     tab.reload()
-    expect(tab.locator("#at-models")).to_contain_text(re.compile("MonitoringThis cannot be shown.*Lineage"))
+    expect(tab.locator("#at-task")).to_contain_text(re.compile("MonitoringThis cannot be shown.*Lineage"))
 
 
 def test_a_worse_version_needs_a_tick_is_named_on_the_first_screen_and_can_be_measured(
@@ -243,4 +243,4 @@ def test_a_worse_version_needs_a_tick_is_named_on_the_first_screen_and_can_be_me
     expect(figure(tab, "accuracy")).to_contain_text(accuracy)
     tab.go_back()
     expect(tab.get_by_role("figure", name="Accuracy on the test set")).to_contain_text("alarm")
-    expect(tab.locator("#at-models td[data-title=Result]")).to_have_text(accuracy)
+    expect(tab.locator("#at-task td[data-title=Result]")).to_have_text(accuracy)

@@ -10,6 +10,7 @@ from edgetrain.cli.demos.see_page import open_tab
 from tests.helpers.browser.runs_page import RunsPage
 from tests.helpers.browser.site import SCREENS
 from tests.helpers.browser.views import Looking, axe
+from tests.helpers.cloud.player import TASK
 from tests.helpers.project import ROOT
 from tests.helpers.reports.trainings import stored_training
 
@@ -102,12 +103,13 @@ def test_the_views_of_runs_and_models(site, see, screen):
         expect(tab.locator("#training-status")).to_have_text("promoted endpoint e serves it")
         expect(tab.locator("figure").last.locator("polyline[points*=',']")).to_have_count(2)
         look.at("training", tab)
-    open_tab(tab, "Models")
-    tab.get_by_role("navigation", name="Tasks").get_by_role("link", name="objects").click()
+    open_tab(tab, "Tasks")
+    tab.get_by_role("link", name="objects", exact=True).click()
+    open_tab(tab, "Versions")
     expect(tab.get_by_role("table", name="Versions")).to_contain_text("SSD MobileNetV2")
     look.at("models", tab)
-    open_tab(tab, "Data")
-    expect(tab.locator("#at-data .figures")).to_contain_text(re.compile("Imported|Last changed"))
+    tab.goto(f"{site.url}/#tasks/{TASK}/clients")
+    expect(tab.locator("#at-task .figures")).to_contain_text(re.compile("Imported|Last changed"))
     look.at("data", tab)
     assert {view: broken for view, broken in look.found.items() if broken} == {}
 

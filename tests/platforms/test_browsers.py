@@ -72,7 +72,7 @@ def finished(player: Player) -> str:
 
 def test_service_and_device_detect_the_same_cat(tab: Tab, tmp_path: Path) -> None:
     (image := tmp_path / "cat.jpg").write_bytes(photograph("chelsea"))
-    tab.click("#to-see")
+    tab.click("#entries a[href='#detection']")
     tab.wait("#workbench")
     tab.type("#file", str(image))
     tab.wait("#status", "Found:")
@@ -86,7 +86,8 @@ def test_service_and_device_detect_the_same_cat(tab: Tab, tmp_path: Path) -> Non
 
 
 def test_drawings_train_a_masked_round(tab: Tab, player: Player) -> None:
-    tab.click("#to-learn")
+    tab.click("#entries a[href='#detection']")
+    tab.click("#sections a[href='#handwriting']")
     for digit in "1717":
         tab.draw(digit)
     run = open_masked_round(player, tab.browser)
@@ -98,7 +99,7 @@ def test_drawings_train_a_masked_round(tab: Tab, player: Player) -> None:
 
 
 def test_the_page_of_a_run(tab: Tab, finished: str) -> None:
-    tab.click("#to-watch")
+    tab.click("#entries a[href='#runs']")
     tab.press(f"#at-watch table a[href='#runs/{finished}']")
     tab.wait("#run-status", "Finished after 2 rounds.")
     tab.wait("#played-rounds tr:nth-child(2)")
@@ -108,14 +109,14 @@ def test_the_page_of_a_run(tab: Tab, finished: str) -> None:
 
 def test_a_model_and_its_origin(tab: Tab, finished: str) -> None:
     tab.script("location.hash = arguments[0]", f"#models/{TASK}")
-    tab.press(f"#at-models tr:has(a[href='#runs/{finished}']) button[aria-label^=Details]")
-    assert finished in tab.wait("#at-models", "Lineage")
+    tab.press(f"#at-task tr:has(a[href='#runs/{finished}']) button[aria-label^=Details]")
+    assert finished in tab.wait("#at-task", "Lineage")
 
 
 def test_a_device_is_enrolled_and_revoked(tab: Tab, cloud: Cloud, tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setenv("EDGETRAIN_DEVICE_DIR", str(tmp_path))
     name, shell = f"porch-{tab.browser}", Shell(cloud.data_dir)
-    tab.click("#to-devices")
+    tab.click("#entries a[href='#devices']")
     tab.click("#at-devices button.primary")
     tab.answer(name)
     shell.run(*shlex.split(tab.wait("dialog pre"))[1:])
