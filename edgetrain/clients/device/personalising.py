@@ -22,7 +22,7 @@ from edgetrain.clients.device.files import download_file
 from edgetrain.clients.device.machine import Machine
 from edgetrain.clients.device.models import Models, Running
 from edgetrain.clients.device.own_model import can_take_weights
-from edgetrain.clients.device.personal_store import PersonalStore
+from edgetrain.clients.device.personal_store import FAILURES, PersonalStore
 from edgetrain.clients.device.threads import describe_error
 from edgetrain.clients.device.trained_examples import TrainedExamples, is_in_round
 from edgetrain.clients.shared.results import hash_versions, list_versions
@@ -33,12 +33,12 @@ from edgetrain.common.text.printable import shortened
 from edgetrain.contracts import FileEntry, Manifest, SiteData, TaskFile, TaskSpec
 from edgetrain.contracts.metrics import main_metric
 from edgetrain.contracts.personal_choice import KEPT_REASONS
-from edgetrain.errors import ApiUnavailable, DataFileInvalid, EdgetrainError, UsageError
+from edgetrain.errors import ApiUnavailable, DataFileInvalid, UsageError
 from edgetrain.federated import weights
 from edgetrain.federated.auxiliary_tensors import Tensors
 from edgetrain.models.personal.result import PersonalModel
 from edgetrain.models.personal.step import make_personal_model
-from edgetrain.models.runtime.programs import load_built, on_usable_cores
+from edgetrain.models.runtime.programs import load_built
 from edgetrain.models.runtime.trainers.thread_limits import libraries_limited_to
 from edgetrain.tasks.example_identity import Keys
 
@@ -116,7 +116,7 @@ class Personaliser:
             return
         try:
             self._look(running, sleep)
-        except (EdgetrainError, OSError, MemoryError) as error:
+        except FAILURES as error:
             if self._is_running(running):  # otherwise its files may be gone
                 self._say_once(f"version {running.version}: no personal model is made now: {describe_error(error)}")
 
@@ -133,7 +133,8 @@ class Personaliser:
         spec = personal_inputs.restore_learner(spec, manifest)
         files = self._fetch_files(release, spec, manifest)
         pacer = _Pacer(self._explain_pause, lambda: self._is_running(running), self._say_once, sleep, self._clock)
-        if math.isinf(pacer.read_time()):
+        pacer.pause_if_needed()
+        if pacer.has_given_up:
             return
         with self._count_attempt(release), libraries_limited_to(self._options.cores):
             try:
@@ -192,18 +193,21 @@ class Personaliser:
         program = None if spec.is_standalone else files[keys.PROGRAM_FILE].sha256
         body = b"" if program is None else self._store.read_file(release, program)
         divided = personal_inputs.divide_examples(data, spec, TrainedExamples(self._training, self._disk), manifest)
-        made = make_personal_model(
-            on_usable_cores(load_built(body, spec)),
-            shared,
-            divided.training,
-            divided.held_out,
-            has_taken_part=divided.has_taken_part,
-            until=MAX_STEP_SECONDS,
-            clock=pacer.read_time,
-        )
-        if pacer.has_given_up:
-            return
-        summary = f"{about}: {_describe_choice(made, shared)}"
+        loaded = load_built(body, spec)
+        loaded.use_threads(usable_cores())
+        with loaded.guard_features(pacer.pause_if_needed):  # a backbone takes most of the time
+            made = make_personal_model(
+                loaded,
+                shared,
+                divided.training,
+                divided.held_out,
+                has_taken_part=divided.has_taken_part,
+                until=MAX_STEP_SECONDS,
+                clock=pacer.read_time,
+            )
+            if pacer.has_given_up:
+                return
+            summary = f"{about}: {_describe_choice(made, shared)}"
         own = None if made.choice == "shared" else weights.encode(made.weights)
         if own is None or can_take_weights(self._models.releases.path(release), spec, shared):
             program = None
@@ -300,11 +304,15 @@ class _Pacer:
 
     def read_time(self) -> float:
         """Return the seconds of work so far. After the work was given up, every deadline has passed."""
+        self.pause_if_needed()
+        return math.inf if self.has_given_up else self._clock() - self._origin
+
+    def pause_if_needed(self) -> None:
+        """Wait if the work has to, or give it up. The reasons are checked once in `CHECK_SECONDS`."""
         if not self.has_given_up and (now := self._clock()) >= self._checked_at + CHECK_SECONDS:
             self.has_given_up = not self._wait()
             self._checked_at = self._clock()
             self._origin += self._checked_at - now
-        return math.inf if self.has_given_up else self._clock() - self._origin
 
     def _wait(self) -> bool:
         """Wait until the work may continue, and return whether it should."""

@@ -17,6 +17,7 @@ from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.files import KeptFiles
 from edgetrain.clients.device.heartbeats import Heartbeats
 from edgetrain.clients.device.ledger import DeviceLedger, usable
+from edgetrain.clients.device.personal_store import PersonalStore
 from edgetrain.clients.device.running import Pauses
 from edgetrain.clients.device.terms import Terms
 from edgetrain.clients.device.trained_examples import TrainedExamples, mark_round
@@ -135,6 +136,7 @@ class Trainer:
             DurableFolder(self._folder),
             KeptFiles(self._folder / "files", Disk(), api.transfers.download),
         )
+        self._personal = PersonalStore(folder / "tasks" / terms.task, Disk(), lambda _: None)
         self._trained = TrainedExamples(self._folder, Disk())
         #: The files of the current ticket, by their SHA-256.
         self._named: dict[str, TaskFile] = {}
@@ -263,6 +265,8 @@ class Trainer:
         self._data.refresh()  # the download may have taken long
         rules.check_own_order(allowed, spec)
         least_tests = None if asked is None else max(asked.least_examples, allowed.min_group)
+        if least_tests is None and self._personal.is_in_use and find_personal_obstacle(spec) is None:
+            least_tests = 0  # the test set chooses the personal model, so it is held out without metrics, too
         if spec.reads_own_data:
             examples = self._data.read_with_trainer(self._turns.program_of(model), ticket.client, least_tests)
         else:

@@ -209,17 +209,29 @@ def test_it_is_judged_on_examples_that_the_version_has_not_trained_on(pump, step
             done.num_examples,
             done.tested,
         )
-
-        pump.take_round(2, measures=False)  # trains on all
+    with pump.start(is_personal=False):
+        assert pump.take_round(2, measures=False).num_examples == 120
+    with pump.start():
         pump.roll_out(3)
         pump.look()
         assert (len(steps[-1].x), len(steps[-1].test_x)) == (120, 0)
         assert "the shared model has trained on all others" in pump.said[-1]
         write_examples(pump.data, 150, seed=1)
-        pump.take_round(3, measures=False)  # after the version's publication
+        pump.device.personal.mark_use(is_in_use=False)
+        assert pump.take_round(3, measures=False).num_examples == 270, "but after the version's publication"
         pump.look()
         assert len(steps[-1].x) + len(steps[-1].test_x) == 270
         assert set() < as_set(steps[-1].test_x) < as_set(draw_rows(150, 1))
+
+
+def test_it_keeps_its_test_set_out_of_rounds_without_metrics(pump, steps):
+    with pump.start():
+        done = pump.take_round(1, measures=False)
+        pump.roll_out(2)
+        pump.look()
+        assert (len(steps[0].x), pump.answer()) == (done.num_examples, (2, PERSONAL))
+    assert 80 < done.num_examples < 110
+    assert (pump.cloud.offers[0].tally, pump.cloud.offers[0].can_measure) == (None, False)
 
 
 def test_after_rounds_of_an_earlier_release_it_is_judged_on_the_usual_test_set(pump, steps):
