@@ -13,6 +13,7 @@ TIME = "2026-01-02T03:04:05+00:00"
 METRIC = {"name": NAME, "title": NAME, "is_share": True, "is_error": False}
 RUN = {
     **dict.fromkeys(("run_id", "task", "error", "strategy"), NAME),
+    "number": 7,
     "status": "FAILED",
     "rounds_done": 1,
     "rounds": 2,
@@ -76,6 +77,7 @@ CHANGE = {
 }
 TRAINING = {
     **dict.fromkeys(("training_id", "task", "why"), NAME),
+    "number": 2,
     "status": "FAILED",
     "started_at": TIME,
     "input": {NAME: NAME},
@@ -186,7 +188,7 @@ def test_names_stay_text_in_every_view(site: Site, see: Open) -> None:
     stays_text(tab, ".facts")
     stays_text(tab, "#run-verdict:has(.answers circle) tbody")
     stays_text(tab, "#run-verdict figure:has(polyline) figcaption")
-    expect(tab).to_have_title(f"Run {NAME} - Edgetrain")
+    stays_text(tab, ".own-id")
     for link, part in {
         f"compare/{PART},other": "#differences td",
         "data": "#at-task:has(table[aria-label='Devices of the task']) table[aria-label=Clients] tbody",

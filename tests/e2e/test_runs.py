@@ -116,9 +116,9 @@ def test_a_private_run_from_its_estimate_to_its_report(site: Site, see: Open, pl
 
     assert player.wait(plain).status == "SUCCEEDED"
     page.page.goto(f"{site.url}/#compare/private")
-    page.page.get_by_role("checkbox", name="Compare not-private").check()
+    page.page.get_by_role("row").filter(has_text="not-private").get_by_role("checkbox").check()
     expect(page.page.get_by_role("list", name="Runs in the charts").get_by_role("link")).to_have_text(
-        ["private", "not-private"]
+        [re.compile(rf"^Run \d+, \d+ \w+ \({name}\)$") for name in ("private", "not-private")]
     )
     expect(page.page.locator("#compared figure").first.locator("polyline[points*=',']")).to_have_count(2)
     assert page.page.url.endswith("#compare/private,not-private")
@@ -151,8 +151,8 @@ def test_a_diverged_run_is_repeated_with_a_smaller_rate_and_compared(site: Site,
     tab.goto(f"{site.url}/#compare/rate-huge,rate-small")
     differing = tab.get_by_role("table", name="Settings that differ").locator("tbody tr > *")
     expect(differing).to_have_text(["client.learning_rate", "100", "0.05"])
-    names = tab.get_by_role("table", name="Runs").get_by_role("link")
-    tab.get_by_label("Name, task, strategy or status").fill("RATE-")
+    names = tab.get_by_role("table", name="Runs").get_by_role("rowheader").locator("small")
+    tab.get_by_label("Number, id, task, strategy or status").fill("RATE-")
     tab.keyboard.press("Enter")
     expect(tab.locator("#runs-place")).to_have_text("2 runs.")
     expect(names).to_have_text(["rate-small", "rate-huge"])

@@ -1,5 +1,6 @@
 """The form for a new run offers the settings that a task's trainer or learner takes."""
 
+import re
 from contextlib import ExitStack, chdir
 from pathlib import Path
 
@@ -53,6 +54,8 @@ def test_a_learner_gets_no_strategy_or_privacy_from_another_task(
     page.fill(Task="grove")
     for name in ("Strategy", "Differential privacy", "Epsilon", "Learning rate"):
         expect(page.page.get_by_label(name, exact=True)).to_be_hidden()
+    usual = ["Task", "Imported clients per round", "Rounds", re.compile("^Secure aggregation"), re.compile("^Promote")]
+    expect(page.page.locator(".usual-settings label:visible")).to_have_text(usual)
     expect(page.estimate.locator(".figures")).to_contain_text("cost")
     page.fill(Task=TASK)
     expect(page.page.get_by_role("combobox", name="Strategy")).to_have_value("fedadam")

@@ -99,7 +99,9 @@ def test_the_views_of_runs_and_models(site, see, screen):
         tab.get_by_role("link", name="Central trainings").click()
         expect(tab.get_by_role("row").filter(has_text=training)).to_contain_text("promoted")
         look.at("trainings", tab)
-        tab.get_by_role("link", name=training).click()
+        tab.get_by_role("row").filter(has_text=training).get_by_role(
+            "link", name=re.compile(r"^Training \d+, ")
+        ).click()
         expect(tab.locator("#training-status")).to_have_text("promoted endpoint e serves it")
         expect(tab.locator("figure").last.locator("polyline[points*=',']")).to_have_count(2)
         look.at("training", tab)

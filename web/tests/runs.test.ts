@@ -163,7 +163,14 @@ test("fetches the list page by page", async () => {
   ];
   const page = await runs.page(null);
   expect(page.runs.map(({ run_id: id, rounds_done: done, rounds }) => [id, done, rounds])).toEqual([["first", 1, 3]]);
-  expect(await runs.page(page.next)).toEqual({ runs: [], next: null, total: 0, is_complete: true, differences: [] });
+  expect(await runs.page(page.next)).toEqual({
+    runs: [],
+    next: null,
+    total: 0,
+    is_complete: true,
+    comparisons: [],
+    differences: [],
+  });
   await runs.page("first", selectionOf("lr", "result"));
   await runs.page(null, selectionOf("", "newest"));
   await runs.differences(["a", "b"]);

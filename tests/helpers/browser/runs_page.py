@@ -22,7 +22,7 @@ class RunsPage:
 
     def run(self, run_id: str) -> Locator:
         """Return the run's link in the list."""
-        return self.page.get_by_role("table", name="Runs").get_by_role("link", name=run_id, exact=True)
+        return self.page.get_by_role("table", name="Runs").locator(f"a[href='#runs/{run_id}']")
 
     def says(self, words: str | re.Pattern[str]) -> None:
         """Wait until the displayed run has this status."""
@@ -33,6 +33,7 @@ class RunsPage:
         if "#new-run" not in self.page.url:
             self.page.get_by_role("link", name="Start a run").click()
             self.page.wait_for_url(re.compile("#new-run$"))
+        self.page.locator("details.more-settings").evaluate("details => { details.open = true }")
         for name, value in ({"Task": TASK, **fields} if self.page.url.endswith("#new-run") else fields).items():
             field = self.page.get_by_label(name.replace("_", " "), exact=True)
             if field.evaluate("field => field.tagName") == "SELECT":

@@ -1,14 +1,15 @@
 /** Shows the central trainings: their list, and one with its curves and settings. */
 
-import { linkTo } from "../links";
+import { linkTo, linkToTask } from "../links";
 import { make } from "../page/elements";
 import { counted } from "../page/words";
 import { chart, sample } from "./chart";
 import { VERDICT_TITLE, verdictParts } from "./models/verdict";
 import { measured, moment, plain } from "./numbers";
-import { badge, card, code, type Figure, facts, figures, hint, link, type Tone, toolbar } from "./parts";
+import { badge, card, code, type Figure, facts, figures, hint, link, type Tone, toolbar, twoLines } from "./parts";
 import { request } from "./readers";
 import { type TrainingEntry as Training, TrainingList } from "./responses";
+import { findGivenName, nameTraining, showOwnId } from "./runs/names";
 import { resultCell } from "./runs/run_list";
 import { markDeleted, STATUSES as RUN_STATUSES, settingsOf } from "./runs/words";
 import type { Screen } from "./screen";
@@ -34,7 +35,7 @@ const PARTS = [
   ["validation", "validation"],
 ] as const;
 const COLUMNS: readonly Column<Training>[] = [
-  { title: "Training", cell: ({ training_id: id }) => link(linkTo("trainings", id), id) },
+  { title: "Training", cell: nameCell },
   { title: "Status", cell: statusBadge },
   { title: "Task", cell: ({ task }) => task },
   { title: "Result", cell: resultCell },
@@ -42,16 +43,27 @@ const COLUMNS: readonly Column<Training>[] = [
   { title: "Started", cell: ({ started_at: started }) => moment(started) },
 ];
 
-function fetchTrainings(screen: Screen, query: Record<string, string> | null): Promise<TrainingList> {
-  return request(screen.api, query === null ? "/trainings" : `/trainings?${new URLSearchParams(query)}`, TrainingList);
+function nameCell(training: Training): HTMLElement {
+  const id = training.training_id;
+  return twoLines(link(linkTo("trainings", id), nameTraining(training)), findGivenName(id));
 }
 
-export async function showTrainings(screen: Screen): Promise<void> {
+function fetchTrainings(screen: Screen, parameters: Record<string, string>): Promise<TrainingList> {
+  const query = String(new URLSearchParams(parameters));
+  return request(screen.api, query === "" ? "/trainings" : `/trainings?${query}`, TrainingList);
+}
+
+/** Show the trainings of a `task`, or of all. */
+export async function showTrainings(screen: Screen, task: string | null = null): Promise<void> {
   screen.name("Central trainings");
-  const table = new Table("Central trainings", COLUMNS, ({ training_id: id }) => id);
+  const columns = COLUMNS.filter(({ title }) => task === null || title !== "Task");
+  const table = new Table("Central trainings", columns, ({ training_id: id }) => id);
   let loaded: TrainingList = { trainings: [], next: null };
   const more = async () => {
-    const page = await fetchTrainings(screen, loaded.next === null ? null : { next: loaded.next });
+    const page = await fetchTrainings(screen, {
+      ...(task !== null && { task }),
+      ...(loaded.next !== null && { next: loaded.next }),
+    });
     loaded = { trainings: [...loaded.trainings, ...page.trainings], next: page.next };
     table.show(loaded.trainings);
     older.hidden = page.next === null;
@@ -71,7 +83,7 @@ export async function showTrainings(screen: Screen): Promise<void> {
 }
 
 export async function showTraining(screen: Screen, id: string): Promise<void> {
-  screen.name(`Central training ${id}`);
+  screen.name("Central training");
   const [training] = (await fetchTrainings(screen, { id })).trainings;
   const all = link(linkTo("trainings"), "All trainings", "button");
   if (training === undefined) {
@@ -79,12 +91,14 @@ export async function showTraining(screen: Screen, id: string): Promise<void> {
     return;
   }
   const { task, status, version, why, verdict, history } = training;
-  const [about, shown] = [`Task ${task}. Started ${moment(training.started_at)}.`, figuresOf(training)];
+  screen.name(nameTraining(training));
+  screen.belongTo(task, "runs");
+  const [about, shown] = [`Central training of ${task}. Started ${moment(training.started_at)}.`, figuresOf(training)];
   screen.show(
     toolbar(
-      make("p", { className: "lead" }, about),
+      make("div", {}, make("p", { className: "lead" }, about), showOwnId(id)),
       all,
-      version !== null && link(linkTo("models", task), "Model", "button"),
+      version !== null && link(linkToTask(task, "versions"), "Model", "button"),
     ),
     shown.length > 0 && figures(shown),
     card(

@@ -9,11 +9,12 @@ import { card, hint, link } from "../parts";
 import type { Screen } from "../screen";
 import { type Column, Table } from "../table";
 import { curvesOf } from "./curves";
+import { findGivenName, nameRun } from "./names";
 import type { Difference, Runs } from "./runs";
 import { type WatchedRun, watchRun } from "./watcher";
 
 const DIFFERENCES = "Settings that differ";
-/** More differences are folded, because they would push the list of runs off the screen. */
+/** More differences are folded. */
 const UNFOLDED = 6;
 
 interface Compared {
@@ -93,7 +94,7 @@ export class Comparison {
         "li",
         {},
         sample(index),
-        link(linkTo("runs", id), id),
+        link(linkTo("runs", id), this.#name(id)),
         result ? make("span", {}, measured(result.value, result.shown.is_share)) : null,
       );
     });
@@ -102,6 +103,17 @@ export class Comparison {
       // A run has a strategy once it has stored its settings.
       this.#compareSettings(all.filter(([, { watched }]) => watched?.run.strategy !== null).map(([id]) => id));
     }
+  }
+
+  /** "Run 7, 4 January", with its task if the runs have several, and with an id that a person has chosen. */
+  #name(id: string): string {
+    const run = this.#compared.get(id)?.watched?.run;
+    if (run === undefined) {
+      return "Run";
+    }
+    const hasOtherTask = [...this.#compared.values()].some(({ watched }) => watched && watched.run.task !== run.task);
+    const notes = [hasOtherTask && run.task, findGivenName(id)].filter(Boolean);
+    return notes.length === 0 ? nameRun(run) : `${nameRun(run)} (${notes.join(", ")})`;
   }
 
   #compareSettings(ids: readonly string[]): void {
@@ -115,9 +127,10 @@ export class Comparison {
         const found = await this.runs.differences(ids);
         if (ids === this.#differing) {
           const summary = make("summary", {}, `${DIFFERENCES}: ${found.length}`);
+          const names = new Map(ids.map((id) => [id, this.#name(id)]));
           fill(
             this.#differences,
-            make("details", { open: found.length <= UNFOLDED }, summary, differencesTable(ids, found)),
+            make("details", { open: found.length <= UNFOLDED }, summary, differencesTable(names, found)),
           );
         }
       });
@@ -125,13 +138,13 @@ export class Comparison {
   }
 }
 
-function differencesTable(ids: readonly string[], differences: readonly Difference[]): HTMLElement {
+function differencesTable(names: ReadonlyMap<string, string>, differences: readonly Difference[]): HTMLElement {
   if (differences.length === 0) {
     return hint("The runs have the same settings, data and program.");
   }
   const columns: readonly Column<Difference>[] = [
     { title: "Setting", cell: ({ setting }) => make("span", {}, ...breakable(setting)) },
-    ...ids.map((id) => ({ title: id, cell: ({ values }: Difference) => values.get(id) ?? "-" })),
+    ...[...names].map(([id, title]) => ({ title, cell: ({ values }: Difference) => values.get(id) ?? "-" })),
   ];
   const table = new Table(DIFFERENCES, columns, ({ setting }) => setting);
   table.show(differences);

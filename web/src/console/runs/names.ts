@@ -2,9 +2,9 @@
 
 import type { Api } from "../../api";
 import { linkTo } from "../../links";
-import { setText } from "../../page/elements";
+import { make, setText } from "../../page/elements";
 import { LOCALE } from "../numbers";
-import { link } from "../parts";
+import { code, link } from "../parts";
 import type { TrainingEntry as Training } from "../responses";
 import { type Run, Runs } from "./runs";
 
@@ -37,6 +37,11 @@ function formatDay(time: string, now: Date): string {
   const date = new Date(time);
   const year = date.getFullYear() === now.getFullYear() ? undefined : "numeric";
   return date.toLocaleDateString(LOCALE, { day: "numeric", month: "long", year });
+}
+
+/** Show an id, which commands take. A click selects all of it. */
+export function showOwnId(id: string): HTMLElement {
+  return make("p", { className: "hint own-id" }, "Id ", code(id));
 }
 
 /** Create the link to a run's page. */

@@ -1,5 +1,6 @@
 /** The view that starts a run: a form, and the estimate for what it says. */
 
+import "./runs.css";
 import { Failure, failureOf, messageFor } from "../../failures";
 import { linkTo } from "../../links";
 import { type Child, fill, make } from "../../page/elements";
@@ -9,6 +10,7 @@ import { ask } from "../dialog";
 import { confirmChange } from "../models/verdict";
 import { card, code, figures, hint } from "../parts";
 import type { Screen } from "../screen";
+import { nameRun } from "./names";
 import { RunForm } from "./run_form";
 import { choicesOf, inputOf } from "./run_input";
 import { type Plan, Runs } from "./runs";
@@ -17,17 +19,23 @@ import { planFigures } from "./words";
 /** Time after the last change of a field until the estimate is requested. */
 const TYPING_MILLISECONDS = 500;
 
-/** Show the form, with the settings of the run `like` if there is one. */
-export async function showNewRun(screen: Screen, like: string | null): Promise<void> {
-  screen.name(like === null ? "Start a run" : `Start a run like ${like}`);
+/** Show the form for a run of a `task` or of any, with the settings of the run `like` if there is one. */
+export async function showNewRun(screen: Screen, like: string | null, task: string | null = null): Promise<void> {
+  screen.name("Start a run");
   const runs = new Runs(screen.api);
-  const options = await runs.options(like);
+  const [earlier] = like === null ? [] : await runs.briefly([like]);
+  if (earlier !== undefined) {
+    screen.name(`Start a run like ${nameRun(earlier)}`);
+    screen.belongTo(earlier.task, "runs");
+  }
+  const fixedTask = earlier?.task ?? task;
+  const options = await runs.options(like, fixedTask);
   const tasks = options.tasks.filter(({ task }) => options.like === null || task === options.like["task"]);
   const [first] = tasks;
   if (first === undefined) {
     screen.show(
       card(
-        like === null ? "There is no task yet" : "The task of this run no longer exists",
+        fixedTask === null ? "There is no task yet" : `The task ${fixedTask} has no training program`,
         hint("Import data for one first: ", code("edgetrain data import --task digits --clients 20")),
         hint("If only devices or browsers have data, build it: ", code("edgetrain tasks build digits")),
       ),
@@ -37,13 +45,14 @@ export async function showNewRun(screen: Screen, like: string | null): Promise<v
   const fields = new RunForm(
     { ...options, tasks },
     options.like && choicesOf(options.like, [...first.defaults.client.keys()]),
+    fixedTask !== null,
   );
   const estimate = make("div", { id: "estimate", className: "estimate", ariaLive: "polite" });
   const start = make("button", { type: "submit", className: "primary" }, "Start");
   const form = make(
     "form",
     { className: "new-run" },
-    make("div", { className: "card" }, ...fields.groups),
+    make("div", { className: "card" }, ...fields.parts),
     card("Estimate", estimate, start),
   );
   /** Incremented by each change, so that estimates for earlier choices are ignored. */
@@ -123,7 +132,7 @@ function refusalOf({ refusal, is_name_taken: isTaken, too_few_devices: lack }: P
   if (isTaken) {
     return "another run has this name: choose a different one, or leave the name empty";
   }
-  return refusal ?? (lack === null ? null : `${lack}: enrol devices on the page Devices first`);
+  return refusal ?? (lack === null ? null : `${lack}: add devices under Clients first`);
 }
 
 function described(plan: Plan): readonly Child[] {

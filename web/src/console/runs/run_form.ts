@@ -7,6 +7,7 @@ import { field, hint, menu, nameField, tick, wholeNumber } from "../parts";
 import { Carried } from "./carried";
 import { type Choices, waits } from "./run_input";
 import type { Options, Task } from "./runs";
+import { chooseUsualFields, type UsualField } from "./usual_fields";
 
 const USUAL_CLIENTS = 10;
 const USUAL_CLIP_NORM = 1;
@@ -70,41 +71,56 @@ export class RunForm {
   /** Whether the fields were last given the defaults of the task's `dp_sgd`. */
   #hasPrivateDefaults = false;
   readonly #carried: Carried | null;
-  readonly groups: readonly HTMLElement[];
+  /** The fields that are shown at once for some tasks, and folded for others. */
+  readonly #movable: Readonly<Record<UsualField, readonly HTMLElement[]>>;
+  readonly #usual = make("div", { className: "fields" });
+  /** The folded groups, each with all the elements that it can hold. */
+  readonly #groups: ReadonlyMap<HTMLElement, readonly Element[]>;
+  readonly parts: readonly HTMLElement[];
 
   /** The form begins with the choices of an `earlier` run, or else with the defaults of a task. */
   constructor(
     private readonly options: Options,
     earlier: Choices | null,
+    isTaskFixed: boolean,
   ) {
     this.#carried = earlier && new Carried(earlier);
     this.#task = menu(options.tasks.map(({ task }) => [task, task]));
     this.#task.value = (options.tasks.find(({ clients, devices }) => clients + devices > 0) ?? this.#chosen).task;
     const strategies = options.strategies.filter((name) => name !== "own" || name === earlier?.strategy); // it needs a file
     this.#strategy = menu([["", "The task's default"], ...strategies.map((name) => [name, name] as const)]);
-    this.groups = [
+    const taskField = field("Task", this.#task);
+    taskField.hidden = isTaskFixed;
+    this.#movable = {
+      who: [field("Who trains", this.#who)],
+      sites: [this.#sites],
+      imported: [field("Imported clients per round", this.#imported, "Lambda functions train them.")],
+      devices: [field("Devices and browsers per round", this.#devices)],
+      rounds: [field("Rounds", this.#rounds)],
+      privacy: [
+        field("Differential privacy", this.#privacy),
+        field("Epsilon", this.#epsilon, "For all rounds. Smaller protects more."),
+      ],
+      masked: [tick("Secure aggregation, so that the service reads only the sum of the updates", this.#masked)],
+      promote: [tick("Promote the result if it is no worse than the live version", this.#promote)],
+    };
+    const { who, sites, imported, devices, privacy, masked } = this.#movable;
+    const folded = [
       group(
         "Training",
-        field("Task", this.#task),
+        field("Name", this.#name, "Optional. Letters, digits, - and _"),
         field("Strategy", this.#strategy),
-        field("Rounds", this.#rounds),
-        this.#about,
         field("Learning rate", this.#client.learning_rate, "Of each client's training."),
         field("Epochs", this.#client.epochs, "Of each client in a round."),
         field("Batch size", this.#client.batch_size),
         field("Seed", this.#seed, "For the choice of clients and the order of examples."),
-        field("Name", this.#name, "Optional. Letters, digits, - and _"),
         field("Patience", this.#patience, "Stop after this many rounds without a better score, and publish the best."),
         field("Budget in dollars", this.#budget, "The run ends before it would cost more."),
-        tick("Serve the result if it is no worse than the live version", this.#promote),
       ),
       this.#tuning,
       group(
         "Clients",
-        field("Who trains", this.#who),
-        this.#sites,
-        field("Imported clients per round", this.#imported, "Lambda functions train them."),
-        field("Devices and browsers per round", this.#devices),
+        ...[who, sites, imported, devices].flat(),
         field("Clients that test each model", this.#testers, "They need their own test sets."),
         field("Longest wait in seconds", this.#wait, "For the updates of each round."),
         tick("Give each client a personal model after the run", this.#personal),
@@ -112,13 +128,19 @@ export class RunForm {
       group(
         "Privacy",
         this.#aboutLearner,
-        field("Differential privacy", this.#privacy),
-        field("Epsilon", this.#epsilon, "For all rounds. Smaller protects more."),
+        ...privacy,
         field("Clip norm", this.#clipNorm, "Longer updates or gradients are scaled down."),
-        tick("Secure aggregation, so that the service reads only the sum of the updates", this.#masked),
+        ...masked,
       ),
       ...(this.#carried === null ? [] : [this.#carried.element]),
     ];
+    this.#groups = new Map(folded.map((one) => [one, [...one.children]]));
+    // The settings of an earlier run are shown, because they are not the defaults that a user expects in there.
+    const summary = make("summary", {}, "More settings");
+    const more = make("details", { className: "more-settings", open: earlier !== null }, summary, ...folded);
+    more.addEventListener("invalid", () => more.toggleAttribute("open", true), { capture: true });
+    const head = make("div", { className: "fields" }, taskField, this.#about);
+    this.parts = [make("div", { className: "usual-settings" }, head, this.#usual), more];
     this.#task.addEventListener("input", () => this.#fitTask());
     this.#masked.addEventListener("input", () => {
       this.#hasChosenMasks = true;
@@ -295,6 +317,14 @@ export class RunForm {
     this.#tuning.hidden = tunable.length === 0;
   }
 
+  /** Show the fields that fit the selected task, and put the others back into their folded groups. */
+  #arrange(): void {
+    for (const [folded, children] of this.#groups) {
+      folded.replaceChildren(...children);
+    }
+    this.#usual.replaceChildren(...chooseUsualFields(this.#chosen).flatMap((name) => this.#movable[name]));
+  }
+
   /** Offer the defaults and the clients of the selected task. */
   #fitTask(): void {
     const { title, clients, devices, sites, budget, defaults, has_trainer: hasTrainer } = this.#chosen;
@@ -309,12 +339,14 @@ export class RunForm {
       const value = defaults.client.get(name) ?? null;
       control.placeholder = value === null ? "not used by default" : `${value} (default)`;
     }
+    this.#arrange();
     this.#offerTunable();
     const imported = hasTrainer ? 0 : Math.min(clients, defaults.clients_per_round ?? USUAL_CLIENTS);
     const spent =
       budget === null ? "" : ` It has spent epsilon ${plain(budget.spent)} of its budget of ${plain(budget.epsilon)}.`;
-    const owners = [counted(clients, "imported client"), counted(devices, "device"), counted(sites.length, "site")];
-    this.#about.textContent = `${title}: ${owners.join(", ")}.${spent}`;
+    const counts = { "imported client": clients, device: devices, site: sites.length };
+    const owners = Object.entries(counts).flatMap(([noun, count]) => (count === 0 ? [] : [counted(count, noun)]));
+    this.#about.textContent = `${title}: ${owners.join(", ") || "no imported clients, devices or sites yet"}.${spent}`;
     this.#imported.value = String(imported);
     this.#devices.value = String(imported === 0 ? Math.max(this.#chosen.devices_per_round, 1) : 0);
     fill(

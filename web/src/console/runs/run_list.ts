@@ -1,6 +1,7 @@
-/** The list of runs with its search, one page at a time, below a comparison of those that are ticked. */
+/** The list of runs with its search, one page at a time, above a comparison of those that are ticked. */
 
-import { linkTo } from "../../links";
+import "./runs.css";
+import { linkTo, linkToTask } from "../../links";
 import { make, setText } from "../../page/elements";
 import { counted } from "../../page/words";
 import { disconnectedWords, poll } from "../../retrying";
@@ -11,6 +12,7 @@ import { badge, card, field, link, menu, nameField, statusLine, toolbar, twoLine
 import type { Screen } from "../screen";
 import { type Column, Table } from "../table";
 import { Comparison } from "./comparison";
+import { findGivenName, linkToRun, nameRun } from "./names";
 import { ORDERS, selectionOf, suggested } from "./run_rows";
 import { type Run, Runs } from "./runs";
 import { describeStatus, epsilonWords } from "./words";
@@ -18,8 +20,14 @@ import { describeStatus, epsilonWords } from "./words";
 /** Seconds between two updates of the list. */
 const SECONDS = 15;
 
-/** Show the runs, with those of `compared` in the chart, or else the newest. */
-export async function showRuns(screen: Screen, compared: readonly string[]): Promise<void> {
+/** A run with the comparisons that it has caused. */
+type Listed = Run & { readonly comparisons: readonly Run[] };
+
+/** Show the runs of a `task` or of all, with those of `compared` in the chart, or else the newest. */
+export async function showRuns(screen: Screen, compared: readonly string[], task: string | null = null): Promise<void> {
+  if (task !== null) {
+    screen.belongTo(task, "runs", { isBelow: false });
+  }
   const runs = new Runs(screen.api);
   const comparison = new Comparison(screen, runs);
   const status = statusLine("runs-status");
@@ -32,17 +40,27 @@ export async function showRuns(screen: Screen, compared: readonly string[]): Pro
       return;
     }
     comparison.choose(ids);
-    history.replaceState(null, "", linkTo("compare", ...ids));
+    history.replaceState(null, "", linkToComparison(task, ids));
   };
-  const name = ({ run_id: id }: Run) => {
-    const box = make("input", { type: "checkbox", checked: comparison.ids.includes(id), ariaLabel: `Compare ${id}` });
+  const name = (run: Listed) => {
+    const { run_id: id, comparisons } = run;
+    const ariaLabel = `Compare ${nameRun(run)} of ${run.task}`;
+    const box = make("input", { type: "checkbox", checked: comparison.ids.includes(id), ariaLabel });
     box.addEventListener("change", () => choose(id, box));
-    return make("span", { className: "tick" }, box, link(linkTo("runs", id), id));
+    const named = make("span", { className: "tick" }, box, twoLines(linkToRun(run), findGivenName(id)));
+    return make("div", {}, named, comparisons.length > 0 && listComparisons(comparisons));
   };
-  const table = new Table<Run>("Runs", [{ title: "Run", cell: name }, ...COLUMNS], (run) => run.run_id);
-  const pager = new Pager<Run>(async (selection, next) => {
-    const page = await runs.page(next, selection);
-    return { members: page.runs, next: page.next, isComplete: page.is_complete, total: page.total };
+  const columns = COLUMNS.filter(({ title }) => task === null || title !== "Task");
+  const table = new Table<Listed>("Runs", [{ title: "Run", cell: name }, ...columns], (run) => run.run_id);
+  table.element.classList.add("runs");
+  const scope = new URLSearchParams({ view: "nested", ...(task !== null && { task }) });
+  const pager = new Pager<Listed>(async (selection, next) => {
+    const page = await runs.page(next, selection === "" ? String(scope) : `${scope}&${selection}`);
+    const members = page.runs.map((run) => ({
+      ...run,
+      comparisons: page.comparisons.filter(({ caused_by: cause }) => cause === run.run_id),
+    }));
+    return { members, next: page.next, isComplete: page.is_complete, total: page.total };
   });
   const place = make("p", { id: "runs-place", className: "hint", role: "status" });
   const back = screen.button("Previous", () => turn(pager.back()));
@@ -78,14 +96,14 @@ export async function showRuns(screen: Screen, compared: readonly string[]): Pro
 
   const words = Object.assign(nameField(false), {
     type: "search",
-    pattern: "[A-Za-z0-9_\\-]{1,64}",
-    title: "Up to 64 letters, digits, - and _",
+    pattern: " *([Rr][Uu][Nn] +)?[A-Za-z0-9_\\-]{1,64} *",
+    title: "One word of up to 64 letters, digits, - and _",
   });
-  const order = menu(ORDERS);
+  const order = menu(ORDERS.filter(([value]) => task === null || value !== "task"));
   const search = make(
     "form",
     { className: "search", role: "search" },
-    field("Name, task, strategy or status", words),
+    field(task === null ? "Number, id, task, strategy or status" : "Number, id, strategy or status", words),
     field("Sort by", order),
     make("button", { type: "submit" }, "Search"),
   );
@@ -99,14 +117,16 @@ export async function showRuns(screen: Screen, compared: readonly string[]): Pro
   }
 
   const about = make("p", { className: "lead" }, "In each round of a run, clients train the model on their own data.");
+  const trainings = task === null ? linkTo("trainings") : linkToTask(task, "runs", "central");
+  const form = task === null ? linkTo("new-run") : linkToTask(task, "runs", "new");
   screen.show(
     toolbar(
       about,
-      screen.rights.runs && link(linkTo("trainings"), "Central trainings", "button"),
-      screen.rights.runs && link(linkTo("new-run"), "Start a run", "button primary"),
+      screen.rights.runs && link(trainings, "Central trainings", "button"),
+      screen.rights.runs && link(form, "Start a run", "button primary"),
     ),
-    comparison.element,
     card("All runs", search, status, table.element, toolbar(place, back, forward)),
+    comparison.element,
   );
   setText(status, "Loading...");
   let isFirst = true;
@@ -124,8 +144,39 @@ export async function showRuns(screen: Screen, compared: readonly string[]): Pro
   await screen.load(() => poll(refresh, (failure) => setText(status, disconnectedWords(failure)), screen.signal));
 }
 
+/** Return the address of the list with these runs ticked. Within a task, "new" and "central" are other views. */
+function linkToComparison(task: string | null, ids: readonly string[]): string {
+  const isAmbiguous = ids[0] === "new" || ids[0] === "central";
+  return task === null || isAmbiguous ? linkTo("compare", ...ids) : linkToTask(task, "runs", ...ids);
+}
+
+/** List the comparisons that a run has caused: "Comparison, version 2: 71.7 %". */
+function listComparisons(comparisons: readonly Run[]): HTMLElement {
+  const items = comparisons.map((run) => {
+    const { result } = run;
+    const outcome = result === null ? describeStatus(run)[0] : measured(result.value, result.shown.is_share);
+    return make("li", {}, link(linkTo("runs", run.run_id), `Comparison, ${nameMeasured(run)}`), `: ${outcome}`);
+  });
+  return make("ul", { className: "caused" }, ...items);
+}
+
+/** Create the table of the comparisons that a run has caused. */
+export function tableOfComparisons(comparisons: readonly Run[]): HTMLElement {
+  const columns: readonly Column<Run>[] = [
+    { title: "Measured", cell: (run) => link(linkTo("runs", run.run_id), nameMeasured(run)) },
+    ...COLUMNS.filter(({ title }) => ["Status", "Result", "Started"].includes(title)),
+  ];
+  const table = new Table("Comparisons", columns, (run) => run.run_id);
+  table.show(comparisons);
+  return table.element;
+}
+
+function nameMeasured({ measured_version: version }: Run): string {
+  return version === null ? "a version" : `version ${version}`;
+}
+
 /** "45 runs. Page 2." */
-function placeWords({ page, number, prefix: selection }: Pager<Run>): string {
+function placeWords({ page, number, prefix: selection }: Pager<Listed>): string {
   if (page.members.length === 0) {
     return new URLSearchParams(selection).has("search") ? "No run matches." : "There are no runs yet.";
   }
@@ -142,6 +193,11 @@ const COLUMNS: readonly Column<Run>[] = [
     cell: ({ rounds_done: done, rounds }) => (rounds === 0 ? "only measures" : `${plain(done)} of ${plain(rounds)}`),
   },
   { title: "Result", cell: resultCell },
+  {
+    title: "Version",
+    look: "number",
+    cell: ({ model_version: version }) => (version === null ? null : String(version)),
+  },
   { title: "Privacy", cell: privacyBadges },
   { title: "Started", cell: ({ started_at: started }) => moment(started) },
 ];

@@ -21,12 +21,13 @@ export const ORDERS = [
   ["newest", "Newest first"],
   ["oldest", "Oldest first"],
   ["result", "Best result of each task"],
-  ["name", "Name"],
+  ["name", "Id"],
   ["task", "Task"],
   ["rounds", "Most rounds"],
 ] as const;
 
-/** Return the query that selects and sorts runs. */
-export function selectionOf(search: string, sort: string): string {
+/** Return the query that selects and sorts runs. "Run 7" searches for the number. */
+export function selectionOf(typed: string, sort: string): string {
+  const search = typed.trim().replace(/^run +/i, "");
   return String(new URLSearchParams({ ...(search !== "" && { search }), ...(sort !== "newest" && { sort }) }));
 }

@@ -1,7 +1,7 @@
 /** Shows one run: its figures, the current round, the finished rounds, and its settings. */
 
 import type { Failure } from "../../failures";
-import { linkTo } from "../../links";
+import { linkTo, linkToTask } from "../../links";
 import { fill, make, setText } from "../../page/elements";
 import { disconnectedWords } from "../../retrying";
 import { chart } from "../chart";
@@ -11,7 +11,8 @@ import { badge, card, facts, figures, hint, link, statusLine, toolbar } from "..
 import type { Screen } from "../screen";
 import { type Column, Table } from "../table";
 import { curvesOf, curveWords, lastMeasured, spreadWords } from "./curves";
-import { privacyBadges } from "./run_list";
+import { nameRun, showOwnId } from "./names";
+import { privacyBadges, tableOfComparisons } from "./run_list";
 import { type Details, type Live, type Round, Runs } from "./runs";
 import { type WatchedRun, watchDetails, watchRun } from "./watcher";
 import {
@@ -35,7 +36,7 @@ const DIVERGED =
   'The training has diverged, and "Resume" would keep its settings. Choose "Start a run like this", and enter a smaller learning rate.';
 
 export async function showRun(screen: Screen, id: string): Promise<void> {
-  screen.name(`Run ${id}`);
+  screen.name("Run");
   await new RunView(screen, id).watch(false);
 }
 
@@ -47,11 +48,13 @@ class RunView {
   readonly #live = make("div", { id: "live", className: "shares" });
   readonly #figures = make("div", { id: "run-figures" });
   readonly #verdict = make("div", { id: "run-verdict", hidden: true });
+  readonly #comparisons = make("div", { id: "run-comparisons", hidden: true });
   readonly #results = make("div", { hidden: true });
   readonly #refused = make("div", { hidden: true });
   readonly #rounds = make("div", { hidden: true });
   readonly #settings = make("div", { hidden: true });
   readonly #model = link("", "Model", "button");
+  readonly #cause = link("", "The run that caused it", "button");
   readonly #report = make("a", { className: "button", target: "_blank", rel: "noreferrer", hidden: true }, "Report");
   /** Takes the place of the link while the run has stored no report. */
   readonly #writeReport: HTMLButtonElement;
@@ -69,6 +72,7 @@ class RunView {
   /** Number of finished rounds that are drawn, and the most that the table shows. */
   #drawn = 0;
   #listed = NEWEST;
+  #shownComparisons = "";
 
   constructor(
     private readonly screen: Screen,
@@ -82,13 +86,14 @@ class RunView {
       this.#listed = Number.POSITIVE_INFINITY;
       this.#showRounds(this.#watched?.rounds ?? []);
     });
-    for (const tool of [this.#writeReport, this.#stop, this.#resume, this.#model, this.#again]) {
+    for (const tool of [this.#writeReport, this.#stop, this.#resume, this.#model, this.#cause, this.#again]) {
       tool.hidden = true;
     }
     screen.signal.addEventListener("abort", () => this.#polling.abort());
     screen.show(
       toolbar(
-        make("div", {}, this.#about, this.#badges),
+        make("div", {}, this.#about, showOwnId(id), this.#badges),
+        this.#cause,
         this.#report,
         this.#writeReport,
         this.#model,
@@ -98,7 +103,7 @@ class RunView {
       ),
       this.#figures,
       make("section", { className: "card", ariaLabel: "Status" }, this.#status, this.#advice, this.#live),
-      ...[this.#verdict, this.#results, this.#refused, this.#rounds, this.#settings],
+      ...[this.#verdict, this.#comparisons, this.#results, this.#refused, this.#rounds, this.#settings],
     );
     setText(this.#status, "Loading...");
   }
@@ -125,8 +130,14 @@ class RunView {
 
   #update(watched: WatchedRun): void {
     const isFirst = this.#watched === null;
+    const hasEnded = watched.run.status !== "RUNNING" && watched.run.status !== this.#watched?.run.status;
+    const isAfterRounds = watched.run.status === "RUNNING" && watched.live === null;
     this.#watched = watched;
+    if (watched.run.rounds > 0 && watched.run.model_version !== null && (hasEnded || isAfterRounds)) {
+      void this.screen.load(() => this.#showComparisons());
+    }
     if (isFirst) {
+      this.screen.belongTo(watched.run.task, "runs");
       const current = () => (this.#watched ?? watched).run;
       const { rights, signal } = this.screen;
       const show = (details: Details) => this.#showDetails(details);
@@ -146,6 +157,7 @@ class RunView {
   }
 
   #showHead({ run, rounds }: WatchedRun): void {
+    this.screen.name(nameRun(run));
     const task = `Task ${run.task}${this.#details === null ? "" : `: ${this.#details.title}`}`;
     setText(
       this.#about,
@@ -165,10 +177,22 @@ class RunView {
     this.#again.classList.toggle("primary", run.has_diverged);
     setText(this.#advice, run.has_diverged ? DIVERGED : "");
     this.#model.hidden = run.model_version === null;
-    this.#model.href = linkTo("models", run.task);
+    this.#model.href = linkToTask(run.task, "versions");
+    this.#cause.hidden = run.caused_by === null;
+    this.#cause.href = linkTo("runs", run.caused_by ?? "");
     if (hadFocus) {
       [this.#stop, this.#resume, this.#model].find(({ hidden }) => !hidden)?.focus();
     }
+  }
+
+  async #showComparisons(): Promise<void> {
+    const comparisons = await this.#runs.comparisons(this.id);
+    if (JSON.stringify(comparisons) === this.#shownComparisons) {
+      return; // the table keeps the focus
+    }
+    this.#shownComparisons = JSON.stringify(comparisons);
+    const about = hint("The new version and the live one are measured on the same examples.");
+    reveal(this.#comparisons, comparisons.length > 0 && card("Comparisons", about, tableOfComparisons(comparisons)));
   }
 
   #showDetails(details: Details): void {

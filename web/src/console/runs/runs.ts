@@ -68,9 +68,10 @@ export class Runs {
     return (await request(this.api, path`/runs/${run}/report`, responses.ReportLink, postRequest({}), kinds)).url;
   }
 
-  /** Fetch the tasks and strategies with which a run can start, and the settings of the run that it should be `like`. */
-  options(like: string | null): Promise<Options> {
-    return this.#request(like === null ? "/plans/options" : path`/plans/options?like=${like}`, responses.PlanOptions);
+  /** Fetch the strategies and the tasks, or one `task`, with which a run can start, and the settings of the run that it should be `like`. */
+  options(like: string | null, task: string | null = null): Promise<Options> {
+    const query = [like !== null && path`like=${like}`, task !== null && path`task=${task}`].filter(Boolean).join("&");
+    return this.#request(query === "" ? "/plans/options" : `/plans/options?${query}`, responses.PlanOptions);
   }
 
   /** Estimate a run without starting it. */
