@@ -22,8 +22,8 @@ from edgetrain.server.state.schedules import ScheduleStore
 from edgetrain.storage.rows import TableRows
 from tests.helpers.browser.page import Watch
 from tests.helpers.browser.runs_page import figure
-from tests.helpers.browser.site import SCREENS, Open, Site
-from tests.helpers.browser.views import Looking
+from tests.helpers.browser.site import Open, Site
+from tests.helpers.browser.views import look_at
 from tests.helpers.cloud.player import TASK, Player
 from tests.helpers.fakes.schedules import store_schedule
 from tests.helpers.pumps import make_pumps
@@ -121,13 +121,6 @@ def test_promote_roll_out_and_roll_back(site: Site, see: Open, watch: Watch, two
     expect(tab.get_by_label("Promote it anyway")).to_be_hidden()
     tab.get_by_role("dialog").locator("[type=submit]").click()
     expect(tab.locator("#models-status")).to_have_text("The endpoint serves version 1.")
-
-
-def look_at(view: str, tab: Page) -> None:
-    """Check a view on a phone's screen and on a desktop's."""
-    for screen in ("phone", "desktop"):
-        tab.set_viewport_size(SCREENS[screen]["viewport"])
-        assert Looking(screen).at(view, tab) == []
 
 
 @pytest.fixture

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from PIL import Image
 from playwright.sync_api import Page
 
+from tests.helpers.browser.site import SCREENS
 from tests.helpers.project import ROOT
 
 FOLDER = ROOT / "build" / "e2e"
@@ -37,6 +38,13 @@ class Looking:
         assert width <= page.viewport_size["width"], f"{view} is wider than the {self.kind}'s screen"
         self.found[view] = axe(page)
         return self.found[view]
+
+
+def look_at(view: str, tab: Page) -> None:
+    """Check a view on a phone's screen and on a desktop's."""
+    for screen in ("phone", "desktop"):
+        tab.set_viewport_size(SCREENS[screen]["viewport"])
+        assert Looking(screen).at(view, tab) == []
 
 
 def axe(page: Page) -> list[str]:
