@@ -1,25 +1,24 @@
 """The own models of the clients that functions train in a personalised run. Devices and sites keep theirs."""
 
 from dataclasses import dataclass
-from functools import partial
+from typing import TYPE_CHECKING
 
 from edgetrain.contracts import ClientSettings, CountedUpdate, Manifest, TaskSpec
 from edgetrain.errors import ClientStateMissing, UsageError
 from edgetrain.federated.strategies.client import Tensors
 from edgetrain.federated.strategies.client_sides import create_client_side
 from edgetrain.models.runtime.client_side import own_weights
-from edgetrain.models.runtime.programs import load_built
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.models.model_source import ModelSource
 from edgetrain.sdk.models.sources import personalize
 from edgetrain.sdk.models.staged_models import StagedModel
-from edgetrain.sdk.runs.local_step import LocalStep
-from edgetrain.server.rounds.shared import RoundStores
-from edgetrain.server.rounds.train_client import ProgramCache
 from edgetrain.server.state.run_history import last_updates, read_index_of, read_run_record
 from edgetrain.server.state.strategy_code import read_client_code
 from edgetrain.storage.base import ObjectStore
 from edgetrain.storage.client_states import ClientStates
+
+if TYPE_CHECKING:
+    from edgetrain.sdk.simulation.local_step import LocalStep
 
 
 @dataclass(frozen=True)
@@ -34,7 +33,7 @@ class PersonalModels:
     settings: ClientSettings
     code: bytes
     clients: dict[str, CountedUpdate | None]
-    step: LocalStep | None = None
+    step: "LocalStep | None" = None
 
     def weights(self, client: str, spec: TaskSpec, shared: Tensors) -> Tensors:
         """Return a client's own weights, for the `shared` ones.
@@ -72,16 +71,17 @@ class PersonalModels:
         return own_weights(client_side, spec, shared, state)
 
 
-def own_models(federation: Federation, run_id: str, round_number: int, step: LocalStep | None = None) -> PersonalModels:
+def own_models(
+    federation: Federation, run_id: str, round_number: int, step: "LocalStep | None" = None
+) -> PersonalModels:
     """Return the clients' models after a round of a run. A simulation with `personal` passes its own `step`."""
     run = read_run_record(federation.runs, run_id)
     counted = last_updates(federation.runs, run, round_number)
     members = read_index_of(federation.data, run).clients if run.client.is_personal and run.input.functions else ()
     if step is None and run.input.personal:
-        stores = RoundStores(
-            federation.data, federation.runs, federation.models, federation.state_table, federation.tickets
-        )
-        step = LocalStep(stores, run, partial(ProgramCache(load_built).get, stores, run.task, run.program_id))
+        from edgetrain.sdk.simulation.local_step import open_local_step
+
+        step = open_local_step(federation, run)
     names = [member.client for member in members] if step is None else step.clients
     clients = {name: counted.get(name) for name in names}
     return PersonalModels(federation.data, run_id, run.client, read_client_code(federation.models, run), clients, step)

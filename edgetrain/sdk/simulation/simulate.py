@@ -46,7 +46,6 @@ from edgetrain.sdk.models.registry import version_file
 from edgetrain.sdk.models.saving import check_folder_name
 from edgetrain.sdk.runs.documents import RoundDocument
 from edgetrain.sdk.runs.inputs import compose
-from edgetrain.sdk.runs.local_step import LocalStep
 from edgetrain.sdk.runs.personal_models import own_models
 from edgetrain.sdk.runs.records import read_run, round_document
 from edgetrain.sdk.runs.results import Result, open_result
@@ -61,6 +60,7 @@ from edgetrain.sdk.simulation.kept_files import (
     open_simulation,
     save_results,
 )
+from edgetrain.sdk.simulation.local_step import LocalStep
 from edgetrain.sdk.simulation.notes import describe_skew, list_closing_notes
 from edgetrain.sdk.simulation.tidying import KeptStates, TidyFolder
 from edgetrain.sdk.tasks.growth_advice import TaskData

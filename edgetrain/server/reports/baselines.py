@@ -79,7 +79,7 @@ def _conclude_for_personal(row: PersonalBaseline, *, is_strategy_personal: bool)
         alone = "" if row.against_alone is None else f", and {COMPARED[row.against_alone]} training alone"
         sentences.append(f"Personal models are {COMPARED[row.outcome]} {of_run}{alone}.")
     if row.choices:
-        sentences.append(f"Of {counted(sum(row.choices.values()), 'client')}, {describe_choices(row.choices)}.")
+        sentences.append(f"Of {counted(sum(row.choices.values()), 'tested client')}, {describe_choices(row.choices)}.")
     return sentences
 
 

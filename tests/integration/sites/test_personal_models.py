@@ -35,8 +35,9 @@ def test_a_download_has_the_simulations_model_until_its_client_is_erased(api, tm
     def download(client: str) -> np.ndarray:
         return edgetrain.predict(operator.models.download("rents", version=1, client=client).folder, NEW).values
 
-    operator.import_data("rents.py", data=data)
+    operator.import_data("rents.py", data=data, seed=GIVEN["seed"])
     result = operator.federate("rents", **GIVEN).wait()
+    assert result.run.model.sha256 == simulated.run.model.sha256
     assert np.array_equal(result.for_client("west").predict(NEW).values, wanted)
     assert np.array_equal(download("west"), wanted)
     assert "--client NAME" in result.report

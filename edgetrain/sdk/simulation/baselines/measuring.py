@@ -67,7 +67,7 @@ class FinishedRun:
             return False
         given = {name for name, value in self.options.items() if value is not None}
         is_local = self.facts.spec.class_weight == "balanced"  # each client counts its own classes
-        return record.client.full_batch and given <= {"seed", "rounds", "run_id"} and not is_local
+        return record.client.full_batch and given <= {"seed", "rounds", "run_id", "personal"} and not is_local
 
     @property
     def folds(self) -> AnswerResults | None:

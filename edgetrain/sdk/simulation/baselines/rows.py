@@ -205,7 +205,7 @@ class Rows:
             made = step.make(test.client, of_run)
             if made.alone is not None and self._tests:
                 self._trained_alone[test.client] = made.alone
-            of_run = self._adapt(of_run, made.tested) if made.tested.size else of_run
+            of_run = self._adapt(of_run, (made.tested.x, dict(made.tested.y))) if made.tested.size else of_run
             parts = [np.arange(first, made.tested.size, groups) for first in range(min(groups, made.tested.size))]
             if parts:
                 self._of_personal[test.client] = [

@@ -10,7 +10,7 @@ import pytest
 
 import edgetrain
 from edgetrain.errors import InvalidRunInput, UsageError
-from edgetrain.sdk.runs import local_step
+from edgetrain.sdk.simulation import local_step
 from edgetrain.sdk.simulation.baselines.training import SideRuns
 from tests.helpers.fakes.workers import without_workers
 from tests.helpers.personal import LEVELS, make_prices, measure_error
@@ -125,6 +125,13 @@ def test_a_private_run_measures_no_personal_model_and_says_that_epsilon_does_not
 
     found = edgetrain.simulate(model, **given, strategy="ditto", progress=False).baselines
     assert (found.is_personal, found.personal.examples, found.pooled.reason) == (True, 90, "it needs baselines=True")
+
+
+@pytest.mark.tensorflow
+def test_the_other_rows_of_a_network_do_not_depend_on_personal(simulate):
+    plain, found = (simulate(model=None, rounds=3, personal=personal).baselines for personal in (None, True))
+    assert (found.pooled, found.alone, found.new_client) == (plain.pooled, plain.alone, plain.new_client)
+    assert found.personal.outcome == "better"
 
 
 def test_a_trainer_is_refused_by_name(tmp_path, monkeypatch):

@@ -1,11 +1,11 @@
-"""The last step of a run with `personal`, for imported clients. It runs when a client's model is asked for (ADR 33).
+"""The last step of a run with `personal`, for imported clients. This machine simulates it when a model is asked for (ADR 72).
 
 The step is deterministic, so no bucket stores its result, and an erasure has nothing further to delete.
 """
 
 from collections.abc import Callable
-from functools import cached_property
-from typing import TYPE_CHECKING, NamedTuple
+from functools import cached_property, partial
+from typing import NamedTuple
 
 from edgetrain.common.temporary_folder import TemporaryFolder
 from edgetrain.contracts import RunRecord
@@ -18,13 +18,13 @@ from edgetrain.models.personal.result import PersonalModel
 from edgetrain.models.personal.step import make_personal_model
 from edgetrain.models.runtime.programs import Program
 from edgetrain.models.runtime.trainers.thread_limits import libraries_limited_to
+from edgetrain.sdk.cloud.federation import Federation
+from edgetrain.sdk.simulation.baselines.training import SideRuns
 from edgetrain.server.rounds.evaluate_model import adapt_norm_statistics
 from edgetrain.server.rounds.participants.site_rounds import choose_personal_settings
 from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.rounds.train_client import ProgramCache
 from edgetrain.server.state.run_history import read_index_of
-
-if TYPE_CHECKING:
-    from edgetrain.sdk.simulation.baselines.training import SideRuns
 
 
 class Chosen(NamedTuple):
@@ -64,9 +64,7 @@ class LocalStep:
         return [*(self._members | self._tests)]
 
     @cached_property
-    def _side(self) -> "SideRuns":
-        from edgetrain.sdk.simulation.baselines.training import SideRuns
-
+    def _side(self) -> SideRuns:
         return SideRuns(self._stores, self._run, self._load_program())
 
     def read_weights(self, client: str, shared: Tensors) -> Tensors:
@@ -112,3 +110,11 @@ class LocalStep:
                 f"the examples of client {client!r} in run {self._run.run_id} were deleted, and its personal model is made "
                 "from them: start a new run with --personal"
             )
+
+
+def open_local_step(federation: Federation, run: RunRecord) -> LocalStep:
+    """Return the local step of a deployment's run. It keeps no features of the clients' examples on this machine."""
+    stores = RoundStores(
+        federation.data, federation.runs, federation.models, federation.state_table, federation.tickets
+    )
+    return LocalStep(stores, run, partial(ProgramCache().get, stores, run.task, run.program_id))
