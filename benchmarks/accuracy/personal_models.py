@@ -16,7 +16,7 @@ from typing import Final
 
 import numpy as np
 
-from benchmarks.accuracy.personal_sets import SETS, Client, Federation, Source, load_federation
+from benchmarks.accuracy.personal_sets import SETS, Client, Federation, Source, join, load_federation
 from benchmarks.tables import add_write_option, markdown, say, show
 from edgetrain.common.decisions import decide_classes
 from edgetrain.common.options import flag
@@ -25,9 +25,7 @@ from edgetrain.inputs.declarations import find_kind
 from edgetrain.inputs.logs.spec import LOGS
 from edgetrain.models.personal.examples import Examples
 from edgetrain.models.personal.step import make_personal_model
-from edgetrain.models.runtime.own_data import as_array
 from edgetrain.models.runtime.training_program import TrainingProgram
-from edgetrain.sdk.simulation.joined_sums import join_examples
 
 #: The examples of a new device, for each set whose clients have so many.
 NEW_DEVICES: Final = {"wisdm": (20, 100), "HAPT": (20, 100), "houses": (20, 100, 500), "homes": (20, 100, 500)}
@@ -72,12 +70,6 @@ def measure_clients(federation: Federation) -> tuple[list[str], float]:
     ratio = 1.0 if totals[2] == totals[:2].min() else totals[2] / totals[:2].min()
     counts = [f"{count:,}" for count in (len(federation.clients), keeping, examples)]
     return [*counts, *map(format_error, totals / examples), f"{ratio:.2f}"], ratio
-
-
-def join(*parts: Examples) -> Examples:
-    """Return the examples of all parts."""
-    x, y = join_examples([*parts])
-    return Examples(as_array(x), y)
 
 
 def divide_new_device(

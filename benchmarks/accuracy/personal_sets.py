@@ -11,6 +11,7 @@ from typing import Any, Final, NamedTuple
 import numpy as np
 
 import edgetrain
+from edgetrain.common.array_types import Array
 from edgetrain.federated.auxiliary_tensors import Tensors
 from edgetrain.federated.weights import decode
 from edgetrain.inputs.declarations import find_encoding_settings, find_kind
@@ -87,11 +88,16 @@ class Federation:
 
     def train_shared(self, without: tuple[str, ...] = ()) -> Tensors:
         """Return the model of a run with all clients but some."""
-        x, y = join_examples([one.training for name, one in self.clients.items() if name not in without])
-        return self.train(Examples(as_array(x), y))
+        return self.train(join(*(one.training for name, one in self.clients.items() if name not in without)))
 
 
-def mark_held_out(program: TrainingProgram, untrained: Examples) -> tuple[Any, Any]:
+def join(*parts: Examples) -> Examples:
+    """Return the examples of all parts."""
+    x, y = join_examples([(one.x, dict(one.y)) for one in parts])
+    return Examples(as_array(x), y)
+
+
+def mark_held_out(program: TrainingProgram, untrained: Examples) -> tuple[Array, Array]:
     """Return which untrained examples choose, and which measure: in a log the later ones of each class, without overlap."""
     spec, rows = program.spec, np.arange(untrained.size)
     if find_kind(spec) is not LOGS:
@@ -125,7 +131,8 @@ def load_federation(source: Source, folder: Path, seed: int) -> Federation:
         stores = folder_stores(Path("run").resolve(), MemoryStateTable())
         run = read_run_record(stores.runs, "first")
         side = SideRuns(stores, run, PROGRAMS.get(stores, run.task, run.program_id))
-        assert isinstance(program := side.program, TrainingProgram)
+        program = side.program
+        assert isinstance(program, TrainingProgram)
         members = {member.client: member for member in side.index.clients}
         clients = {}
         for test in side.index.client_tests:

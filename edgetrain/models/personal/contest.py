@@ -78,11 +78,16 @@ class Contest:
         if not losses.size or (weights := self._judge.weigh_candidates(losses)) is None:
             return Decision("shared")
         shares = weights @ self._shares
-        if self._trainer.may_be_better_alone(shares, self._examples) and self._losses_alone is not None:
-            best = losses[weights.argmax()]
-            if self._judge.is_clearly_better(self._losses_alone[rows], best):
-                return Decision("alone", shares)
-        return Decision("continued", shares)
+        best = losses[weights.argmax()]
+        may_win = self._trainer.may_be_better_alone(shares, best.sum() / losses[0].sum(), self._examples)
+        alone = self._losses_alone if may_win else None
+        if alone is None:
+            return Decision("continued", shares)
+        if self._trainer.program.spec.learner is None:
+            wins = alone[rows].sum() < best.sum()
+        else:  # the mixture already has a model of the client's labels, and is usually the better one
+            wins = self._judge.is_clearly_better(alone[rows], best)
+        return Decision("alone" if wins else "continued", shares)
 
     @cached_property
     def _losses_alone(self) -> Float64 | None:

@@ -54,7 +54,8 @@ class _LeafDesign:
 
     def multiply(self, weights: Float64) -> Float64:
         of_terms, of_nodes = np.split(weights, [self.terms.shape[1]])
-        return self.terms @ of_terms + np.stack([self.scales @ one.take(self.reached) for one in of_nodes.T], 1)
+        of_leaves = np.stack([self.scales @ one.take(self.reached) for one in of_nodes.T], 1)
+        return np.asarray(self.terms @ of_terms + of_leaves)
 
     def project(self, values: Float64) -> Float64:
         of_nodes = [

@@ -22,12 +22,13 @@ from edgetrain.models.runtime.alone import train_alone
 from edgetrain.models.runtime.learners import StandaloneProgram
 from edgetrain.models.runtime.training_program import TrainingProgram
 
-#: A network is a candidate after each of these numbers of further rounds. Those for tables are small, and get more.
+#: A network is a candidate after each of these numbers of further rounds.
 FURTHER_ROUNDS: Final = (1, 3)
-FURTHER_TABLE_ROUNDS: Final = (2, 6, 16)
 #: The rounds of a network that is trained alone, and of one for tables.
 ROUNDS_ALONE: Final = 10
 TABLE_ROUNDS_ALONE: Final = 30
+#: A network trains alone if continuing leaves at most this share of the shared model's loss: the client is unlike the others.
+MAX_REMAINING_LOSS: Final = 0.5
 #: A learner trains alone if the unchanged shared model has at most this share in the continued one.
 MAX_SHARED_SHARE: Final = 0.5
 #: On fewer examples, a refitted forest is better than trees that are trained alone, which take ten times as long.
@@ -70,11 +71,11 @@ class LocalTrainer:
         assert isinstance(program, StandaloneProgram) and isinstance(program.learner, TreesLearner)  # noqa: S101, PT018
         return continue_forest(spec, program.learner, self.shared, labelled, make_client_rng(self.seed, 0, self.client))
 
-    def may_be_better_alone(self, shares: Float64, examples: int) -> bool:
-        """Return whether training alone is worth its time, if the continued model with these shares beats the shared one."""
+    def may_be_better_alone(self, shares: Float64, remaining_loss: float, examples: int) -> bool:
+        """Return whether to train alone, if the continued model has these shares, and this part of the shared one's loss."""
         spec = self.program.spec
         if spec.learner is None:
-            return self.first is not None
+            return self.first is not None and remaining_loss <= MAX_REMAINING_LOSS
         return shares[0] <= MAX_SHARED_SHARE and (spec.is_solved or examples >= MIN_EXAMPLES_FOR_TREES)
 
     def train_alone(self, examples: Examples) -> Tensors | None:
@@ -92,8 +93,7 @@ class LocalTrainer:
     def _continue_network(self, examples: Examples) -> Candidates:
         """Return the network after some further rounds, and each of these half way back to the shared one."""
         models = [self.shared]
-        stages = FURTHER_TABLE_ROUNDS if self.program.spec.has_table_defaults else FURTHER_ROUNDS
-        for stage, rounds in enumerate(stages, 1):
+        for stage, rounds in enumerate(FURTHER_ROUNDS, 1):
             models.append(self._train(models[-1], examples, rounds, self.seed + stage) or models[-1])
         whole = np.eye(len(models))
         return Candidates(models, np.concatenate([whole, (whole[0] + whole[1:]) / 2]))
