@@ -1,6 +1,5 @@
 """Write docs/reference/commands.md from the command line itself."""
 
-import re
 from collections.abc import Iterator
 from itertools import groupby
 from pathlib import Path
@@ -9,7 +8,7 @@ from typing import Any, Final
 import typer
 
 from edgetrain.cli.app import CONTENTS, app
-from edgetrain.cli.layout import layout_of
+from edgetrain.cli.layout import describe_parameter, layout_of
 
 PAGE: Final = Path(__file__).parents[1] / "docs" / "reference" / "commands.md"
 #: Options that have the same meaning wherever they occur.
@@ -77,11 +76,14 @@ def _section(command: Any, words: tuple[str, ...]) -> Iterator[str]:
     if _is_only_a_group(command):
         yield f"{command.help.strip()}\n"
         return
-    arguments = [_argument(parameter) for parameter in command.params if parameter.param_type_name == "argument"]
+    context = typer.Context(command, info_name=command.name)
+    arguments = [describe_parameter(one, context).names for one in command.params if one.param_type_name == "argument"]
     yield f"```text\n{' '.join([*words, *arguments, '[OPTIONS]'])}\n```\n"
     yield f"{command.help.strip()}\n"
     own = [parameter for parameter in command.params if parameter.name not in SHARED and not parameter.hidden]
-    if layout_of(command.callback) is not None:
+    if (layout := layout_of(command.callback)) is not None:
+        if layout.examples:
+            yield "\n".join(["```sh", *layout.examples, "```\n"])
         for topic, options in groupby(own, lambda option: option.rich_help_panel):
             yield f"**{topic}**\n"
             yield _table(command, list(options))
@@ -89,11 +91,6 @@ def _section(command: Any, words: tuple[str, ...]) -> Iterator[str]:
         yield _table(command, own)
     if shared := [f"`{parameter.opts[0]}`" for parameter in command.params if parameter.name in SHARED]:
         yield f"{'Also' if own else 'Options:'} {', '.join(shared)} ([shared options](#shared-options)).\n"
-
-
-def _argument(parameter: Any) -> str:
-    name = (parameter.metavar or parameter.name.upper()).strip("[].") + ("..." if parameter.nargs == -1 else "")
-    return name if parameter.required else f"[{name}]"
 
 
 def _shared(root: Any) -> str:
@@ -109,22 +106,7 @@ def _table(command: Any, parameters: list[Any]) -> str:
 def _rows(command: Any, parameters: list[Any]) -> Iterator[str]:
     context = typer.Context(command, info_name=command.name)
     for parameter in parameters:
-        if parameter.param_type_name == "argument":
-            name, extra = _argument(parameter), ""
-        else:
-            name, text = parameter.get_help_record(context)
-            name, extra = name.replace("<int range>", "<int>"), text.removeprefix(parameter.help)
-        default = re.search(r"default: \(?(.*?)\)?(?:;|\])", extra)
-        variable = re.search(r"env var: (\w+)", extra)
-        about = " ".join(parameter.help.split())
-        about += f" Environment variable: `{variable[1]}`." if variable else ""
-        needed = "required" if parameter.required else ""
-        cells = [f"`{name}`", about + _bounds(parameter), default[1] if default else needed]
+        name, about, default, variable = describe_parameter(parameter, context)
+        about += f" Environment variable: `{variable}`." if variable else ""
+        cells = [f"`{name}`", about, default or ("required" if parameter.required else "")]
         yield f"| {' | '.join(cell.replace('|', chr(92) + '|') for cell in cells)} |".replace("|  |", "| |")
-
-
-def _bounds(parameter: Any) -> str:
-    least, most = parameter.min or 0, parameter.max
-    if most is None:
-        return f" At least {least}." if least > 1 else ""
-    return f" {least} to {most}."

@@ -11,6 +11,7 @@ from typer.core import TyperCommand
 
 from edgetrain.cli import advice, console, failures
 from edgetrain.cli.groups import Group
+from edgetrain.cli.layout import print_paragraph
 from edgetrain.common.entrances import enter_command
 from edgetrain.errors import Interrupted
 
@@ -33,7 +34,9 @@ class Application(Group):
             for panel, commands in self.contents.items()
             for name, (_, line) in commands.items()
         }
+        shown.epilog = None  # Typer's empty lines around it would not fit on two screens
         Group.format_help(shown, ctx, formatter)
+        print_paragraph(self.epilog or "")
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
         """Find a command. For a slip of the keyboard, no hidden name is suggested."""

@@ -12,7 +12,7 @@ from typer.core import TyperCommand, TyperGroup
 
 from edgetrain.cli import advice
 from edgetrain.cli.cloud import deployment
-from edgetrain.cli.layout import layout_of, print_options
+from edgetrain.cli.layout import layout_of, print_parameters
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, Stack
 from edgetrain.common.text.paths import from_home
 
@@ -31,8 +31,8 @@ OF_DEPLOYMENT: Final = ("cloud", "stack", "data_dir")
 Command = TypeVar("Command", bound=Callable[..., Any])
 
 
-class _PlainFlags:
-    """Shows no type after flags in the help."""
+class _PlainHelp:
+    """Prints the parameters in our own form, in which flags have no type."""
 
     def get_params(self, ctx: Any) -> Any:
         parameters = super().get_params(ctx)  # type: ignore[misc]
@@ -41,27 +41,31 @@ class _PlainFlags:
                 parameter.metavar = ""
         return parameters
 
+    def format_help(self: Any, ctx: Any, formatter: Any) -> None:
+        head = copy.copy(self)
+        head.params = [_hide(parameter) for parameter in self.params]  # the line of usage still needs the arguments
+        head.add_help_option = False
+        super(_PlainHelp, head).format_help(ctx, formatter)  # type: ignore[misc]
+        print_parameters(self.get_params(ctx), ctx, layout_of(self.callback))
 
-class Group(_PlainFlags, TyperGroup):
+
+def _hide(parameter: Any) -> Any:
+    hidden = copy.copy(parameter)
+    hidden.hidden = True
+    return hidden
+
+
+class Group(_PlainHelp, TyperGroup):
     """A group of commands."""
 
 
-class _Command(_PlainFlags, TyperCommand):
+class _Command(_PlainHelp, TyperCommand):
     """A command, whose help follows the `Layout` of its function if that has one."""
 
     def __init__(self, *arguments: Any, **settings: Any) -> None:
         super().__init__(*arguments, **settings)
         if (layout := layout_of(self.callback)) is not None:
             self.params = layout.arranged(self.params)
-
-    def format_help(self, ctx: Any, formatter: Any) -> None:
-        if layout_of(self.callback) is None:
-            super().format_help(ctx, formatter)
-            return
-        head = copy.copy(self)
-        head.params, head.add_help_option = [], False
-        TyperCommand.format_help(head, ctx, formatter)
-        print_options(self.get_params(ctx), ctx)
 
     def invoke(self, ctx: Any) -> Any:
         advice.RUNNING.set(ctx)

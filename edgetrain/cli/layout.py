@@ -1,11 +1,11 @@
-"""The order of a long help: the usual options first, then the others by topic."""
+"""The help of a command: examples and the usual options first, then the others by topic."""
 
 import re
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
-from itertools import groupby
-from typing import Any, Final, TypeVar
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Final, NamedTuple, TypeVar
 
+EXAMPLES: Final = "Examples"
 USUAL: Final = "Usual options"
 OTHER: Final = "Other options"
 #: Width of the column with the options' names.
@@ -16,10 +16,16 @@ Command = TypeVar("Command", bound=Callable[..., Any])
 
 @dataclass(frozen=True, kw_only=True)
 class Layout:
-    """A decorator that arranges a command's help. `usual` and `hidden` name parameters, and `topics` are the panels in their order."""
+    """A decorator that arranges a command's help. `usual` and `hidden` name parameters, and `topics` are the panels in their order.
 
-    usual: tuple[str, ...]
+    A command with very many options has `examples` and a `summary` in place of `usual`. It maps the usual parameters to a few words
+    each, so that the beginning of the help fits on one screen. Their whole texts follow under their topics.
+    """
+
     topics: tuple[str, ...]
+    usual: tuple[str, ...] = ()
+    examples: tuple[str, ...] = ()
+    summary: Mapping[str, str] = field(default_factory=dict)
     hidden: tuple[str, ...] = ()
 
     def __call__(self, command: Command) -> Command:
@@ -44,22 +50,105 @@ def layout_of(function: object) -> Layout | None:
     return getattr(function, "layout", None)
 
 
-def print_options(options: Sequence[Any], context: Any) -> None:
-    """Print arranged options in panels of two columns. Typer's own six columns leave a third of a narrow terminal for the text."""
+class Described(NamedTuple):
+    """An option or an argument as the help and the reference show it. `default` and `variable` may be empty."""
+
+    names: str
+    about: str
+    default: str
+    variable: str
+
+
+def describe_parameter(parameter: Any, context: Any) -> Described:
+    """Return a parameter's texts without Typer's notation, such as `<int range>`, `x>=1` and a default in parentheses."""
+    names, text = parameter.get_help_record(context)
+    added = text.removeprefix(parameter.help or "")
+    default = re.search(r"default: (?:\((.*)\)|(.*?))(?:; [^()]*)?\]$", added)
+    variable = re.search(r"env var: (\w+)", added)
+    return Described(
+        names=_name_argument(parameter) if _is_argument(parameter) else names.replace(" range>", ">"),
+        about=" ".join((parameter.help or "").split()) + _describe_bounds(parameter),
+        default="" if default is None else default[1] or default[2],
+        variable="" if variable is None else variable[1],
+    )
+
+
+def _is_argument(parameter: Any) -> bool:
+    return bool(parameter.param_type_name == "argument")
+
+
+def _name_argument(parameter: Any) -> str:
+    name = (parameter.metavar or parameter.name.upper()).strip("[].") + ("..." if parameter.nargs == -1 else "")
+    return name if parameter.required else f"[{name}]"
+
+
+def _describe_bounds(parameter: Any) -> str:
+    least = parameter.min or 0
+    if parameter.max is None:
+        return f" At least {least}." if least > 1 else ""
+    return f" {least} to {parameter.max}."
+
+
+def print_parameters(parameters: Sequence[Any], context: Any, layout: Layout | None) -> None:
+    """Print the part of a help that follows the command's description."""
+    if layout is not None and layout.examples:
+        by_name = {parameter.name: parameter for parameter in parameters}
+        _print_examples(layout.examples)
+        summary = layout.summary.items()
+        _print_panel(USUAL, ((describe_parameter(by_name[name], context).names, words) for name, words in summary))
+    panels: dict[str, list[tuple[str, str]]] = {}
+    for parameter in sorted(parameters, key=lambda parameter: not _is_argument(parameter)):
+        if not parameter.hidden:
+            usual = "Arguments" if _is_argument(parameter) else "Options" if layout is None else OTHER
+            panels.setdefault(parameter.rich_help_panel or usual, []).append(_make_row(parameter, context))
+    for title, rows in panels.items():
+        _print_panel(title, rows)
+
+
+def _make_row(parameter: Any, context: Any) -> tuple[str, str]:
+    described = describe_parameter(parameter, context)
+    notes = []
+    if described.variable:
+        notes.append(f"env var: {described.variable}")
+    if described.default:
+        notes.append(f"default: {described.default}")
+    if parameter.required and not _is_argument(parameter):
+        notes.append("required")
+    return described.names, described.about + (f" [{'; '.join(notes)}]" if notes else "")
+
+
+def print_paragraph(text: str) -> None:
+    """Print a text with the margin of a help."""
+    from rich.console import Console
+    from rich.padding import Padding
+    from rich.text import Text
+
+    Console().print(Padding(Text(text.replace("`", "")), (0, 1)))
+
+
+def _print_examples(examples: Iterable[str]) -> None:
+    """Print commands without a frame, so that they can be copied."""
+    from rich.console import Console
+
+    console = Console(highlight=False, markup=False, soft_wrap=True)
+    console.print(f" {EXAMPLES}:", style="bold")
+    for example in examples:
+        console.print(f"  {example}")
+    console.print()
+
+
+def _print_panel(title: str, rows: Iterable[tuple[str, str]]) -> None:
+    """Print names and texts in two columns. Typer's own six columns leave a third of a narrow terminal for the text."""
     from rich.console import Console
     from rich.panel import Panel
     from rich.table import Table
     from rich.text import Text
 
-    shown = [option for option in options if not option.hidden]
-    for topic, members in groupby(shown, lambda option: option.rich_help_panel or OTHER):
-        table = Table.grid(padding=(0, 1))
-        table.add_column(width=NAMES_WIDTH, overflow="fold")
-        table.add_column(overflow="fold")
-        for option in members:
-            names, about = option.get_help_record(context)
-            name = Text(names.replace("<int range>", "<int>"))
-            name.highlight_regex(r"(?<!\S)-[\w-]+", "bold cyan")
-            about = re.sub(r"default: \((.*)\)(?=[];])", r"default: \1", about).replace("  [", " [")
-            table.add_row(name, Text(about.replace("`", "")))
-        Console().print(Panel(table, title=topic, title_align="left", border_style="dim"))
+    table = Table.grid(padding=(0, 1))
+    table.add_column(width=NAMES_WIDTH, overflow="fold")
+    table.add_column(overflow="fold")
+    for names, about in rows:
+        name = Text(names)
+        name.highlight_regex(r"(?<!\S)-[\w-]+", "bold cyan")
+        table.add_row(name, Text(about.replace("`", "")))
+    Console().print(Panel(table, title=title, title_align="left", border_style="dim"))

@@ -10,13 +10,29 @@ from edgetrain.cli.confirming import InterfaceOption, confirm_change
 from edgetrain.cli.display.following import follow_started
 from edgetrain.cli.layout import Layout
 from edgetrain.cli.option_tables import InputFile, TaskName, read_input, with_run_options
-from edgetrain.server.validation.run_options import RUN_TOPICS, USUAL_RUN_OPTIONS
+from edgetrain.server.validation.run_options import RUN_TOPICS
 
 if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
 
 
-@Layout(usual=("task", *USUAL_RUN_OPTIONS, "devices", "sites", "detach"), topics=RUN_TOPICS)
+@Layout(
+    examples=(
+        "edgetrain federate --task digits --rounds 10",
+        "edgetrain federate --task pumps.py --devices 2 --promote",
+        "edgetrain federate --task heart --sites north,south --example-epsilon 3",
+    ),
+    summary={
+        "task": "The task's name, or its Python file.",
+        "rounds": "Number of rounds.",
+        "clients_per_round": "Imported clients that train in each round.",
+        "devices": "Devices that train in each round.",
+        "sites": "The sites that train.",
+        "promote": "Serve the result if it is no worse.",
+        "detach": "Start the run in the background.",
+    },
+    topics=RUN_TOPICS,
+)
 @with_run_options()
 def federate(
     *,

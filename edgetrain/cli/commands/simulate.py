@@ -20,7 +20,7 @@ from edgetrain.cli.options import Cores
 from edgetrain.cli.repeating import format_changed
 from edgetrain.datasets.options import DATA_TOPICS, FOLDERS, DataOptions
 from edgetrain.errors import UsageError
-from edgetrain.server.validation.run_options import RUN, RUN_TOPICS, USUAL_RUN_OPTIONS
+from edgetrain.server.validation.run_options import RUN, RUN_TOPICS
 from edgetrain.tasks.pretrained.table import describe_choices
 
 KEEPS_NOTHING: Final = "This simulation keeps no model and no report: --save DIR keeps them."
@@ -39,7 +39,21 @@ OF_DEPLOYMENTS: Final = (
 
 
 @Layout(
-    usual=("task", "clients", "alpha", *USUAL_RUN_OPTIONS, "save"),
+    examples=(
+        "edgetrain simulate --task digits --clients 20 --rounds 10 --save trial",
+        "edgetrain simulate --task soil --csv stations --label-column moisture",
+        "edgetrain simulate --task waste --images photos --clients 5",
+    ),
+    summary={
+        "task": "A task's name or file, or a name for a new one.",
+        "csv": "Your table, or a folder with one per client.",
+        "label_column": "The column to predict.",
+        "images": "Your images, in one folder per class.",
+        "model": "The model, such as trees for a table.",
+        "clients": "Split the data over this many clients.",
+        "rounds": "Number of rounds.",
+        "save": "Keep the model and its report in this folder.",
+    },
     topics=(*DATA_TOPICS, *RUN_TOPICS),
     hidden=OF_DEPLOYMENTS,
 )

@@ -16,7 +16,7 @@ PRIVACY: Final = "Differential privacy"
 EXAMPLE_PRIVACY: Final = "Differential privacy of single examples"
 #: The panels of the help, in their order.
 RUN_TOPICS: Final = (RUN, CLIENTS, AGGREGATION, PERSONAL, ROUNDS, DEVICES, PRIVACY, EXAMPLE_PRIVACY)
-#: The options that the help of each command shows first.
+#: The options that the help of `plan` shows first.
 USUAL_RUN_OPTIONS: Final = ("rounds", "clients_per_round", "strategy", "epochs", "learning_rate", "seed")
 
 

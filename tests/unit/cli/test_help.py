@@ -10,6 +10,8 @@ import typer
 from edgetrain.cli.app import CONTENTS, app
 from edgetrain.errors import UsageError
 from edgetrain.server.validation.run_options import RUN_TOPICS
+from tests.helpers.cli.parsing import Line, complaints
+from tests.helpers.project import ROOT as CHECKOUT
 
 HEAVY = ("boto3", "botocore", "numpy", "pydantic", "tensorflow", "keras", "moto", "aws_cdk", "matplotlib", "sklearn")
 ROOT = typer.main.get_command(app)
@@ -32,24 +34,27 @@ def panels(text):
     """Return the title of each panel of a help, with the commands or options that begin its rows."""
     found = re.findall(r"^╭─ (.+?) ─+╮\n(.*?)^╰", text, re.M | re.S)
     return {
-        title: re.findall(r"^│ (?:-\w, )?(data import|tasks new|devices enrol|[\w-]+)", rows, re.M)
+        title: re.findall(r"^│ (?:-\w, )?(tasks new|devices? enrol|device run|models rollout|[\w-]+)", rows, re.M)
         for title, rows in found
     }
 
 
-def test_the_help_begins_with_what_everybody_needs_and_ends_with_remove(help_of):
+def test_the_help_begins_with_the_path_of_the_readme_and_ends_with_remove(help_of):
     first, *_, last = panels(help_of()).values()
     assert first == [
+        "simulate",
         "demo",
         "up",
         "tasks new",
         "devices enrol",
-        "data import",
+        "device enrol",
+        "device run",
         "federate",
-        "simulate",
-        "report",
-        "predict",
+        "models rollout",
     ]
+    path = (CHECKOUT / "README.md").read_text().partition("\n## On AWS")[0]
+    typed = re.findall(r"^edgetrain ([a-z]+(?: [a-z]+)?)", path, re.M)
+    assert set(typed) == set(first) - {"demo"}  # which is `make demo` there
     assert last[-1] == "remove"
 
 
@@ -139,12 +144,12 @@ REFUSED = {
 @pytest.mark.parametrize(
     ("name", "usual"),
     [
-        ("simulate", f"--task --clients --alpha {OF_RUNS} --save"),
-        ("federate", f"--task {OF_RUNS} --devices --sites --detach"),
+        ("simulate", "--task --csv --label-column --images --model --clients --rounds --save"),
+        ("federate", "--task --rounds --clients-per-round --devices --sites --promote --detach"),
         ("plan", f"--task {OF_RUNS} --devices --sites --input"),
     ],
 )
-def test_ten_usual_options_come_first_and_the_others_by_topic(help_of, name, usual):
+def test_the_usual_options_come_first_and_the_others_by_topic(help_of, name, usual):
     text = help_of(name)
     shown = panels(text)
     assert next(iter(shown.items())) == ("Usual options", usual.split())
@@ -152,6 +157,22 @@ def test_ten_usual_options_come_first_and_the_others_by_topic(help_of, name, usu
     assert list(shown)[-len(topics) - 1 :] == [*topics, "Other options"]
     assert max(map(len, shown.values())) <= 12
     assert "…" not in text
+
+
+@pytest.mark.parametrize("name", ["simulate", "federate"])
+def test_examples_and_the_usual_options_fit_on_the_first_screen(help_of, name):
+    screen = help_of(name).splitlines()[:24]
+    assert list(panels("\n".join(screen))) == ["Usual options"]
+    assert max(map(len, screen)) <= 80
+    examples = [Line(name, line.strip(), True) for line in screen if line.startswith(f"  edgetrain {name} ")]
+    assert len(examples) == 3
+    assert complaints(iter(examples)) == []
+
+
+def test_bounds_and_defaults_are_plain_words(help_of):
+    text = " ".join(help_of("up").replace("│", "").split())
+    assert re.search(r"--port <int> Port [^[]* 0 to 65535\. \[default: 4566\]", text)
+    assert "[env var: EDGETRAIN_LAMBDA_CONCURRENCY; default: 1000]" in text
 
 
 def test_only_simulate_hides_options_and_only_those_that_need_a_deployment(help_of):
@@ -213,7 +234,9 @@ HELPS = dict(helps(ROOT))
 def test_help_is_shown_as_it_is_written(edgetrain_, name, monkeypatch):
     """The texts are Markdown, which removes asterisks outside backticks."""
     monkeypatch.setenv("COLUMNS", "500")  # wide enough that no column wraps
-    shown = re.sub(r"[\s│]", "", edgetrain_(*name.split(), "--help").stdout)
+    printed = edgetrain_(*name.split(), "--help").stdout
+    assert re.findall(r"<\w+ range>|x[<>]=|default: \(", printed) == []  # Typer's notation
+    shown = re.sub(r"[\s│]", "", printed)
     paragraphs = [part for text in HELPS[name] if text for part in text.split("\n\n")]
     assert [part for part in paragraphs if re.sub(r"[\s`]", "", part) not in shown] == []
 
@@ -222,7 +245,8 @@ def test_every_command_is_in_a_file_of_its_name():
     for commands in CONTENTS.values():
         for name, (command, _) in commands.items():
             if not isinstance(command, typer.Typer):
-                assert command.__module__ == f"edgetrain.cli.commands.{name.split()[0]}"
+                file = {"device run": "device_run", "models rollout": "rollout"}.get(name, name.split()[0])
+                assert command.__module__ == f"edgetrain.cli.commands.{file}"
 
 
 def test_the_version(edgetrain_):
