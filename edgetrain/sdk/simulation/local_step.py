@@ -21,10 +21,10 @@ from edgetrain.models.runtime.trainers.thread_limits import libraries_limited_to
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.simulation.baselines.training import SideRuns
 from edgetrain.server.rounds.evaluate_model import adapt_norm_statistics
-from edgetrain.server.rounds.participants.site_rounds import choose_personal_settings
 from edgetrain.server.rounds.shared import RoundStores
 from edgetrain.server.rounds.train_client import ProgramCache
 from edgetrain.server.state.run_history import read_index_of
+from edgetrain.server.validation.personal import choose_personal_settings
 
 
 class Chosen(NamedTuple):

@@ -1,8 +1,8 @@
-"""Check a run with `personal`, and tell its user where the personal models are made."""
+"""Check a run with `personal`, choose its settings, and tell its user where the personal models are made."""
 
 from collections.abc import Iterator
 
-from edgetrain.contracts import DataIndex, RunInput
+from edgetrain.contracts import ClientSettings, DataIndex, RunInput, RunRecord, TaskSpec
 from edgetrain.errors import InvalidRunInput
 
 
@@ -16,6 +16,13 @@ def check_held_out_examples(wanted: RunInput, index: DataIndex, *, is_simulated:
     raise InvalidRunInput(
         f"personal (--personal): a client chooses its model on its own test examples, and no client has any: {remedy}"
     )
+
+
+def choose_personal_settings(run: RunRecord, spec: TaskSpec) -> ClientSettings:
+    """Return how a network trains in the local step: as in the run, unless that is made for a server's optimizer or for noise."""
+    if spec.has_table_defaults or run.input.strategy.has_server_optimizer or run.input.example_privacy is not None:
+        return spec.client
+    return run.client
 
 
 def describe_personal_models(wanted: RunInput, index: DataIndex) -> Iterator[str]:

@@ -5,7 +5,6 @@ from collections.abc import Collection, Iterable, Mapping
 
 from edgetrain.contracts import (
     Alone,
-    ClientSettings,
     CountedUpdate,
     OpenRound,
     Receipt,
@@ -16,7 +15,6 @@ from edgetrain.contracts import (
     SiteTerms,
     SiteWork,
     StoredFile,
-    TaskSpec,
 )
 from edgetrain.errors import ColumnsDiffer
 from edgetrain.server.rounds.participants.measuring import derive_tally_masks, wants_metrics
@@ -24,6 +22,7 @@ from edgetrain.server.rounds.shared import RoundStores, read_spec
 from edgetrain.server.state.fleet.site_work import hand_out, is_over, outcomes_of
 from edgetrain.server.state.fleet.sites import Wake
 from edgetrain.server.state.run_context import site_store
+from edgetrain.server.validation.personal import choose_personal_settings
 
 
 def build_site_terms(run: RunRecord, number: int, work: SiteWork) -> SiteTerms:
@@ -47,13 +46,6 @@ def plan_local_work(stores: RoundStores, run: RunRecord, rounds: int) -> Alone |
     settings = choose_personal_settings(run, read_spec(stores, run.task, run.program_id))
     alone = alone or Alone(rounds=rounds, settings=settings, is_comparable=False)
     return alone.model_copy(update={"personal": settings})
-
-
-def choose_personal_settings(run: RunRecord, spec: TaskSpec) -> ClientSettings:
-    """Return how a network trains in the local step: as in the run, unless that is made for a server's optimizer or for noise."""
-    if spec.has_table_defaults or run.input.strategy.has_server_optimizer or run.input.example_privacy is not None:
-        return spec.client
-    return run.client
 
 
 def choose_local_baseline(stores: RoundStores, run: RunRecord, rounds: int) -> Alone | None:

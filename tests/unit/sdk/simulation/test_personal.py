@@ -62,7 +62,8 @@ def test_each_client_gets_a_better_model_once_and_the_shared_one_keeps_its_bytes
 
     row = result.baselines.personal
     assert (row.outcome, row.losing, row.gaining, sum(row.choices.values())) == ("better", 3, 0, 3)
-    assert (row.examples, row.federated) == (result.baselines.alone.examples, result.baselines.alone.federated)
+    assert row.examples == result.baselines.alone.examples
+    assert row.federated == pytest.approx(result.baselines.alone.federated, rel=1e-9)  # the order of the sums differs
     assert row.against_alone is not None
     assert not any("personal" in one.options for one in result.baselines.advice)
     for page in (Path("out/report.html").read_text(), result._repr_html_()):
