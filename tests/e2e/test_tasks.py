@@ -1,0 +1,165 @@
+"""The list of tasks, and a task's first screen from its first device to a roll-out."""
+
+import re
+import uuid
+from contextlib import ExitStack
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+import pytest
+from playwright.sync_api import Locator, Page, expect
+
+import edgetrain
+from tests.helpers.browser.keyboard import tab_to
+from tests.helpers.browser.page import Watch
+from tests.helpers.browser.site import DESKTOP, PHONE, Open, Site
+from tests.helpers.browser.views import look_at
+from tests.helpers.cloud.shell import Shell
+from tests.helpers.project import ROOT
+
+PUMPS = ROOT / "examples" / "pumps"
+TIME = "2026-01-02T03:04:05+00:00"
+ACCURACY = {"name": "accuracy", "title": "Accuracy", "is_share": True, "is_error": False}
+
+
+def find_step(tab: Page) -> Locator:
+    """Return the control of the next step. Using it fails if there are several."""
+    return tab.get_by_role("region", name="Next step").locator("a, button")
+
+
+def find_answer(tab: Page, name: str) -> Locator:
+    return tab.locator(".task-figures > div").filter(has=tab.locator(f"dt:text-is('{name}')")).locator("dd")
+
+
+def take_step(tab: Page, action: str) -> None:
+    """Take the next step by keyboard, and confirm its dialog."""
+    expect(find_step(tab)).to_have_text(action)
+    tab_to(tab, find_step(tab))
+    tab.keyboard.press("Enter")
+    tab.get_by_role("dialog").locator("[type=submit]").press("Enter")
+
+
+def test_the_next_step_leads_from_a_new_task_to_a_roll_out(site: Site, see: Open, tmp_path: Path) -> None:
+    task = f"pumps-{uuid.uuid4().hex[:4]}"
+    file = tmp_path / "task.py"
+    shell = Shell(site.api.cloud.data_dir)
+    shell.run("tasks", "new", task, "--sample", str(PUMPS / "sample.csv"), "--out", str(file))
+    shell.run("tasks", "build", str(file), "--out", str(tmp_path / "built"))
+    tab = see(person=site.operator).page
+    tab.goto(f"{site.url}/#overview")
+    expect(tab.get_by_role("row").filter(has_text=task)).to_contain_text("no clients")
+    tab.get_by_role("link", name=task).click()
+    expect(find_step(tab)).to_have_text("Add devices")
+    look_at("task-new", tab)
+
+    deployment = edgetrain.connect(data_dir=site.api.cloud.data_dir, progress=False)
+    with ExitStack() as running:
+        devices = []
+        for name in ("north", "south"):
+            enrolment = deployment.devices.enrol(f"{task}-{name}")
+            folder = tmp_path / name
+            shell.run("device", "enrol", "--api", site.api.url, "--code", enrolment.code, "--folder", str(folder))
+            devices.append(running.enter_context(edgetrain.Device(task, folder, train=PUMPS / name, every=1)))
+        expect(find_answer(tab, "Data and clients")).to_contain_text("2 devicesThe data stay on the devices.")
+        expect(find_step(tab)).to_have_attribute("href", f"#tasks/{task}/runs/new")
+
+        deployment.federate(task, rounds=2).wait()
+        tab.reload()
+        take_step(tab, "Promote version 1")
+        accuracy = deployment.models.show(task, 1).metrics["accuracy"]
+        expect(find_answer(tab, "Live")).to_contain_text(f"Version 1Accuracy {100 * accuracy:.1f} %")
+        expect(find_step(tab)).to_be_focused()
+        take_step(tab, "Roll out version 1")
+        expect(find_step(tab)).to_have_text("Set a schedule")
+        assert [device.update() for device in devices] == [1, 1]
+        fleet = tab.get_by_role("list", name="Devices by version and health")
+        expect(fleet).to_have_text(re.compile(r"^Version 1 rolled out2 devices2 healthy"))
+    expect(find_answer(tab, "Running")).to_contain_text("No run")
+    expect(find_answer(tab, "Needs a person")).to_contain_text("Nothing")
+    expect(tab.get_by_role("figure", name="Accuracy")).to_contain_text(f"{100 * accuracy:.1f} %")
+    look_at("task", tab)
+
+    tab.reload()
+    for screen in (PHONE, DESKTOP):
+        tab.set_viewport_size(screen)
+        for part in (find_step(tab), tab.locator(".task-figures")):
+            expect(part).to_be_in_viewport(ratio=1)
+
+
+def make_responses(count: int) -> dict[str, Any]:
+    """Return the API's responses for `count` tasks, by path. Two of three have a model, and one has a failed run."""
+    names = [f"line-{number}" for number in range(count)]
+    defaults = {"rounds": 10, "seed": 0, "client": {}}
+    plans = [
+        {"task": name, "title": f"Faults on line {at}", "clients": 0, "devices": at, "sites": []}
+        | {"has_trainer": False, "defaults": defaults}
+        for at, name in enumerate(names)
+    ]
+    models = [
+        {"task": name, "versions": 2, "newest": 2, "is_detector": False}
+        | {"endpoint": {"version": 2, "is_changing": False, "is_deployed": True}}
+        | {"summaries": [{"version": 2, "created_at": TIME, "result": {"shown": ACCURACY, "value": 1 - at / 200}}]}
+        for at, name in enumerate(names)
+        if at % 3 > 0
+    ]
+    runs = [
+        {"run_id": name, "task": name, "number": 3, "status": status, "rounds_done": 4, "rounds": 9, "started_at": TIME}
+        for name, status in zip(reversed(names), ("SUCCEEDED", "RUNNING", "FAILED"), strict=False)
+    ]
+    return {
+        "/models": {"models": models, "can_roll_out": True},
+        "/plans/options": {"tasks": plans, "strategies": []},
+        "/runs": {"runs": runs},
+        "/monitoring": {"attention": [], "schedules": []},
+        "/devices": {"devices": [], "is_complete": True},
+    }
+
+
+def open_home(site: Site, tab: Page, responses: dict[str, Any]) -> list[str]:
+    """Open the list of tasks with these responses, and return the list that collects its requests."""
+    requests: list[str] = []
+    tab.goto(f"{site.url}/#handwriting")
+    tab.wait_for_load_state("networkidle")
+    tab.on("request", lambda request: requests.append(request.url) if "/api/" in request.url else None)
+    tab.route(
+        lambda url: urlsplit(url).path.removeprefix("/api") in responses,
+        lambda route: route.fulfill(json=responses[urlsplit(route.request.url).path.removeprefix("/api")]),
+    )
+    tab.goto(f"{site.url}/#overview")
+    return requests
+
+
+def test_without_a_task_the_list_gives_the_command_that_makes_one(site: Site, see: Open) -> None:
+    tab = see(person=site.operator).page
+    open_home(site, tab, make_responses(0))
+    expect(tab.locator("#home-state pre").first).to_contain_text("edgetrain tasks new")
+    look_at("tasks-none", tab)
+
+
+def test_fifty_tasks_take_six_requests_and_the_troubled_one_comes_first(site: Site, see: Open) -> None:
+    tab = see(person=site.operator).page
+    requests = open_home(site, tab, make_responses(50))
+    rows = tab.get_by_role("table", name="Tasks").locator("tbody tr")
+    expect(rows).to_have_count(50)
+    assert len(requests) == 6
+    expect(rows.first).to_contain_text(re.compile(r"line-47.*needs attentionVersion 2Accuracy 76\.5.%47 devices"))
+    expect(rows.nth(1)).to_contain_text(re.compile("line-48.*running"))
+    look_at("tasks-fifty", tab)
+
+    tab_to(tab, tab.get_by_role("searchbox"))
+    tab.keyboard.type("LINE 4")
+    expect(tab.locator("#tasks-count")).to_have_text("11 of 50 tasks.")
+    tab.get_by_role("button", name="New task").press("Enter")
+    expect(tab.get_by_role("dialog")).to_contain_text("edgetrain tasks new")
+
+
+@pytest.mark.parametrize("status", [404, 500])
+def test_a_route_that_is_missing_or_fails_is_named(site: Site, see: Open, watch: Watch, status: int) -> None:
+    watch.expect(str(status))
+    tab = see(person=site.operator).page
+    tab.route("**/monitoring", lambda route: route.fulfill(status=status))
+    tab.goto(f"{site.url}/#tasks/objects")
+    expect(tab.locator("#at-task")).to_contain_text("Drift and schedules cannot be shown.")
+    expect(find_answer(tab, "Live")).to_contain_text("Version 1")
+    expect(find_answer(tab, "Needs a person")).to_have_text("Unknown")
