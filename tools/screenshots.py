@@ -100,7 +100,7 @@ def capture_runs(app: SeePage) -> None:
     curves = page.locator("#compared figure").first.locator("polyline[points*=',']")
     curves.nth(len(RUNS) - 1).wait_for()
     page.get_by_text("Settings that differ").wait_for()
-    private = page.get_by_role("table", name="Runs").get_by_role("link", name="private")
+    private = page.get_by_role("table", name="Runs").locator("a[href='#runs/private']")
     private.wait_for()
     save_image("console.png", capture_down_to(page, "All runs"))
     private.click()

@@ -256,6 +256,7 @@ def measure_calls(
 def store_deployment(devices: int, tasks: int, days: int) -> MemoryServices:
     """Return services with a fleet, and its tasks' history."""
     cloud = MemoryServices()
+    cloud.watched_runs.index.add_earlier()  # as the first run does; until then a page reads all rows
     store_fleet(cloud, Numbering(devices, tasks), days, make_counts())
     for task in map(name_task, range(tasks)):
         store_versions(cloud, task, days)

@@ -60,6 +60,8 @@ def test_a_run_has_a_number_and_its_comparisons(site: Site, see: Open, number: i
     compared.last.press("Enter")
     expect(tab.get_by_role("heading", level=1)).to_contain_text(f"Comparison for run {number},")
     expect(tab.get_by_role("link", name="The run that caused it")).to_have_attribute("href", f"#runs/{RUN}")
+    tab.goto(f"{site.url}/#tasks/{TASK}/versions")
+    expect(tab.get_by_role("table", name="Versions").locator(f"a[href='#runs/{RUN}']")).to_have_text(name)
     assert {view: broken for view, broken in look.found.items() if broken} == {}
 
 

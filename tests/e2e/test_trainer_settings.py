@@ -13,6 +13,7 @@ from edgetrain.common.reporter import SILENT
 from edgetrain.sdk.deployment import Deployment
 from tests.helpers.browser.runs_page import RunsPage
 from tests.helpers.browser.site import Open, Site
+from tests.helpers.browser.views import Looking
 from tests.helpers.cloud.player import TASK
 from tests.helpers.cloud.session import Cloud
 from tests.helpers.cloud.shell import Shell
@@ -32,6 +33,11 @@ def test_settings_from_the_form_reach_a_sites_trainer(site: Site, see: Open, clo
             leaving.callback(operator.sites.remove, name)
         page = RunsPage(see(person=site.admin).page)
         page.fill(Task="tuned", Rounds=1, step="1.5")
+        usual = [
+            re.compile(f"^{words}") for words in ("Task", "tuning-north", "tuning-south", "Rounds", "Differ", "Promote")
+        ]
+        expect(page.page.locator(".usual-settings label:visible")).to_have_text(usual)
+        assert Looking("desktop").at("form-of-sites", page.page) == []
         expect(page.page.get_by_label("way", exact=True)).to_have_attribute("placeholder", "up (default)")
         expect(page.estimate).to_contain_text("a number from 0.0 to 1.0")
         page.fill(Task="tuned", Rounds=1, step="0.5", times=3, way="down")
@@ -57,6 +63,7 @@ def test_a_learner_gets_no_strategy_or_privacy_from_another_task(
     usual = ["Task", "Imported clients per round", "Rounds", re.compile("^Secure aggregation"), re.compile("^Promote")]
     expect(page.page.locator(".usual-settings label:visible")).to_have_text(usual)
     expect(page.estimate.locator(".figures")).to_contain_text("cost")
+    assert Looking("desktop").at("form-of-trees", page.page) == []
     page.fill(Task=TASK)
     expect(page.page.get_by_role("combobox", name="Strategy")).to_have_value("fedadam")
 

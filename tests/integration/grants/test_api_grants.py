@@ -360,6 +360,12 @@ def of_the_api(statement: Statement) -> bool:
     )
     # Only a fleet that is large enough to sleep reads appointments (tests/unit/server/api/test_pace.py).
     is_used &= not (statement.actions == ("dynamodb:Query",) and row_keys.DYNAMO_APPOINTMENTS in statement.text)
+    # Only the runs of an earlier version are numbered from all rows (tests/unit/server/state/test_run_index.py).
+    is_used &= not (
+        statement.actions == ("dynamodb:Query",)
+        and function_of(statement) == "GetRun"
+        and row_keys.DYNAMO_RUNS in statement.text
+    )
     # Only the download of a federated version reads its run (tests/integration/serving/test_main_path.py).
     is_used &= not ("DownloadModel" in statement.role and "run.json" in statement.text)
     return statement.role.startswith("EdgetrainEdge") and of_a_route and is_used

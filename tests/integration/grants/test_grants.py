@@ -53,6 +53,12 @@ def of_the_federation(statement: Statement) -> bool:
             any(name in statement.role for name in ("StartRun", "SealRound", "EvaluateModel"))
             and any(name in statement.text for name in OF_A_TASKS_DEVICES)
         )
+        # Only a deployment's first run reads all runs, to number them (tests/infrastructure/test_steps_and_grants.py).
+        and not (
+            "StartRun" in statement.role
+            and statement.actions == ("dynamodb:Query",)
+            and row_keys.DYNAMO_RUNS in statement.text
+        )
         # These two look for sleeping devices only before an evaluation on devices.
         and not (
             row_keys.DYNAMO_POLLERS in statement.text

@@ -61,3 +61,19 @@ def test_the_newest_training_comes_first_and_a_page_leads_to_the_next() -> None:
     ]
     rest = console.ask("GET", f"/trainings?next={page['next']}").json
     assert ([one["training_id"] for one in rest["trainings"]], rest["next"]) == ([ID], None)
+
+
+def test_trainings_are_numbered_and_selected_by_task() -> None:
+    stores = begun().stores
+    first = read_record(stores.runs, keys.training_file(ID, keys.TRAINING_FILE), TrainingRecord)
+    for day, name, task in ((2, "z", first.task), (3, "y", "another"), (4, "x", first.task)):
+        changed = {"training_id": name, "task": task, "created_at": f"2026-12-{day:02d}T10:00:00+00:00"}
+        write_record(stores.runs, keys.training_file(name, keys.TRAINING_FILE), first.model_copy(update=changed))
+
+    def list_numbers(query: str) -> list[tuple[str, int]]:
+        page = Console(stores).ask("GET", f"/trainings?{query}").json
+        return [(one["training_id"], one["number"]) for one in page["trainings"]]
+
+    assert list_numbers(f"task={first.task}") == [("x", 3), ("z", 2), (ID, 1)]
+    assert list_numbers("task=another") == [("y", 1)]
+    assert list_numbers("id=z") == [("z", 2)]

@@ -26,7 +26,7 @@ export class Comparison {
   readonly #charts = make("div", { id: "compared", className: "charts" });
   readonly #key = make("ul", { className: "key", ariaLabel: "Runs in the charts" });
   readonly #differences = make("div", { id: "differences", className: "differences" });
-  readonly element = card("Comparison", this.#charts, this.#key, this.#differences);
+  readonly element = card("Curves of the ticked runs", this.#charts, this.#key, this.#differences);
   /** The runs whose differences were requested last. */
   #differing: readonly string[] = [];
   readonly #compared = new Map<string, Compared>();

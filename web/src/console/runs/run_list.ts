@@ -1,4 +1,4 @@
-/** The list of runs with its search, one page at a time, above a comparison of those that are ticked. */
+/** The list of runs with its search, one page at a time, and the curves of those that are ticked. */
 
 import "./runs.css";
 import { linkTo, linkToTask } from "../../links";
@@ -117,6 +117,7 @@ export async function showRuns(screen: Screen, compared: readonly string[], task
   }
 
   const about = make("p", { className: "lead" }, "In each round of a run, clients train the model on their own data.");
+  const list = card("All runs", search, status, table.element, toolbar(place, back, forward));
   const trainings = task === null ? linkTo("trainings") : linkToTask(task, "runs", "central");
   const form = task === null ? linkTo("new-run") : linkToTask(task, "runs", "new");
   screen.show(
@@ -125,8 +126,8 @@ export async function showRuns(screen: Screen, compared: readonly string[], task
       screen.rights.runs && link(trainings, "Central trainings", "button"),
       screen.rights.runs && link(form, "Start a run", "button primary"),
     ),
-    card("All runs", search, status, table.element, toolbar(place, back, forward)),
-    comparison.element,
+    // A link that names runs was sent for their charts.
+    ...(compared.length > 0 ? [comparison.element, list] : [list, comparison.element]),
   );
   setText(status, "Loading...");
   let isFirst = true;
@@ -186,7 +187,7 @@ function placeWords({ page, number, prefix: selection }: Pager<Listed>): string 
 const COLUMNS: readonly Column<Run>[] = [
   { title: "Status", cell: (run) => badge(...describeStatus(run)) },
   { title: "Task", cell: ({ task }) => task },
-  { title: "Strategy", cell: ({ strategy }) => strategy },
+  { title: "Strategy", look: "wide", cell: ({ strategy }) => strategy },
   {
     title: "Rounds",
     look: "number",
@@ -199,7 +200,7 @@ const COLUMNS: readonly Column<Run>[] = [
     cell: ({ model_version: version }) => (version === null ? null : String(version)),
   },
   { title: "Privacy", cell: privacyBadges },
-  { title: "Started", cell: ({ started_at: started }) => moment(started) },
+  { title: "Started", look: "wide", cell: ({ started_at: started }) => moment(started) },
 ];
 
 export function resultCell({ result }: Pick<Run, "result">): HTMLElement | null {

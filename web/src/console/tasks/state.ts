@@ -71,7 +71,7 @@ export async function fetchStates(api: Api, rights: Rights, only: string | null)
 
 /** Fetch the newest runs. Among those of all tasks, a long run may be older than a whole page, so it is searched for. */
 async function fetchRuns(runs: Runs, ofTask: string): Promise<readonly Run[]> {
-  const selections = ofTask === "" ? ["view=overview", "view=overview&search=running"] : [ofTask];
+  const selections = ofTask === "" ? ["view=nested", "view=overview&search=running"] : [`view=nested&${ofTask}`];
   const pages = await Promise.all(selections.map((selection) => runs.page(null, selection)));
   return [...new Map(pages.flatMap((page) => page.runs).map((run) => [run.run_id, run])).values()];
 }
