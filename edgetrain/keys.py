@@ -231,7 +231,7 @@ def models_prefix(task: str | None = None) -> str:
 
 
 def allowed_rollout(task: str) -> str:
-    """Return the key of the stages in which a task's schedule may roll out. No function may write it."""
+    """Return the key of the stages in which a task's schedule may roll out. Only the route's function that signs may write it."""
     return f"schedules/{task}/rollout.json"
 
 

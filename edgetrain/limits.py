@@ -182,6 +182,11 @@ DEFAULT_FLEET_PAGE: Final = 25
 CHANGES_PAGE: Final = 100
 DEFAULT_CHANGES_PAGE: Final = 25
 REFUSED_CHANGE_DAYS: Final = 90
+SEARCHED_CHANGES: Final = 1_000  # one request looks through so many for those of a device
+#: A device's history: the changes of version and health that are shown, how long they are kept, and its runs in each task.
+SHOWN_DEVICE_STATES: Final = 50
+DEVICE_STATE_DAYS: Final = 365
+RECENT_DEVICE_RUNS: Final = 5
 NAMES_AT_ONCE: Final = 500  # devices of earlier versions that one request adds to the index of names
 
 # Feedback: images with corrected boxes.

@@ -14,3 +14,14 @@ READS_TASK_DEVICES: Final = (
     ),
     Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_REPORTERS_PROGRESS[0],)),
 )
+#: Those of a function that sets, pauses and resumes schedules. It can read what they have spent, but not change it.
+CHANGES_SCHEDULES: Final = (
+    Rows(actions=("GetItem", "Query"), partitions=(row_keys.DYNAMO_SCHEDULES,)),
+    Rows(
+        actions=("PutItem",),
+        partitions=(row_keys.DYNAMO_SCHEDULES, row_keys.DYNAMO_APPOINTMENTS, row_keys.DYNAMO_ATTENTION),
+    ),
+    Rows(actions=("DeleteItem",), partitions=(row_keys.DYNAMO_ATTENTION,)),
+    Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ATTEMPT_TOTALS,)),
+    Rows(actions=("Query", "BatchGetItem"), partitions=(row_keys.dynamo_attempts("*"),)),
+)

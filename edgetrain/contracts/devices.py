@@ -314,6 +314,16 @@ class ReportRow(Contract):
     lacks: Lack | None = optional()
 
 
+class DeviceState(Contract):
+    """The state table's row of a report whose version or health differs from the device's previous one on that task."""
+
+    at: str
+    task: Identifier
+    version: Version | None = Field(description="The version that it ran; null if it had none yet.")
+    health: Health = Field(description="By the report only, without drift.")
+    causes: tuple[str, ...] = Field(description="Why it was unhealthy.")
+
+
 class EnrolmentDocument(Document):
     """The code with which one device, or a fleet, can enrol (`devices enrol --json`)."""
 

@@ -101,7 +101,11 @@ class TaskSchedule(Contract):
     )
     is_removed: bool = Field(default=False, description="It is deleted once its current attempt is charged.")
     is_paused: bool = Field(
-        default=False, description="After a restore, a halt or a rollback, until it is set or run again."
+        default=False,
+        description="By an operator, or after a restore, a halt or a rollback, until it is resumed, set or run.",
+    )
+    is_paused_by_operator: bool = Field(
+        default=False, exclude_if=lambda is_set: not is_set, description="Such a pause needs no attention."
     )
     paused_at: str | None = optional()
     pause_reason: str | None = optional("The halt or the rollback, in words. A restore sets none.")
@@ -134,11 +138,13 @@ class TaskSchedule(Contract):
     @property
     def is_restored(self) -> bool:
         """Return whether a restore has paused it, so that it takes no step at all."""
-        return self.is_paused and self.pause_reason is None
+        return self.is_paused and self.pause_reason is None and not self.is_paused_by_operator
 
     def explain_pause(self) -> str:
         """Return why it is paused and how to resume it, worded to follow "It is"."""
         choice = " --rounds 0" if self.purpose == "evaluate" else ""
+        if self.is_paused_by_operator:
+            return f"paused by an operator. To resume it, run `edgetrain schedule {self.task}{choice} --resume`."
         resume = f"run `edgetrain schedule {self.task}{choice} --now`"
         if self.name != "deployed":
             resume = f"set it again, or {resume}"

@@ -36,6 +36,14 @@ class RoundsTaken(Contract):
     last: int = Field(ge=1)
 
 
+class RunShare(Contract):
+    """A device's updates in one run."""
+
+    counted: int = Field(default=0, ge=0)
+    refused: int = Field(default=0, ge=0)
+    at: str = Field(description="When the last of their rounds ended.")
+
+
 #: The private rounds that a device took part in, by the id of the run.
 DeviceRounds = dict[str, int]
 
@@ -67,6 +75,8 @@ class CheckIn(Contract):
     last_updates: dict[Identifier, CountedUpdate] = Field(default_factory=dict, exclude_if=lambda runs: not runs)
     #: By the id of the run, for the open rounds that a device takes no part in.
     declines: dict[Identifier, Decline] = Field(default_factory=dict, exclude_if=lambda runs: not runs)
+    #: By the id of the run, for a device's latest runs that are not private, oldest first.
+    recent_runs: dict[Identifier, RunShare] = Field(default_factory=dict, exclude_if=lambda runs: not runs)
     #: A round has waited for this device in vain, and it has not been ready for work since.
     is_absent: bool = Field(default=False, exclude_if=lambda is_absent: not is_absent)
 
@@ -84,6 +94,13 @@ class CheckIn(Contract):
         """Return whether the client has a ticket for this round already, or has fewer than the `most` rounds of this run."""
         taken = self.private_rounds.get(run_id)
         return most is None or taken is None or taken.last == round_number or taken.count < most
+
+    def with_update(self, run_id: str, at: str, *, is_counted: bool, kept_runs: int) -> Self:
+        """Return the row with one more update among its `recent_runs`."""
+        share = self.recent_runs.get(run_id) or RunShare(at=at)
+        share = RunShare(counted=share.counted + is_counted, refused=share.refused + (not is_counted), at=at)
+        earlier = [(other, one) for other, one in self.recent_runs.items() if other != run_id]
+        return self.model_copy(update={"recent_runs": dict([*earlier, (run_id, share)][-kept_runs:])})
 
     def charged(self, run_id: str, round_number: int) -> Self:
         """Return the row with this round of a private run, which counts once."""

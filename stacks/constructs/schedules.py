@@ -44,8 +44,8 @@ def create_edge_schedules(routes: RouteFunctions) -> LeastPrivilegeFunction:
     grants = []
     if routes.signs_rollouts:
         signing = ROLL_OUT_MODEL.access
-        reads = (*signing.models.reads, keys.allowed_rollout("*"))
-        signing = replace(signing, models=replace(signing.models, reads=reads))
+        reads = (*signing.models.reads, patterns.ALLOWED_ROLLOUTS)
+        signing = replace(signing, models=Objects(reads=reads, writes=(patterns.SIGNATURES,)))
         actions = [f"kms:{action}" for action in ROLL_OUT_MODEL.publisher]
         grants = [iam.PolicyStatement(actions=[action], resources=[routes.publisher.key_arn]) for action in actions]
     access = replace(

@@ -34,7 +34,7 @@ def test_a_version_has_its_origin_and_its_files(site: Site, see: Open, player: P
     version = find_model(player.federation, TASK)
     tab = see().page
     tab.goto(f"{site.url}/#models/{TASK}")
-    row = tab.get_by_role("row").filter(has=tab.get_by_role("link", name="origin"))
+    row = tab.get_by_role("row").filter(has=tab.locator("a[href='#runs/origin']"))
     expect(row).to_contain_text(f"{version.metrics['accuracy']:.1%}".replace("%", " %"))
     expect(row.get_by_role("button")).to_have_text(["Details", "Download"])
     row.get_by_role("button", name="Details").click()

@@ -73,6 +73,11 @@ ROUTES = {
     "ResumeSite": ("POST /sites/{site}/resume", 10, 50),
     "GetMonitoring": ("GET /monitoring", 10, 50),
     "GetVersionMonitoring": ("GET /models/{task}/{version}/monitoring", 10, 50),
+    "SetSchedule": ("POST /schedules/{task}", 5, 20),
+    "SetScheduleStages": ("POST /schedules/{task}/stages", 10, 50),
+    "PauseSchedule": ("POST /schedules/{task}/pause", 5, 20),
+    "ResumeSchedule": ("POST /schedules/{task}/resume", 5, 20),
+    "CompareVersions": ("POST /models/{task}/comparisons", 5, 20),
     "ListChanges": ("GET /changes", 10, 50),
     "RevokeSite": ("POST /sites/{site}/revoke", 10, 50),
 }
@@ -99,6 +104,8 @@ SERVED_BY = {route: route.removesuffix(BY_DEVICE) for route in ROUTES} | {
         for noun in ("Device", "Fleet", "Site")
     },
     "RenameDevice": "ChangeFleet",
+    **dict.fromkeys(("SetSchedule", "PauseSchedule", "ResumeSchedule", "CompareVersions"), "PlanRun"),
+    "SetScheduleStages": "RollOutModel",
 }
 FUNCTIONS = [*dict.fromkeys(SERVED_BY.values()), AUTHORISER, "ServeVersion", *TICKS]
 #: Function -> the scope with which machine users reach its routes, besides that of people.
@@ -183,7 +190,7 @@ GRANTS = {
     "ReviewFeedback": {f"dynamodb:{action} ${{LedgerTable.Arn}} FEEDBACK#*" for action in ("GetItem", "PutItem")},
     "ListRuns": {
         *reads("Runs", RUN, *ROUND[-2:]),
-        *(f"dynamodb:{action} ${{LedgerTable.Arn}} RUNS" for action in ("GetItem", "Query")),
+        *rows("GetItem BatchGetItem Query", "RUNS", "RUN-INDEX"),
         f"states:DescribeExecution {EXECUTIONS}",
         "states:ListExecutions ${TrainingFederatedTraining}",
     },
@@ -193,8 +200,9 @@ GRANTS = {
         "dynamodb:GetItem ${LedgerTable.Arn} RUNS",
         "dynamodb:BatchGetItem ${LedgerTable.Arn} RUN#*#CLIENT#*",
         "dynamodb:Query ${LedgerTable.Arn} TICKETS#*",
-        *rows("GetItem", "OPEN#*"),
-        *rows("BatchGetItem", "SITE-WORK#*"),
+        *rows("Query", "RUNS"),
+        *rows("GetItem", "OPEN#*", "RUN-INDEX"),
+        *rows("BatchGetItem", "SITE-WORK#*", "RUN-INDEX"),
         f"states:DescribeExecution {EXECUTIONS}",
     },
     "LaunchRun": {
@@ -263,6 +271,7 @@ GRANTS = {
         *(f"dynamodb:{action} ${{LedgerTable.Arn}} ROLLOUTS" for action in ("GetItem", "PutItem")),
         *(f"dynamodb:{action} ${{LedgerTable.Arn}} ROLLOUT#*#*" for action in ("PutItem", "Query")),
         *(f"dynamodb:PutItem ${{LedgerTable.Arn}} {rows}" for rows in ("DEVICE-REPORTS", "SPENT#*", "COUNTS")),
+        *rows("PutItem", "DEVICE-STATES#*"),
         *rows("GetItem PutItem", "REPORTERS#*"),
         *READS_TASK_DEVICES,
     },
@@ -339,6 +348,14 @@ GRANTS = {
         *rows("GetItem Query", "RUNS", "SITES", "CHECK-INS#*"),
         *rows("GetItem", "PRIVACY", "ROLLOUTS"),
         *rows("Query", "DEVICES", "POLLERS"),
+        # It sets schedules, but can neither allow their roll-outs nor change what they have spent.
+        *rows("GetItem Query PutItem", "SCHEDULES"),
+        *rows("PutItem", "APPOINTMENTS"),
+        *rows("PutItem DeleteItem", "ATTENTION"),
+        *rows("GetItem", "ATTEMPT-TOTALS"),
+        *rows("Query BatchGetItem", "ATTEMPTS#*"),
+        *reads("Models", COMPARISON),
+        f"s3:PutObject ${{ModelsBucket.Arn}}/{COMPARISON}",
         *READS_TASK_DEVICES,
         f"states:DescribeExecution {EXECUTIONS}",
         "lambda:GetAccountSettings *",
@@ -362,7 +379,8 @@ GRANTS = {
     "RollOutModel": {
         *reads("Models", "models/*"),
         "s3:PutObject ${ModelsBucket.Arn}/models/*/manifest.sig",
-        *rows("GetItem PutItem", "ROLLOUTS"),
+        "s3:PutObject ${ModelsBucket.Arn}/schedules/*/rollout.json",
+        *rows("GetItem PutItem", "ROLLOUTS", "SCHEDULES"),
         *rows("Query", "DEVICES", "SCHEDULES"),
         *READS_TASK_DEVICES,
         *(f"kms:{action} {PUBLISHER}" for action in ("GetPublicKey", "Sign")),
@@ -370,7 +388,7 @@ GRANTS = {
     "ListFleet": {
         *SHOWS_FLEET,
         *rows("Query BatchGetItem", "DEVICES"),
-        *rows("Query", "SITES"),
+        *rows("Query", "SITES", "DEVICE-STATES#*"),
         *rows("Query PutItem", "DEVICE-NAMES", "FLEET-MEMBERS"),
         *READS_TASK_DEVICES,
         *rows("GetItem PutItem", "DEVICE-NAMES-PROGRESS"),

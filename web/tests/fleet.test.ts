@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
 import { type Device, Devices, type Page, Sites } from "../src/console/fleet/fleet";
 import { Pager } from "../src/console/fleet/pager";
-import { changesIn, commandLine, deviceState, listProblems } from "../src/console/fleet/words";
+import { changesIn, commandLine, deviceState, listDeviceCommands, listProblems } from "../src/console/fleet/words";
 import { fakeService } from "./service";
 
 const DEVICE: Device = {
@@ -19,10 +19,12 @@ const DEVICE: Device = {
   software: "",
   models: [],
   training: [],
+  history: null,
 };
 const TRAINING = {
   task: "digits",
   examples: 10,
+  is_absent: false,
   seen_at: "2026-01-02T03:04:05Z",
   counted: 4,
   refused: 3,
@@ -150,4 +152,30 @@ test("each word of a command stays one word for a shell", () => {
   expect(execFileSync("sh", ["-c", commandLine("printf", "%s\\n", ...words)], { encoding: "utf8" })).toBe(
     `${words.join("\n")}\n`,
   );
+});
+
+test("gives a device's lines in which folders stay text, and ~ is the home folder", () => {
+  const folders = { examples: "~/my $(id) rows", input: "it's; new", home: " keys " };
+  const lines = listDeviceCommands({ api: "https://api.example.org", code: "A-B" }, "pumps", folders);
+  const script = `edgetrain() { printf '%s|' "$@"; echo; }\n${lines.join("\n")}`;
+  expect(execFileSync("sh", ["-c", script], { encoding: "utf8", env: { HOME: "/home/ada" } }).split("\n")).toEqual([
+    "device|enrol|--api|https://api.example.org|--code|A-B|--folder|keys|",
+    "device|run|--task|pumps|--train|/home/ada/my $(id) rows|--input|it's; new|--folder|keys|",
+    "",
+  ]);
+});
+
+test("calls a device absent that has missed a round, and still offers to suspend it", () => {
+  const training = {
+    task: "pumps",
+    examples: 9,
+    seen_at: "",
+    counted: 1,
+    refused: 0,
+    reason: null,
+    suspended_at: null,
+  };
+  const absent = { ...DEVICE, training: [{ ...training, is_absent: true }] };
+  expect([deviceState(absent)[0], changesIn(deviceState(absent))]).toEqual(["absent", ["suspend", "revoke"]]);
+  expect(listProblems(absent)).toEqual(["pumps: it has missed a round, and has not returned since"]);
 });

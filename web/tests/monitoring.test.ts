@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { buildTimeAxis } from "../src/console/axes";
 import type { Rollout } from "../src/console/models/models";
 import { listPlots } from "../src/console/models/monitoring_view";
+import { applyChoices } from "../src/console/models/schedule_form";
 import { explainPause } from "../src/console/models/schedules_view";
 import { parsePercents } from "../src/console/models/stages";
 import { stillServedWords } from "../src/console/models/words";
@@ -66,8 +67,15 @@ test("does not round a duration", () => {
 
 test("says why a schedule is paused, and how to resume it", () => {
   const schedule = { task: "pumps", purpose: "retrain", pause_reason: "version 2 was rolled back." } as TaskSchedule;
-  expect(explainPause(schedule)).toMatch(/rolled back\. .*schedule pumps --now/);
-  expect(explainPause({ ...schedule, purpose: "evaluate", pause_reason: null })).toMatch(/restored.*--rounds 0 --now/);
+  expect(explainPause(schedule)).toMatch(/rolled back\. Resume it/);
+  expect(explainPause({ ...schedule, pause_reason: null })).toMatch(/restored.*runbook/);
+  expect(explainPause({ ...schedule, pause_reason: null, is_paused_by_operator: true })).toMatch(/operator/);
+});
+
+test("keeps what a command has put into a schedule's input", () => {
+  const input = { task: "pumps", rounds: 3, seed: 7, sites: ["north"], privacy: { epsilon: 1, delta: 1e-6 } };
+  const choices = { rounds: null, sites: [], epsilon: 2, exampleEpsilon: null };
+  expect(applyChoices(input, choices)).toEqual({ task: "pumps", seed: 7, privacy: { epsilon: 2, delta: 1e-6 } });
 });
 
 test("gives the command if the API still serves a halted version", () => {

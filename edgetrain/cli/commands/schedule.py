@@ -1,4 +1,4 @@
-"""`edgetrain schedule`: set, list, run and remove schedules."""
+"""`edgetrain schedule`: set, list, run, pause and remove schedules."""
 
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
@@ -26,6 +26,8 @@ USUAL: Final = (
     "devices",
     "sites",
     "now",
+    "pause",
+    "resume",
     "remove",
 )
 MORE: Final = "Roll-outs and central training"
@@ -56,6 +58,8 @@ def schedule(
     central: Annotated[bool, _option("Train centrally; --input then has a training's input.", "--central")] = False,
     min_feedback: Annotated[int | None, _option("With --central: train if this many accepted images are new.")] = None,
     now: Annotated[bool, _option("Make an attempt now, also if paused, and wait for its outcome.", "--now")] = False,
+    pause: Annotated[bool, _option("Begin no further attempt.", "--pause")] = False,
+    resume: Annotated[bool, _option("End a pause.", "--resume")] = False,
     remove: Annotated[bool, _option("Remove the schedule, and stop its run.", "--remove")] = False,
     run_options: dict[str, Any],
     input_file: InputFile = None,
@@ -74,12 +78,13 @@ def schedule(
     typed = {"every": every, "monthly_dollars": monthly_dollars, "input": input_file, **settings}
     typed |= {"central": central or None, "without_counts": without_counts or None, "yes": yes or None}
     is_evaluation = run_options.get("rounds") == 0
-    if is_evaluation and (now or remove):  # it only chooses the schedule
+    alone = [name for name, is_given in (("--remove", remove), ("--pause", pause), ("--resume", resume)) if is_given]
+    if is_evaluation and (now or alone):  # it only chooses the schedule
         del typed["rounds"]
     given = [name_option(name) for name, value in typed.items() if value is not None]
-    if remove and (given or now):
-        raise UsageError(f"--remove and {(*given, '--now')[0]}: expected only one of them")
-    if task is None and (given or now or remove):
+    if alone and (given or now or alone[1:]):
+        raise UsageError(f"{alone[0]} and {(*given, *alone[1:], '--now')[0]}: expected only one of them")
+    if task is None and (given or now or alone):
         raise UsageError("the task is missing: expected `edgetrain schedule TASK`")
     if task is not None and given:
         if every is None or monthly_dollars is None:
@@ -91,6 +96,10 @@ def schedule(
             task, document, every=every, monthly_dollars=monthly_dollars, needs_counts=not without_counts, **settings
         )
         is_evaluation = entry.schedule.purpose == "evaluate"
+    if task is not None and pause:
+        deployment.schedules.pause(task, evaluation=is_evaluation)
+    if task is not None and resume:
+        deployment.schedules.resume(task, evaluation=is_evaluation)
     if task is not None and remove:
         deployment.schedules.remove(task, evaluation=is_evaluation)
         console.note("The schedule is removed.")

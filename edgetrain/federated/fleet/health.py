@@ -5,7 +5,7 @@ from typing import Final
 
 from edgetrain import limits
 from edgetrain.contracts import ReportRow, Rollout
-from edgetrain.contracts.devices import DeviceHealth, DeviceProblem, Health, RefusalCause, RefusedInput
+from edgetrain.contracts.devices import DeviceHealth, DeviceProblem, DeviceState, Health, RefusalCause, RefusedInput
 from edgetrain.contracts.drift import DriftState, SourceRow
 from edgetrain.federated.fleet.drift_words import describe_drift
 from edgetrain.federated.fleet.rollouts import LACKS, version_for
@@ -71,7 +71,18 @@ def assess_health(row: ReportRow, rollout: Rollout | None, now: float, source: S
     )
 
 
-def list_causes(row: ReportRow, rollout: Rollout) -> list[str]:
+def summarize_report(row: ReportRow, rollout: Rollout | None, now: datetime) -> DeviceState:
+    """Return the entry in a device's history for a report that has just arrived."""
+    return DeviceState(
+        at=now.isoformat(timespec="milliseconds"),
+        task=row.report.task,
+        version=row.report.version,
+        health=assess_health(row, rollout, now.timestamp()).health,
+        causes=tuple(list_causes(row, rollout)),
+    )
+
+
+def list_causes(row: ReportRow, rollout: Rollout | None) -> list[str]:
     """Return why a report is unhealthy, in words that stay the same while the cause lasts.
 
     An owner's own model is a choice, and no such cause.

@@ -10,17 +10,16 @@ from botocore.exceptions import ClientError
 
 from edgetrain import keys
 from edgetrain.common.quiet import quiet
-from edgetrain.contracts import MIN_MASKED, RunRecord
+from edgetrain.contracts import RunRecord
 from edgetrain.contracts.estimates import PlanDocument
 from edgetrain.contracts.probabilities import TASK_THRESHOLDS
 from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.server.reports.planning import Platform, estimate
-from edgetrain.server.state.current_task import find_current_spec, may_have_notes
-from edgetrain.server.state.fleet.reachable import lack_of_devices
+from edgetrain.server.state.current_task import may_have_notes
 from edgetrain.server.state.live_version import find_live_manifest
+from edgetrain.server.state.run_checker import RunChecker, settle_default_masks
 from edgetrain.server.state.run_context import StoredContext, site_store
-from edgetrain.server.validation.default_masks import warn_of_plain_sums
 from edgetrain.server.validation.inputs import parse_input
 from edgetrain.server.validation.plan import check_plan
 from edgetrain.server.validation.run import check_run
@@ -111,19 +110,12 @@ def settle_masks(federation: Federation, run_input: dict[str, Any], say: Callabl
 
     StartRun decides all else, but does not know the fleet. Raises as `check_run` does.
     """
-    wanted = parse_input(run_input)
-    spec = find_current_spec(federation.models, wanted.task)
-    if spec is None or spec.learner is None or _exists(federation, wanted.run_id):
+    if _exists(federation, parse_input(run_input).run_id):
         return run_input
-    checked = check_as_caller(check_run, StoredContext(federation, federation.outputs.memory), run_input)
-    if checked.masks_note is None:
-        return run_input
-    if checked.input.secure_aggregation and wanted.devices:
-        fewest = MIN_MASKED if checked.keeper is None else checked.keeper.fewest
-        masked = checked.input.model_copy(update={"min_clients": max(checked.input.quorum, fewest)})
-        find_lack = partial(lack_of_devices, federation.enrolled, federation.tickets, spec=spec)
-        if (lack := find_lack(masked)) is not None and find_lack(wanted) is None:
-            say(warn_of_plain_sums(f"with masks, {lack}"))
-            return run_input | {"secure_aggregation": False}
-    say(checked.masks_note)
-    return run_input
+    return settle_default_masks(make_run_checker(federation), run_input, say)
+
+
+def make_run_checker(federation: Federation) -> RunChecker:
+    """Return what checks runs with the caller's rights."""
+    check = partial(check_as_caller, check_run, StoredContext(federation, federation.outputs.memory))
+    return RunChecker(federation, check, federation.enrolled)

@@ -1,20 +1,20 @@
 """Run, pause and remove schedules. The functions in the cloud do the work; calling them only saves waiting for the minute."""
 
 import time
-from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Any, Final
 
-from edgetrain.contracts.schedules import Attempt, TaskSchedule, format_time
+from edgetrain.contracts.schedules import Attempt, ScheduleEntry, TaskSchedule, format_time
 from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import read_outputs
 from edgetrain.sdk.cloud.ticks import invoke_tick
 from edgetrain.sdk.session import Session
-from edgetrain.server.operations.schedules.attention import update_attention
 from edgetrain.server.state.fleet.devices import DynamoDevices
 from edgetrain.server.state.fleet.monitoring import MonitoringStore
 from edgetrain.server.state.rejections import warn_if_still_served
+from edgetrain.server.state.schedule_attention import update_attention
+from edgetrain.server.state.schedule_changes import change_schedule, choose_schedule, pause_schedule, resume_schedule
 from edgetrain.server.state.schedules import ScheduleStore, allow_rollouts
 from edgetrain.storage.executions import StepFunctionsExecutions
 from edgetrain.storage.rows import TableRows
@@ -43,9 +43,8 @@ def run_now(session: Session, task: str, *, is_evaluation: bool) -> Attempt:
     from edgetrain.server.operations.schedules.planning import make_attempt
 
     store, now = connect_schedules(session), format_time(datetime.now(UTC))
-    schedule = _change(
-        store, task, lambda row: {} if row.current or row.asked_at else {"asked_at": now}, is_evaluation=is_evaluation
-    )
+    name = choose_schedule(store, task, is_evaluation=is_evaluation)
+    schedule = change_schedule(store, task, name, lambda row: {} if row.current or row.asked_at else {"asked_at": now})
     for one in store.schedules(task):
         if one.is_paused and one.purpose == schedule.purpose:  # also that of `-c retrain`, which cannot be set again
             update_attention(store, MonitoringStore(store.rows), store.set_paused(one, None))
@@ -70,6 +69,13 @@ def run_now(session: Session, task: str, *, is_evaluation: bool) -> Attempt:
     raise UsageError(f"the schedule of task {task!r} was removed or replaced before its attempt began")
 
 
+def set_pause(session: Session, task: str, *, is_evaluation: bool, is_paused: bool) -> ScheduleEntry:
+    """See `Schedules.pause` and `Schedules.resume`."""
+    store = connect_schedules(session)
+    change = pause_schedule if is_paused else resume_schedule
+    return change(store, task, choose_schedule(store, task, is_evaluation=is_evaluation), datetime.now(UTC))
+
+
 def remove_schedule(session: Session, task: str, *, is_evaluation: bool) -> None:
     """See `Schedules.remove`."""
     store, outputs = connect_schedules(session), read_outputs(session.connection)
@@ -79,7 +85,7 @@ def remove_schedule(session: Session, task: str, *, is_evaluation: bool) -> None
             raise UsageError(f"the schedule of task {task!r} is the deployment's setting: deploy without `-c retrain`")
         return {"is_removed": True, "rollout": None}
 
-    schedule = _change(store, task, mark_removed, is_evaluation=is_evaluation)
+    schedule = change_schedule(store, task, choose_schedule(store, task, is_evaluation=is_evaluation), mark_removed)
     allow_rollouts(session.federation.models, schedule)
     if (attempt := schedule.current) is None:
         store.delete(schedule)
@@ -105,21 +111,3 @@ def _hand_over_release(session: Session, store: ScheduleStore, release: Attempt 
     rollout = DynamoDevices(store.rows).rollout(release.task)
     if (warning := warn_if_still_served(session.federation.models, (), rollout)) is not None:
         session.reporter.note(warning)
-
-
-def _change(
-    store: ScheduleStore, task: str, choose_fields: Callable[[TaskSchedule], dict[str, Any]], *, is_evaluation: bool
-) -> TaskSchedule:
-    """Change fields of the schedule that measures, or else of the task's first. Raises `UsageError` if it has none."""
-    names = ("evaluate",) if is_evaluation else ("retrain", "deployed", "evaluate")
-    stored = {one.name for one in store.schedules(task) if not one.is_removed}
-
-    def change(row: TaskSchedule | None) -> TaskSchedule:
-        if row is None or row.is_removed:
-            kind, option = (" that only measures", " and --rounds 0") if is_evaluation else ("", "")
-            raise UsageError(
-                f"task {task!r} has no schedule{kind}: set one with `edgetrain schedule {task} --every 7d --monthly-dollars 5`{option}"
-            )
-        return row.model_copy(update=choose_fields(row))
-
-    return store.change(task, next((name for name in names if name in stored), names[0]), change)

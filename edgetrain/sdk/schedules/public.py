@@ -99,6 +99,36 @@ class Schedules:
 
         return run_now(self._session, self._session.resolve_task_name(task), is_evaluation=evaluation)
 
+    def pause(self, task: str | Path, *, evaluation: bool = False) -> "ScheduleEntry":
+        """Let a schedule begin no further attempt. A run in progress finishes, but its version is not compared or promoted.
+
+        Args:
+            task: The task's name or file.
+            evaluation: Choose the schedule that only measures, if the task has both.
+
+        Raises:
+            UsageError: The task has no such schedule.
+        """
+        from edgetrain.sdk.schedules.acting import set_pause
+
+        return set_pause(self._session, self._session.resolve_task_name(task), is_evaluation=evaluation, is_paused=True)
+
+    def resume(self, task: str | Path, *, evaluation: bool = False) -> "ScheduleEntry":
+        """End a schedule's pause. If it was due meanwhile, it makes one attempt within a minute.
+
+        Args:
+            task: The task's name or file.
+            evaluation: Choose the schedule that only measures, if the task has both.
+
+        Raises:
+            UsageError: The task has no such schedule.
+        """
+        from edgetrain.sdk.schedules.acting import set_pause
+
+        return set_pause(
+            self._session, self._session.resolve_task_name(task), is_evaluation=evaluation, is_paused=False
+        )
+
     def remove(self, task: str | Path, *, evaluation: bool = False) -> None:
         """Remove a schedule, and stop its run. What it has spent still counts against a later one.
 

@@ -99,6 +99,8 @@ CODES: Final[dict[str, Meaning]] = {
     ),
     "nothing_to_roll_back": Meaning(CONFLICT, "The task's roll-out has no previous version."),
     "rollout_changed": Meaning(CONFLICT, "The task's roll-out does not have this `sequence`."),
+    "schedule_invalid": Meaning(BAD_REQUEST, "A time or a budget is invalid, or the schedule's runs would be refused."),
+    "schedule_not_found": Meaning(NOT_FOUND, "The task has no such schedule."),
     "device_not_found": Meaning(NOT_FOUND, "There is no device with this id."),
     "site_not_found": Meaning(NOT_FOUND, "No site with this name has joined."),
     "name_taken": Meaning(CONFLICT, "Another device or site has this name."),

@@ -54,7 +54,7 @@ def judge_pair(
             by_client = read_client_results(stores, pair.run, live, results.live, cloud_run_id)
         candidate = Candidate(
             read_yardstick(stores, new, results.new),
-            _compare_results(stores, pair, results, is_accepted=is_accepted),
+            compare_results(stores, pair, results, is_accepted=is_accepted),
             finds=count_reported_finds(results.new),
             live_finds=count_reported_finds(results.live),
             by_client=by_client,
@@ -66,7 +66,8 @@ def judge_pair(
     return decide_release(candidate, terms), candidate.own
 
 
-def _compare_results(stores: Stores, pair: VersionPair, results: Results, *, is_accepted: bool | None) -> Decision:
+def compare_results(stores: Stores, pair: VersionPair, results: Results, *, is_accepted: bool | None) -> Decision:
+    """Decide by the two results only, and store them if they say enough."""
     new, old = results.new, results.live
     if (metric := choose_shared_score(new.metrics, old.metrics)) is None:
         return _leave_to_person(explain_missing_score(new.metrics, old.metrics))

@@ -1,5 +1,6 @@
 """Measure a new version and the live one on the same examples. The caller starts the runs, and asks again when one has ended."""
 
+import hashlib
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
@@ -10,6 +11,8 @@ from edgetrain.contracts.assessment import TestedBy
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
 from edgetrain.inputs.declarations import is_forecast
 from edgetrain.server.comparison.evidence import Stores
+from edgetrain.server.state.run_history import find_row
+from edgetrain.server.state.run_numbers import RUN_CHARACTERS
 from edgetrain.server.validation.places import explain_missing_place, make_evaluation_input
 from edgetrain.storage.base import find_record, read_record
 
@@ -45,6 +48,20 @@ class Results(NamedTuple):
 
 #: Returns an evaluation's result; or why it has failed; or None, if it has not ended.
 FindResult = Callable[[Evaluation], ReportedRound | str | None]
+
+
+def pair_versions(run: RunRecord, new: Manifest, live_version: int, place: TestedBy | None) -> VersionPair:
+    """Return a run's version with another one. The same two versions always get the same ids for their evaluations."""
+    digest = hashlib.sha256(f"{run.run_id} {new.version} {live_version}".encode()).hexdigest()
+    return VersionPair(run, new, live_version, place, f"{run.run_id[:RUN_CHARACTERS]}-{digest[:8]}")
+
+
+def find_finished_result(stores: Stores, evaluation: Evaluation) -> ReportedRound | None:
+    """Return an evaluation's result if its run has succeeded."""
+    row = find_row(stores.state_table, evaluation.run_id)
+    if row is None or row.status != "SUCCEEDED":
+        return None
+    return read_result(stores, evaluation.run_id)
 
 
 def measure_pair(stores: Stores, pair: VersionPair, find_result: FindResult) -> Results | Evaluation | str:

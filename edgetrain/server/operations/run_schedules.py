@@ -13,7 +13,7 @@ from edgetrain.contracts.schedules import Attempt, TaskSchedule, format_time
 from edgetrain.errors import PermanentError
 from edgetrain.server.operations.allowance import Allowance
 from edgetrain.server.operations.failures import Failures
-from edgetrain.server.operations.schedules.attention import note_problem, update_attention
+from edgetrain.server.operations.schedules.attention import note_problem
 from edgetrain.server.operations.schedules.comparing import compare_with_live, follow_evaluation
 from edgetrain.server.operations.schedules.fates import follow_release, pause_after_rejection
 from edgetrain.server.operations.schedules.planning import make_attempt, plan_attempt
@@ -21,6 +21,7 @@ from edgetrain.server.operations.schedules.releasing import is_served, promote_v
 from edgetrain.server.operations.schedules.services import CentralServices, Services, Stores
 from edgetrain.server.operations.schedules.training import follow_run, follow_training
 from edgetrain.server.state.live_version import find_live_version, read_manifest
+from edgetrain.server.state.schedule_attention import update_attention
 
 ALLOWANCE: Final = Allowance(processor_seconds=10, seconds=35)
 #: For one task's attempts that an earlier release has stored without totals.

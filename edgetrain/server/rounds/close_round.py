@@ -296,11 +296,18 @@ def _record_device_outcomes(stores: RoundStores, run_id: str, closed: ClosedRoun
     updates = {entry.client: {run_id: CountedUpdate(round=closed.round, sha256=entry.sha256)} for entry in with_state}
     at = datetime.fromtimestamp(closed.closed_at, UTC).isoformat(timespec="seconds")
 
+    def remember_run(row: CheckIn) -> CheckIn:
+        # A private run does not publish who has taken part.
+        if row.kind != "device" or row.settled == round_id or run.input.privacy is not None:
+            return row
+        is_counted = outcomes[row.client] is None
+        return row.with_update(run.run_id, at, is_counted=is_counted, kept_runs=limits.RECENT_DEVICE_RUNS)
+
     def record_outcome(client: str) -> None:
         if (known := stores.tickets.checked_in(run.task, client)) is not None:
             apply_outcome = partial(_apply_round_outcome, round_id, outcomes[client], at, updates.get(client, {}))
             # The row may have expired since it was read.
-            stores.tickets.check_in(run.task, client, lambda row: apply_outcome(row or known))
+            stores.tickets.check_in(run.task, client, lambda row: apply_outcome(remember_run(row or known)))
 
     with ThreadPoolExecutor(REQUESTS_AT_ONCE) as pool:
         list(pool.map(record_outcome, outcomes))

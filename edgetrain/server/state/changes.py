@@ -1,6 +1,7 @@
 """The record of changes in the state table, newest first."""
 
 import secrets
+from collections.abc import Mapping
 from datetime import datetime
 from typing import Final
 
@@ -30,6 +31,13 @@ class ChangeStore:
         """Return at most `limit` changes: the newest, or those that follow the position `after`."""
         changes, last = self._rows.page(row_keys.DYNAMO_CHANGES, Change, limit=limit, after=after)
         return ChangesDocument(changes=tuple(changes), next=last)
+
+    def search(self, targets: Mapping[str, str], limit: int, after: str | None = None) -> ChangesDocument:
+        """Return at most `limit` changes that have any of these details. One call reads a bounded part of the record."""
+        page = self.page(limits.SEARCHED_CHANGES, after)
+        found = [one for one in page.changes if targets.items() & one.details.items()]
+        following = found[limit - 1].id if len(found) > limit else page.next
+        return ChangesDocument(changes=tuple(found[:limit]), next=following)
 
 
 def new_position(now: float) -> str:

@@ -1,9 +1,10 @@
 """Find the version that `live` stands for."""
 
-from typing import TypeVar
+from collections.abc import Mapping
+from typing import Any, TypeVar
 
 from edgetrain import keys
-from edgetrain.contracts import Manifest, RunInput, ServedPointer, TrainingInput
+from edgetrain.contracts import Manifest, RunInput, ServedPointer, TaskSpec, TrainingInput
 from edgetrain.contracts.base import LIVE_VERSION
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.errors import ModelNotFound
@@ -60,3 +61,20 @@ def resolve_base_version(models: ObjectStore, devices: DeviceStore | None, given
 def read_manifest(models: ObjectStore, task: str, version: int) -> Manifest:
     """Read a version's manifest. Raises `ObjectNotFound` if there is none."""
     return read_record(models, keys.model_file(task, version, keys.MANIFEST_FILE), Manifest)
+
+
+def choose_base(
+    models: ObjectStore, given: Mapping[str, Any], live: int | None, spec: TaskSpec | None = None
+) -> tuple[dict[str, Any], str]:
+    """Return a scheduled run's input with the version to start from, and a remark if that cannot be the live one."""
+    named = given.get("base_version")
+    if named not in (None, "live") or given.get("initial_seed") is not None:
+        return {**given}, ""
+    anew = {name: value for name, value in given.items() if name != "base_version"}
+    if live is None:
+        return anew, ""
+    if named is None and spec is not None and spec.learner is not None:
+        return anew, f"The learner {spec.learner.name} has started anew"
+    if all(file.name != keys.WEIGHTS_FILE for file in read_manifest(models, given["task"], live).files):
+        return anew, f"Version {live} has no weights to start from"
+    return {**anew, "base_version": live}, ""

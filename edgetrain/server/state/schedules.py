@@ -13,6 +13,7 @@ from pydantic import ValidationError
 
 from edgetrain import keys, limits
 from edgetrain.common import row_keys
+from edgetrain.contracts import RunInput
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.schedules import Appointment, Attempt, ScheduleEntry, TaskSchedule, format_time
 from edgetrain.server.state.attempts import MAX_SHOWN_ATTEMPTS, AttemptStore, TaskTotals
@@ -82,7 +83,12 @@ class ScheduleStore:
     def set_paused(self, schedule: TaskSchedule, since: datetime | None) -> TaskSchedule:
         """Pause a restored schedule, or with None resume any, even if a tick has changed it since it was read."""
         paused_at = None if since is None else format_time(since)
-        fields = {"is_paused": since is not None, "paused_at": paused_at, "pause_reason": None}
+        fields = {
+            "is_paused": since is not None,
+            "paused_at": paused_at,
+            "pause_reason": None,
+            "is_paused_by_operator": False,
+        }
         return self.change(schedule.task, schedule.name, lambda row: (row or schedule).model_copy(update=fields))
 
     def delete(self, schedule: TaskSchedule) -> None:
@@ -112,6 +118,11 @@ class ScheduleStore:
         """Return the latest ended attempts of each schedule that a task has had, newest first."""
         totals = totals or self.ended.read_totals(task)
         return self.ended.read(task, (key for one in totals.schedules.values() for key in one.newest))
+
+    def summarise(self, schedule: TaskSchedule, now: datetime) -> ScheduleEntry:
+        """Return one schedule with its spending and its latest attempts."""
+        totals = self.ended.read_totals(schedule.task)
+        return summarise_schedule(schedule, totals, now, self.attempts(schedule.task, totals))
 
     def entries(self, now: datetime, task: str | None = None) -> list[ScheduleEntry]:
         """Return the schedules of a task, or of all readable tasks, with their spending and their latest attempts."""
@@ -164,3 +175,9 @@ def summarise_schedule(
         epsilon=sum(one.epsilon for one in totals.schedules.values()),
         attempts=tuple(own[:MAX_SHOWN_ATTEMPTS]),
     )
+
+
+def get_epsilon(run: RunInput) -> float:
+    """Return the epsilon that a run's input names, for clients or for examples, or else 0."""
+    settings = run.privacy or run.example_privacy
+    return 0 if settings is None else settings.epsilon or 0

@@ -1,16 +1,21 @@
-"""Routes POST /plans and GET /plans/options: `edgetrain.server.api.runs.plan_run` and `plan_options`."""
+"""Routes POST /plans and GET /plans/options: `edgetrain.server.api.runs.plan_run` and `plan_options`; schedules; comparisons."""
 
+from datetime import UTC, datetime
 from functools import partial
 
 from edgetrain.deployment.handlers.route_entry import serve_routes
 from edgetrain.deployment.handlers.state_entry import describe_executions, round_stores
 from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.api.models.compare_versions import compare_versions
+from edgetrain.server.api.monitoring.set_schedule import pause_schedule, resume_schedule, set_schedule
 from edgetrain.server.api.runs.plan_options import get_plan_options
 from edgetrain.server.api.runs.plan_run import plan_run
 from edgetrain.server.reports.planning import Platform, estimate
 from edgetrain.server.state.fleet.reachable import lack_of_devices
+from edgetrain.server.state.run_checker import RunChecker
 from edgetrain.server.state.run_context import StoredContext
 from edgetrain.server.state.version_interfaces import find_live_change
+from edgetrain.server.validation.run import check_run
 
 STORES, FLEET = round_stores(), Stores()
 CONTEXT = StoredContext(STORES, STORES.memory, describe=describe_executions(), asks_keeper=False)
@@ -21,7 +26,13 @@ PLATFORM = Platform(
     reads_examples=False,
     concurrency_quota=STORES.concurrency_quota,
 )
+CHECKER = RunChecker(STORES, partial(check_run, CONTEXT), FLEET.devices.enrolled)
+NOW = partial(datetime.now, UTC)
 handler = serve_routes(
+    SetSchedule=partial(set_schedule, CHECKER, FLEET.schedules, NOW),
+    PauseSchedule=partial(pause_schedule, FLEET.schedules, NOW),
+    ResumeSchedule=partial(resume_schedule, FLEET.schedules, NOW),
+    CompareVersions=partial(compare_versions, STORES, FLEET.catalogue),
     PlanRun=partial(
         plan_run,
         CONTEXT,

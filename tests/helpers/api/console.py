@@ -15,10 +15,13 @@ from edgetrain.server.api.fleet.invite_to_fleet import invite_device, invite_sit
 from edgetrain.server.api.fleet.list_fleet import list_devices, list_sites
 from edgetrain.server.api.fleet.members import Fleet
 from edgetrain.server.api.models.catalogue import Catalogue
+from edgetrain.server.api.models.compare_versions import compare_versions
 from edgetrain.server.api.models.list_models import list_models
 from edgetrain.server.api.models.roll_out_model import roll_back_model, roll_out_model
 from edgetrain.server.api.models.start_promotion import get_promotion, start_promotion
 from edgetrain.server.api.monitoring.get_monitoring import get_monitoring, get_version_monitoring
+from edgetrain.server.api.monitoring.set_schedule import pause_schedule, resume_schedule, set_schedule
+from edgetrain.server.api.monitoring.set_schedule_stages import set_schedule_stages
 from edgetrain.server.api.routes import ROUTES
 from edgetrain.server.api.runs.get_run_details import RunCosts, get_run_details
 from edgetrain.server.api.runs.plan_options import get_plan_options
@@ -33,9 +36,11 @@ from edgetrain.server.state.fleet.enrolling import Invitations
 from edgetrain.server.state.fleet.reachable import lack_of_devices
 from edgetrain.server.state.fleet.sites import SiteStore
 from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.run_checker import RunChecker
 from edgetrain.server.state.run_context import StoredContext
 from edgetrain.server.state.schedules import ScheduleStore
 from edgetrain.server.state.version_interfaces import find_live_change
+from edgetrain.server.validation.run import check_run
 from edgetrain.storage.rows import TableRows
 from tests.helpers.api.gateway import Answer, event_of
 from tests.helpers.fakes.api import FakeContext, FakeVersions
@@ -83,6 +88,7 @@ class Console:
         context = StoredContext(stores, stores.memory, describe=self.executions.describe, asks_keeper=False)
         runs = Runs(stores.state_table, self.executions)
         schedules = ScheduleStore(TableRows(cloud.table, "table"))
+        checker = RunChecker(stores, partial(check_run, context), cloud.devices.devices)
         lack = partial(lack_of_devices, cloud.devices.devices, self.tickets)
         return {
             "GetRunDetails": partial(get_run_details, stores, stores.runs, self.costs, self.world.clock),
@@ -110,6 +116,11 @@ class Console:
                 get_monitoring, cloud.devices.monitoring, partial(schedules.entries, cloud.clock())
             ),
             "GetVersionMonitoring": partial(get_version_monitoring, cloud.devices.monitoring, catalogue),
+            "SetSchedule": partial(set_schedule, checker, schedules, cloud.clock),
+            "SetScheduleStages": partial(set_schedule_stages, schedules, stores.models, can_roll_out=self.signs),
+            "PauseSchedule": partial(pause_schedule, schedules, cloud.clock),
+            "ResumeSchedule": partial(resume_schedule, schedules, cloud.clock),
+            "CompareVersions": partial(compare_versions, stores, catalogue),
             "ListChanges": partial(list_changes, self.changes),
             "ListDevices": partial(list_devices, fleet),
             "ListSites": partial(list_sites, fleet),
@@ -157,6 +168,7 @@ class Console:
         self.cloud.roll_out(2)
         self.add_device("porch", "0" * 32)
         self.add_site("north")
+        self.ask("POST", "/schedules/toy", {"every": "1d", "monthly_dollars": 1})
         name = "objects-20260101-000000-0a1b2c3d"
         promotion = VersionPromotion(id=name, task="objects", version=1, endpoint=ENDPOINT, before=None)
         self.executions.start(name, promotion.model_dump_json())

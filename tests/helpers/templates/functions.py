@@ -1,7 +1,7 @@
 """The deployed functions, with the sizes, layers and variables that they must have."""
 
 #: These functions add to the record of changes, and cannot read it.
-RECORDING = {"ReviewFeedback", "LaunchRun", "StopRun", "StartPromotion", "RollOutModel"}
+RECORDING = {"ReviewFeedback", "LaunchRun", "StopRun", "StartPromotion", "RollOutModel", "PlanRun"}
 RECORDING |= {"InviteToFleet", "ChangeFleet", "EnrolDevice", "RemoveSite", "WriteRunReport", "DownloadModel"}
 
 

@@ -10,7 +10,7 @@ import type { Screen } from "./screen";
 import { type Column, Table } from "./table";
 
 const TONES: Readonly<Record<Change["result"], Tone>> = { done: "good", refused: "bad", unknown: "odd" };
-const COLUMNS: readonly Column<Change>[] = [
+export const CHANGE_COLUMNS: readonly Column<Change>[] = [
   { title: "When", cell: ({ at }) => make("time", { dateTime: at, title: at }, moment(at)) },
   { title: "Who", cell: ({ who, kind }) => twoLines(who, kind) },
   { title: "What", cell: ({ action }) => action.replace(/\B[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`) },
@@ -29,7 +29,7 @@ export async function showChanges(screen: Screen): Promise<void> {
     const page = await request(screen.api, `/changes${query}`, ChangesDocument);
     return { members: page.changes, next: page.next, isComplete: true };
   });
-  const table = new Table("Changes", COLUMNS, ({ id }) => id);
+  const table = new Table("Changes", CHANGE_COLUMNS, ({ id }) => id);
   const place = make("p", { className: "hint", role: "status" });
   const refresh = screen.button("Refresh", () => turn(pager.reload()));
   const newer = screen.button("Newer", () => turn(pager.back()));

@@ -8,6 +8,7 @@ import "./tasks/tasks.css";
 import type { Link, PageName } from "../links";
 import { showPredict } from "../predict/predict";
 import { showChanges } from "./changes_view";
+import { showDevice } from "./fleet/device_view";
 import { showDevices } from "./fleet/devices_view";
 import { showSites } from "./fleet/sites_view";
 import { showNewRun } from "./runs/new_run";
@@ -27,7 +28,7 @@ const VIEWS: Partial<Record<PageName, View>> = {
   "new-run": (screen, [like]) => (screen.rights.runs ? showNewRun(screen, like ?? null) : showRuns(screen, [])),
   trainings: (screen, [id]) => (id === undefined ? showTrainings(screen) : showTraining(screen, id)),
   predict: (screen, [task]) => showPredict(screen, task ?? null),
-  devices: showDevices,
+  devices: (screen, [id]) => (id === undefined ? showDevices(screen) : showDevice(screen, id)),
   sites: showSites,
   changes: showChanges,
 };

@@ -1,7 +1,6 @@
 /** The building blocks of the console's views. They have the look of the HTML report (`edgetrain/server/reports/style.py`). */
 
 import { failureOf, messageFor } from "../failures";
-import { linkTo, type PageName } from "../links";
 import { breakable, type Child, fill, make } from "../page/elements";
 
 let ids = 0;
@@ -41,14 +40,6 @@ export function toolbar(about: Child, ...tools: readonly Child[]): HTMLElement {
 /** Create a line that screen readers announce when its text changes. */
 export function statusLine(id: string): HTMLElement {
   return make("p", { id, className: "said", role: "status" });
-}
-
-/** Create the links to each task's view of a page. */
-export function taskPills(page: PageName, tasks: readonly { task: string }[], current?: string): HTMLElement {
-  const tabs = tasks.map(({ task }) =>
-    make("a", { href: linkTo(page, task), ariaCurrent: task === current ? "true" : null }, task),
-  );
-  return make("nav", { className: "pills", ariaLabel: "Tasks", hidden: tabs.length === 0 }, ...tabs);
 }
 
 /** Create a value's text, with a bar that has its whole length at `full`. */

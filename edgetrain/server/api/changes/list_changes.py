@@ -14,4 +14,5 @@ def list_changes(store: ChangeStore, request: Request) -> Response:
     """
     check_operator(request, "fleet")
     query = read_query(request, ChangesQuery)
-    return fresh(store.page(query.limit, query.next))
+    targets = query.model_dump(include={"device", "fleet"}, exclude_none=True)
+    return fresh(store.search(targets, query.limit, query.next) if targets else store.page(query.limit, query.next))

@@ -8,6 +8,7 @@ from edgetrain.common.telemetry import Measures
 from edgetrain.contracts import DeviceReport, ReportRow, Rollout, VersionFailure
 from edgetrain.contracts.drift import ReceivedCounts
 from edgetrain.errors import RequestRefused
+from edgetrain.federated.fleet.health import summarize_report
 from edgetrain.federated.fleet.rollouts import count_chosen, find_lack, stands_still, upgrade_advice, version_for
 from edgetrain.server.api.callers import changing
 from edgetrain.server.api.http import NO_STORE, Request, Response, parameters, read_body
@@ -38,9 +39,8 @@ def add_device_report(
         devices.monitoring.receive(ReceivedCounts(task=report.task, source=device, received_at=reported_at, part=part))
     lack = None if rollout is None else find_lack(rollout, device, request.headers)
     upgrade_for = version_for(rollout, device) if rollout and lack else None
-    devices.put_report(
-        ReportRow(device=device, report=report, reported_at=reported_at, upgrade_for=upgrade_for, lacks=lack)
-    )
+    row = ReportRow(device=device, report=report, reported_at=reported_at, upgrade_for=upgrade_for, lacks=lack)
+    devices.put_report(row, summarize_report(row, rollout, at))
     if upgrade_for is not None:
         raise RequestRefused(upgrade_advice(report.task, upgrade_for, lack), code="upgrade_needed")
     if rollout is not None:

@@ -151,7 +151,10 @@ ROUTES: Final[dict[str, ApiRoute]] = {
             access=Access(
                 state_table=(
                     Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_ROLLOUTS,)),
-                    Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_REPORTS, row_keys.DYNAMO_COUNTS)),
+                    Rows(
+                        actions=("PutItem",),
+                        partitions=(row_keys.DYNAMO_REPORTS, row_keys.DYNAMO_COUNTS, patterns.DEVICE_STATES),
+                    ),
                     Rows(actions=("GetItem", "PutItem"), partitions=(patterns.REPORTERS,)),
                     *READS_TASK_DEVICES,
                     SPENDS,

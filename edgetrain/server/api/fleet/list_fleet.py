@@ -26,7 +26,8 @@ def list_devices(fleet: Fleet, request: Request) -> Response:
     if (found := _search(fleet, query)) is not None:
         rows, last = found
         rows = [row for row in rows if row.name.startswith(query.prefix or "")]
-        return fresh(DeviceList(devices=fleet.device_entries(rows), next=last, is_complete=True))
+        entries = fleet.device_entries(rows) if query.id is None else tuple(map(fleet.describe_with_history, rows))
+        return fresh(DeviceList(devices=entries, next=last, is_complete=True))
     wanted = _page(query)
     is_complete = fleet.devices.names.catch_up()
     rows, last = fleet.devices.names.page(**wanted)
@@ -42,10 +43,12 @@ def list_sites(fleet: Fleet, request: Request) -> Response:
 
 
 def _search(fleet: Fleet, query: DevicesQuery) -> tuple[list[DeviceRow], str | None] | None:
-    """Return a page of the unhealthy devices, of a fleet's or of a task's, by id. Return None if the query asks for all."""
-    given = [name for name in ("health", "fleet", "task") if getattr(query, name) is not None]
+    """Return one device, or a page of the unhealthy ones, of a fleet's or of a task's, by id. Return None if the query asks for all."""
+    given = [name for name in ("health", "fleet", "task", "id") if getattr(query, name) is not None]
     if len(given) > 1:
         raise RequestRefused(f"{' and '.join(given)} are given: expected only one of them", code="parameter_invalid")
+    if query.id is not None:
+        return [row for row in fleet.devices.devices_by_id([query.id]) if not row.is_site], None
     if query.health is not None:
         return fleet.find_unhealthy(query.limit, query.next)
     if query.fleet is not None:

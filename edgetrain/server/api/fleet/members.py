@@ -18,7 +18,9 @@ from edgetrain.federated.privacy.site_budgets import compute_site_epsilon
 from edgetrain.ids import is_id
 from edgetrain.server.api.fleet.messages import (
     DeviceEntry,
+    DeviceHistory,
     DeviceModelEntry,
+    DeviceRun,
     DeviceTraining,
     SiteBudget,
     SiteEntry,
@@ -27,6 +29,7 @@ from edgetrain.server.api.fleet.messages import (
 from edgetrain.server.api.http import shown, utc
 from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.sites import SiteStore, region_of
+from edgetrain.server.state.fleet.task_devices import TaskDevice
 from edgetrain.server.state.trained_tasks import Programs, trained_tasks
 
 #: Devices or sites whose rows are read concurrently.
@@ -64,6 +67,19 @@ class Fleet:
         if row is None:
             raise RequestRefused(f"no site named {shown(name)} has joined", code="site_not_found")
         return row
+
+    def describe_with_history(self, row: DeviceRow) -> DeviceEntry:
+        """Return a device as `device_entries` does, and with its history."""
+        (entry,) = self.device_entries([row])
+        runs = [
+            DeviceRun(task=training.task, run_id=run_id, **dict(share))
+            for training in entry.training
+            for check_in in self.devices.check_ins(training.task, [row.device])
+            for run_id, share in reversed(check_in.recent_runs.items())
+        ]
+        runs.sort(key=lambda one: one.at, reverse=True)
+        history = DeviceHistory(states=tuple(self.devices.task_devices.read_states(row.device)), runs=tuple(runs))
+        return entry.model_copy(update={"history": history})
 
     def device_entries(self, rows: Sequence[DeviceRow]) -> tuple[DeviceEntry, ...]:
         """Return these devices with their reports and their part in rounds."""
@@ -117,7 +133,7 @@ def _describe_report(row: ReportRow, rollout: Rollout | None, now: float, source
     )
 
 
-def _training(task: str, row: CheckIn) -> DeviceTraining:
+def _training(device: DeviceRow, task: str, row: CheckIn) -> DeviceTraining:
     return DeviceTraining(
         task=task,
         examples=row.availability.examples,
@@ -126,6 +142,7 @@ def _training(task: str, row: CheckIn) -> DeviceTraining:
         refused=row.refused,
         reason=row.reason,
         suspended_at=row.set_aside_at,
+        is_absent=TaskDevice(device, None, row).is_absent,
     )
 
 
@@ -149,7 +166,7 @@ def _device(
         seen_at=seen[0][0] if seen else None,
         software=next((software for _, software in seen if software is not None), None),
         models=tuple(assess(one).of_device(row) for one in reports),
-        training=tuple(_training(task, one) for task, one in check_ins.items()),
+        training=tuple(_training(row, task, one) for task, one in check_ins.items()),
     )
 
 

@@ -7,8 +7,9 @@ from pydantic import Field
 from edgetrain import limits
 from edgetrain.contracts import Contract, Identifier, VersionFailure
 from edgetrain.contracts.base import optional
-from edgetrain.contracts.devices import DeviceHealth
+from edgetrain.contracts.devices import DeviceHealth, DeviceState
 from edgetrain.contracts.privacy.examples import MAX_EXAMPLE_EPSILON, MIN_BUDGET
+from edgetrain.contracts.tickets import RunShare
 
 
 class DeviceModelEntry(DeviceHealth):
@@ -33,6 +34,23 @@ class DeviceTraining(Contract):
     refused: int = Field(description="Number of refused updates since the last accepted one.")
     reason: str | None = Field(description="Reason for the last refusal.")
     suspended_at: str | None = Field(description="Since when too many refusals have kept it from this task.")
+    is_absent: bool = Field(default=False, description="True if a round has waited for it in vain, until it returns.")
+
+
+class DeviceRun(RunShare):
+    """A device's updates in one of its latest runs. Private runs are left out."""
+
+    task: Identifier
+    run_id: Identifier
+
+
+class DeviceHistory(Contract):
+    """What a device has done lately, newest first. `GET /changes` has what operators have done to it."""
+
+    states: tuple[DeviceState, ...] = Field(
+        description=f"The last {limits.SHOWN_DEVICE_STATES} changes of version or health."
+    )
+    runs: tuple[DeviceRun, ...] = Field(description=f"The last {limits.RECENT_DEVICE_RUNS} runs of each task.")
 
 
 class DeviceEntry(Contract):
@@ -49,6 +67,7 @@ class DeviceEntry(Contract):
     software: str | None = Field(description="The version of Edgetrain that it has last named, if any.")
     models: tuple[DeviceModelEntry, ...]
     training: tuple[DeviceTraining, ...]
+    history: DeviceHistory | None = optional("Only for `GET /devices?id=`.")
 
 
 class DeviceList(Contract):

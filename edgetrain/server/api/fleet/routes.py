@@ -54,7 +54,9 @@ LIST_FLEET: Final = Function(
     access=Access(
         models=LISTS_TASKS,
         state_table=(
-            Rows(actions=("Query",), partitions=(row_keys.DYNAMO_DEVICES, row_keys.DYNAMO_SITES)),
+            Rows(
+                actions=("Query",), partitions=(row_keys.DYNAMO_DEVICES, row_keys.DYNAMO_SITES, patterns.DEVICE_STATES)
+            ),
             Rows(actions=("Query", "PutItem"), partitions=(NAMES, MEMBERS)),
             Rows(actions=("GetItem", "PutItem"), partitions=(NAMES_PROGRESS,)),
             *SHOWN,
@@ -114,7 +116,7 @@ CHANGE_FLEET: Final = Function(
 ROUTES: Final[dict[str, ApiRoute]] = {
     "ListDevices": declare_fleet_route(
         "GET /devices",
-        "Enrolled devices, by name",
+        "Enrolled devices, by name; or one with its history",
         Reply("One page", fleet_messages.DeviceList),
         query=queries.DevicesQuery,
         function=LIST_FLEET,

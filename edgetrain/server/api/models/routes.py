@@ -22,6 +22,7 @@ from edgetrain.server.api.routes.base import (
     Reply,
     with_etag,
 )
+from edgetrain.server.api.runs.routes import PLAN_RUN, WATCHERS
 
 #: A person's token has the scope `detect`: the functions check whether the person is an operator (edgetrain/server/api/callers.py).
 RELEASERS: Final = ("detect", "release", "admin")
@@ -56,9 +57,9 @@ START_PROMOTION: Final = Function(
 ROLL_OUT_MODEL: Final = Function(
     name="RollOutModel",
     access=Access(
-        models=Objects(reads=(patterns.MODELS,), writes=(patterns.SIGNATURES,)),
+        models=Objects(reads=(patterns.MODELS,), writes=(patterns.SIGNATURES, patterns.ALLOWED_ROLLOUTS)),
         state_table=(
-            Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_ROLLOUTS,)),
+            Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_ROLLOUTS, row_keys.DYNAMO_SCHEDULES)),
             Rows(actions=("Query",), partitions=(row_keys.DYNAMO_DEVICES, row_keys.DYNAMO_SCHEDULES)),
             *READS_TASK_DEVICES,
         ),
@@ -143,6 +144,20 @@ ROUTES: Final[dict[str, ApiRoute]] = {
             ),
             variables=(MODELS, STATE_TABLE, "FIRST_VERSIONS", "API_ROLLOUTS", "SHARED_ENDPOINT"),
         ),
+    ),
+    "CompareVersions": ApiRoute(
+        "POST /models/{task}/comparisons",
+        "releases",
+        "Take the next step of comparing two versions on the same examples (administrators)",
+        {200: Reply("The run to start next, or the result", release_messages.ComparisonStep)},
+        ("not_an_admin", "version_not_found", *OF_TASK),
+        "While the response has a `run`, send that to `POST /runs`, wait until it has succeeded, and repeat this request. "
+        "The result is stored for later promotions and roll-outs.",
+        WATCHERS,
+        body=release_messages.ComparisonRequest,
+        example={"version": 2, "beside": 1},
+        records=Records(body=("version", "beside")),
+        function=PLAN_RUN,
     ),
     "StartPromotion": ApiRoute(
         "POST /models/{task}/promotions",

@@ -1,8 +1,13 @@
-"""The API's responses about monitoring."""
+"""The API's requests and responses about monitoring and schedules."""
+
+from typing import Any
+
+from pydantic import Field
 
 from edgetrain.contracts import Contract
+from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.drift import Attention
-from edgetrain.contracts.schedules import ScheduleEntry
+from edgetrain.contracts.schedules import ScheduleEntry, ScheduleName
 
 
 class MonitoringOverview(Contract):
@@ -10,3 +15,40 @@ class MonitoringOverview(Contract):
 
     attention: tuple[Attention, ...]
     schedules: tuple[ScheduleEntry, ...]
+
+
+class NewSchedule(Contract):
+    """A schedule of federated runs. With `rounds` 0 in its input, it only measures the live version."""
+
+    every: str = Field(max_length=40, description="The time between attempts, such as `12h` or `7d`.")
+    at: str | None = Field(
+        default=None, max_length=40, description="The time of day of the first attempt, in UTC, such as `03:00`."
+    )
+    monthly_dollars: float = Field(strict=True, description="The most that attempts may cost in a calendar month.")
+    total_epsilon: float | None = Field(
+        default=None, strict=True, description="The most that private attempts may ever spend together."
+    )
+    input: dict[str, Any] = Field(
+        default={}, description="The input of its runs, as for `POST /runs`. It needs no `task`."
+    )
+
+
+class StoredSchedule(Contract):
+    """A schedule that has just been set."""
+
+    entry: ScheduleEntry
+    notes: tuple[str, ...] = Field(description="What is known about its attempts, such as where versions are compared.")
+
+
+class ScheduleChoice(Contract):
+    """One of a task's schedules."""
+
+    name: ScheduleName = Field(
+        default="retrain", description="`evaluate` only measures, and `deployed` is that of the setting `-c retrain`."
+    )
+
+
+class ScheduleStages(Contract):
+    """How the versions of a task's retraining schedule reach the devices."""
+
+    stages: StagePlan | None = Field(description="Null: they are promoted, and not rolled out.")

@@ -1,15 +1,24 @@
-"""Routes with which operators see how versions do in use."""
+"""Routes with which operators see how versions do in use, and change schedules."""
 
-from typing import Final
+from typing import Any, Final
 
 from edgetrain import limits
 from edgetrain.common import key_patterns as patterns
 from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, Objects, Rows
 from edgetrain.contracts.drift import Monitoring
+from edgetrain.contracts.schedules import ScheduleEntry
 from edgetrain.server.api.fleet.routes import declare_fleet_route
-from edgetrain.server.api.monitoring.messages import MonitoringOverview
-from edgetrain.server.api.routes.base import MODELS, STATE_TABLE, ApiRoute, Function, Reply
+from edgetrain.server.api.models.routes import RELEASERS, ROLL_OUT_MODEL
+from edgetrain.server.api.monitoring.messages import (
+    MonitoringOverview,
+    NewSchedule,
+    ScheduleChoice,
+    ScheduleStages,
+    StoredSchedule,
+)
+from edgetrain.server.api.routes.base import MODELS, OF_TASK, STATE_TABLE, ApiRoute, Function, Records, Reply
+from edgetrain.server.api.runs.routes import PLAN_RUN, WATCHERS
 
 # It reads judgements, and no counts.
 GET_MONITORING: Final = Function(
@@ -28,6 +37,17 @@ GET_MONITORING: Final = Function(
     burst=limits.OPERATOR_BURST,
 )
 
+FOR_SCHEDULERS: Final = (
+    "For people of the group `operators`, and machine users with the scopes `runs` and `release`, or `admin`."
+)
+
+
+def _declare_schedule_route(key: str, summary: str, reply: Reply, *errors: str, **fields: Any) -> ApiRoute:
+    errors = ("not_an_operator", "not_an_admin", *errors, *OF_TASK)
+    scopes = WATCHERS if fields["function"] is PLAN_RUN else RELEASERS  # the function checks the other one
+    return ApiRoute(key, "releases", summary, {200: reply}, errors, FOR_SCHEDULERS, scopes, **fields)
+
+
 ROUTES: Final[dict[str, ApiRoute]] = {
     "GetMonitoring": declare_fleet_route(
         "GET /monitoring",
@@ -43,5 +63,46 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "version_invalid",
         "version_not_found",
         function=GET_MONITORING,
+    ),
+    "SetSchedule": _declare_schedule_route(
+        "POST /schedules/{task}",
+        "Set or replace a schedule, which keeps its stages",
+        Reply("The schedule", StoredSchedule),
+        "schedule_invalid",
+        body=NewSchedule,
+        example={"every": "7d", "monthly_dollars": 5, "input": {"rounds": 10}},
+        records=Records(body=("every", "at", "monthly_dollars", "total_epsilon")),
+        function=PLAN_RUN,
+    ),
+    "SetScheduleStages": _declare_schedule_route(
+        "POST /schedules/{task}/stages",
+        "Let the retraining schedule roll its versions out in stages, or no longer",
+        Reply("The stages", ScheduleStages),
+        "schedule_not_found",
+        "signing_disabled",
+        body=ScheduleStages,
+        example={"stages": {"percents": [10, 50, 100], "wait_seconds": 86400}},
+        records=Records(body=("stages",)),
+        function=ROLL_OUT_MODEL,
+    ),
+    "PauseSchedule": _declare_schedule_route(
+        "POST /schedules/{task}/pause",
+        "Let a schedule begin no further attempt",
+        Reply("The schedule", ScheduleEntry),
+        "schedule_not_found",
+        body=ScheduleChoice,
+        example={"name": "retrain"},
+        records=Records(body=("name",)),
+        function=PLAN_RUN,
+    ),
+    "ResumeSchedule": _declare_schedule_route(
+        "POST /schedules/{task}/resume",
+        "End a schedule's pause",
+        Reply("The schedule", ScheduleEntry),
+        "schedule_not_found",
+        body=ScheduleChoice,
+        example={"name": "retrain"},
+        records=Records(body=("name",)),
+        function=PLAN_RUN,
     ),
 }

@@ -1,21 +1,9 @@
-"""Show a task's schedules under *Needs attention* for as long as a pause or their last results call for it."""
+"""Remember the attempt of a schedule that still needs attention."""
 
-from collections.abc import Iterator
 from datetime import datetime
-from typing import Final
 
-from edgetrain.contracts.drift import Attention
 from edgetrain.contracts.schedules import Attempt, TaskSchedule, format_time
-from edgetrain.server.state.fleet.monitoring import MonitoringStore
-from edgetrain.server.state.schedules import ScheduleStore
-
-#: The outcomes that need attention.
-PROBLEMS: Final = {"failed": "has failed", "budget_spent": "has spent its budget", "needs_person": "needs a person"}
-SUBJECTS: Final = {
-    "retrain": "The schedule",
-    "evaluate": "The schedule that measures",
-    "deployed": "The schedule of `-c retrain`",
-}
+from edgetrain.server.state.schedule_attention import PROBLEMS
 
 
 def note_problem(schedule: TaskSchedule, ended: Attempt, now: datetime) -> TaskSchedule:
@@ -30,40 +18,3 @@ def note_problem(schedule: TaskSchedule, ended: Attempt, now: datetime) -> TaskS
     if ended.outcome in ("skipped", "withdrawn") or (ended.outcome == "nothing_new" and is_waiting):
         return schedule
     return schedule.model_copy(update={"problem": None, "problem_since": None})
-
-
-def update_attention(schedules: ScheduleStore, monitoring: MonitoringStore, changed: TaskSchedule) -> None:
-    """Set or clear a task's row, by one schedule as it will be stored, and by the task's others.
-
-    The row names every finding. It begins with the newest one, and has that one's `since`.
-    """
-    rows = [changed, *(one for one in schedules.schedules(changed.task) if one.name != changed.name)]
-    findings = [finding for one in rows if not one.is_removed for finding in _list_findings(one)]
-    if not findings:
-        monitoring.clear_attention(changed.task, "schedule", None)
-        return
-    findings.sort(key=lambda one: (one.since, one.summary), reverse=True)
-    summary = " ".join(one.summary for one in findings)
-    causes = tuple(cause for one in findings for cause in one.causes or ())
-    monitoring.set_attention(findings[0].model_copy(update={"summary": summary, "causes": causes or None}))
-
-
-def _list_findings(schedule: TaskSchedule) -> Iterator[Attention]:
-    def describe(since: str, words: str) -> Attention:
-        summary = f"{SUBJECTS[schedule.name]} {words}"
-        return Attention(
-            task=schedule.task,
-            kind="schedule",
-            version=None,
-            since=since,
-            is_alarming=True,
-            summary=summary,
-            causes=(f"{schedule.name} since {since}",),
-        )
-
-    if schedule.is_paused:
-        yield describe(schedule.paused_at or schedule.set_at, f"is {schedule.explain_pause()}")
-    if (problem := schedule.problem) is not None:
-        version = "" if problem.version is None else f" (version {problem.version})"
-        words = f"{PROBLEMS[str(problem.outcome)]}{version}: {problem.why}."
-        yield describe(schedule.problem_since or problem.due_at, words)

@@ -58,12 +58,6 @@ def price_job(instance_type: str, seconds: float) -> float:
     return prices.SAGEMAKER_HOUR[instance_type].of(seconds / 3600)
 
 
-def get_epsilon(run: RunInput) -> float:
-    """Return the epsilon that a run's input names, for clients or for examples, or else 0."""
-    settings = run.privacy or run.example_privacy
-    return 0 if settings is None else settings.epsilon or 0
-
-
 def compute_dollars_left(entry: ScheduleEntry) -> float:
     """Return the rest of this month's budget."""
     return (entry.schedule.monthly_dollars or inf) - entry.month_dollars

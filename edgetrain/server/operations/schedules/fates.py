@@ -20,8 +20,8 @@ def pause_after_rejection(
         if datetime.fromisoformat(rollout.changed_at) < datetime.fromisoformat(schedule.set_at).replace(microsecond=0):
             return schedule
         pause = {"is_paused": True, "paused_at": format_time(now), "paused_by_rollout": rollout.number}
-        schedule = schedule.model_copy(update={**pause, "asked_at": None})
-    if not schedule.is_paused:
+        schedule = schedule.model_copy(update={**pause, "asked_at": None, "is_paused_by_operator": False})
+    if not schedule.is_paused or schedule.is_paused_by_operator:
         return schedule
     warning = warn_if_still_served(stores.models, stores.schedules.schedules(schedule.task), rollout)
     return schedule.model_copy(update={"pause_reason": f"{_describe_rejection(rollout)}. {warning or ''}".strip()})

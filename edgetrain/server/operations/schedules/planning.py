@@ -2,26 +2,26 @@
 
 import hashlib
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from datetime import datetime
 from itertools import islice
-from typing import Any, Final
+from typing import Final
 
 from edgetrain import keys, limits
-from edgetrain.contracts import DataIndex, ProgramPointer, TaskSpec, TrainingInput
+from edgetrain.contracts import DataIndex, ProgramPointer, TrainingInput
 from edgetrain.contracts.schedules import Attempt, ScheduleEntry, TaskSchedule
 from edgetrain.models.evaluation.verdicts import is_private
 from edgetrain.server.operations.schedules import budgets
 from edgetrain.server.operations.schedules.services import Stores
 from edgetrain.server.state.current_task import find_index, read_program
 from edgetrain.server.state.fleet.default_devices import add_task_devices
-from edgetrain.server.state.live_version import find_live_version, read_manifest
-from edgetrain.server.state.schedules import summarise_schedule
+from edgetrain.server.state.live_version import choose_base, find_live_version, read_manifest
+from edgetrain.server.state.schedules import get_epsilon, summarise_schedule
 from edgetrain.server.state.version_interfaces import find_live
 from edgetrain.server.validation.inputs import parse_as, parse_input
 from edgetrain.server.validation.places import choose_place, explain_unmeasurable, make_evaluation_input
 from edgetrain.server.validation.task_defaults import choose_defaults
-from edgetrain.storage.base import ObjectStore, find_record
+from edgetrain.storage.base import find_record
 
 #: Of a task's name in an attempt's id, which leaves room for the suffixes of its evaluations.
 TASK_CHARACTERS: Final = 24
@@ -95,23 +95,6 @@ def _hash_data(stores: Stores, schedule: TaskSchedule, attempt: Attempt) -> str 
     return hashlib.sha256(json.dumps(state, sort_keys=True).encode()).hexdigest()
 
 
-def choose_base(
-    models: ObjectStore, given: Mapping[str, Any], live: int | None, spec: TaskSpec | None = None
-) -> tuple[dict[str, Any], str]:
-    """Return the input with the version to start from, and a remark if that cannot be the live one."""
-    named = given.get("base_version")
-    if named not in (None, "live") or given.get("initial_seed") is not None:
-        return {**given}, ""
-    anew = {name: value for name, value in given.items() if name != "base_version"}
-    if live is None:
-        return anew, ""
-    if named is None and spec is not None and spec.learner is not None:
-        return anew, f"The learner {spec.learner.name} has started anew"
-    if all(file.name != keys.WEIGHTS_FILE for file in read_manifest(models, given["task"], live).files):
-        return anew, f"Version {live} has no weights to start from"
-    return {**anew, "base_version": live}, ""
-
-
 def _is_only_rolled_out(stores: Stores, attempt: Attempt) -> bool:
     """Return whether the live version was never promoted, so that a central training would not compare with it."""
     served = find_live(stores.models, attempt.task)
@@ -138,7 +121,7 @@ def _plan_run(stores: Stores, entry: ScheduleEntry, attempt: Attempt, alike: Seq
     beside = budgets.estimate_overhead(run)
     if place is not None:
         beside += 2 * budgets.estimate_evaluation(parse_input(make_evaluation_input(run, place, 1)))
-    epsilon = budgets.get_epsilon(run)
+    epsilon = get_epsilon(run)
     # Half of a private run would waste its epsilon.
     needed = beside + a_round * (run.rounds if epsilon else 1)
     if (why := budgets.explain_spent_budget(entry, needed, epsilon)) is not None:

@@ -17,6 +17,7 @@ from edgetrain.server.operations.schedules.releasing import end_overtaken, note_
 from edgetrain.server.operations.schedules.services import CentralServices, Stores, drive_execution, explain_failure
 from edgetrain.server.reports import prices
 from edgetrain.server.state.run_history import find_row, read_run_record
+from edgetrain.server.state.schedules import get_epsilon
 from edgetrain.storage.base import find_record, read_record
 from edgetrain.storage.executions import Execution
 
@@ -66,7 +67,7 @@ def _charge_run(stores: Stores, attempt: Attempt, row: RunRow, execution: Execut
     attempt = attempt.replace(
         dollars=budgets.estimate_overhead(run) + rounds * a_round,
         round_dollars=a_round,
-        epsilon=0 if is_refused else budgets.get_epsilon(run),
+        epsilon=0 if is_refused else get_epsilon(run),
     )
     if cost is not None and done < row.rounds and not cost.leaves_room_in(run.budget_dollars):
         return attempt.replace(data_state=None).explain(f"The budget ended the run after {done} of {row.rounds} rounds")

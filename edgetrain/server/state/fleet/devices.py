@@ -7,6 +7,7 @@ from typing import Protocol
 from edgetrain import limits
 from edgetrain.common import row_keys
 from edgetrain.contracts import CheckIn, Contract, DeviceRow, ReportRow, Rollout, VersionFailure
+from edgetrain.contracts.devices import DeviceState
 from edgetrain.errors import DeviceNotFound
 from edgetrain.server.state.fleet.codes import Codes
 from edgetrain.server.state.fleet.device_names import DeviceNames
@@ -97,8 +98,8 @@ class DeviceStore(Protocol):
         """Replace a task's roll-out by the result of `change` (`TableRows.change`)."""
         ...
 
-    def put_report(self, row: ReportRow) -> None:
-        """Store a device's latest report, by which it joins the task's devices."""
+    def put_report(self, row: ReportRow, state: DeviceState | None = None) -> None:
+        """Store a device's latest report, by which it joins the task's devices. A changed `state` goes into its history."""
         ...
 
     def reports(self, device: str | None = None) -> list[ReportRow]:
@@ -197,10 +198,10 @@ class DynamoDevices:
         """See `DeviceStore`."""
         return self._rows.change(row_keys.DYNAMO_ROLLOUTS, task, Rollout, change)
 
-    def put_report(self, row: ReportRow) -> None:
+    def put_report(self, row: ReportRow, state: DeviceState | None = None) -> None:
         """See `DeviceStore`."""
         self._rows.put(row_keys.DYNAMO_REPORTS, row_keys.dynamo_report(row.device, row.report.task), row)
-        self.task_devices.add(row)
+        self.task_devices.add(row, state)
 
     def reports(self, device: str | None = None) -> list[ReportRow]:
         """See `DeviceStore`."""

@@ -4,6 +4,7 @@ It consists of the task's check-ins and an index of its reports. No counter is k
 own, so retries, revocations and suspensions cannot falsify it. Ids are hashes, so the first rows are a random sample of a large fleet.
 """
 
+import zlib
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -14,7 +15,10 @@ from typing import Final
 from edgetrain import limits
 from edgetrain.common import row_keys
 from edgetrain.contracts import CheckIn, Contract, DeviceRow, Identifier, ReportRow
+from edgetrain.contracts.base import optional
+from edgetrain.contracts.devices import DeviceState
 from edgetrain.federated.fleet.rollouts import Candidates
+from edgetrain.server.state.changes import new_position
 from edgetrain.storage.rows import WRITES_AT_ONCE, TableRows
 
 #: A device belongs to a task for this long after it was last seen with it.
@@ -31,6 +35,8 @@ class Reporter(Contract):
 
     device: Identifier
     renewed_at: float
+    #: A checksum of the device's latest `DeviceState`. Each report reads this row anyway.
+    state: int | None = optional()
 
 
 class _Progress(Contract):
@@ -178,13 +184,23 @@ class TaskDevices:
         ids = sorted(enrolled - {row.device for row in reports})
         return Candidates(ids, estimate_count(len(ids), last))
 
-    def add(self, report: ReportRow) -> None:
-        """Let a device join the task on which it reports. Most calls only read."""
+    def add(self, report: ReportRow, state: DeviceState | None = None) -> None:
+        """Let a device join the task on which it reports, and add its `state` to its history if that has changed. Most calls only read."""
         partition, at = row_keys.dynamo_reporters(report.report.task), _read_time(report)
         known = self._rows.get(partition, report.device, Reporter)
-        if known is None or known.renewed_at < at - RENEW_SECONDS:
-            row = Reporter(device=report.device, renewed_at=at)
+        before = None if known is None else known.state
+        latest = before if state is None else zlib.crc32(state.model_dump_json(exclude={"at"}).encode())
+        if state is not None and latest != before:
+            at_exactly = datetime.fromisoformat(state.at).timestamp()
+            history = row_keys.dynamo_device_states(report.device)
+            self._rows.put(history, new_position(at_exactly), state, expires_at=at + limits.DEVICE_STATE_DAYS * 86_400)
+        if known is None or known.renewed_at < at - RENEW_SECONDS or latest != before:
+            row = Reporter(device=report.device, renewed_at=at, state=latest)
             self._rows.put(partition, report.device, row, expires_at=at + RENEW_SECONDS + MEMBER_SECONDS)
+
+    def read_states(self, device: str) -> list[DeviceState]:
+        """Return the latest changes of a device's version and health in all tasks, newest first."""
+        return self._rows.page(row_keys.dynamo_device_states(device), DeviceState, limit=limits.SHOWN_DEVICE_STATES)[0]
 
     def remove(self, device: str) -> None:
         """Delete a revoked device's rows of the index, so that it takes no place in samples. Otherwise they expire."""

@@ -14,10 +14,10 @@ from edgetrain.contracts.schedules import Appointment
 from edgetrain.errors import TransientError
 from edgetrain.server.comparison import measuring
 from edgetrain.server.operations.run_schedules import run_schedules
-from edgetrain.server.operations.schedules.planning import choose_base
 from edgetrain.server.operations.schedules.services import CentralServices
 from edgetrain.server.state.central.jobs import JobUsage
 from edgetrain.server.state.current_task import read_index
+from edgetrain.server.state.live_version import choose_base
 from edgetrain.server.state.run_history import read_run_record
 from edgetrain.server.validation.inputs import parse_input
 from edgetrain.storage.base import write_record

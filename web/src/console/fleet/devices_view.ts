@@ -1,21 +1,27 @@
 /** Shows the devices, and enrols new ones. */
 
+import { linkTo } from "../../links";
 import { make } from "../../page/elements";
 import { counted } from "../../page/words";
-import { ask, tell } from "../dialog";
-import { deadline } from "../numbers";
-import { badge, command, field, hint, nameField } from "../parts";
+import { badge } from "../parts";
 import type { Screen } from "../screen";
 import { changeFleet, renameDevice } from "./device_dialogs";
+import { enrolDevices } from "./enrolment";
 import { type Device, Devices } from "./fleet";
-import { lines, Roster, type Tool, timeAgo } from "./roster";
-import { changesIn, commandLine, describeVersions, deviceState, HEALTH_TONES, listProblems } from "./words";
+import { type Kind, lines, Roster, type Tool, timeAgo } from "./roster";
+import { changesIn, describeVersions, deviceState, HEALTH_TONES, listProblems } from "./words";
 
 export function showDevices(screen: Screen): Promise<void> {
   const devices = new Devices(screen.api);
-  return new Roster<Device>(screen, devices, {
+  return new Roster(screen, devices, describeDevices(screen, devices)).open();
+}
+
+/** Return how a list shows all devices. */
+export function describeDevices(screen: Screen, devices: Devices): Kind<Device> {
+  return {
     noun: "device",
     about: "Machines that run a rolled-out model, or train on their own data.",
+    linkTo: ({ device }) => linkTo("devices", device),
     columns: [
       {
         title: "Model",
@@ -42,8 +48,8 @@ export function showDevices(screen: Screen): Promise<void> {
       "The device's key stops working, and so does the code of its fleet, if it has one. It keeps the models that it has, " +
       "and needs a new code to join again.",
     toolsOf: (device) => listTools(screen, devices, device),
-    add: ["Enrol a device", () => enrol(screen, devices)],
-  }).open();
+    add: ["Enrol a device", () => enrolDevices(screen, devices, null)],
+  };
 }
 
 function listTools({ signal }: Screen, devices: Devices, device: Device): readonly Tool<Device>[] {
@@ -55,43 +61,4 @@ function listTools({ signal }: Screen, devices: Devices, device: Device): readon
         rename,
         { text: "Manage fleet", label: `Manage fleet ${fleet}`, work: () => changeFleet(devices, fleet, signal) },
       ];
-}
-
-async function enrol({ signal }: Screen, devices: Devices): Promise<void> {
-  const name = nameField(true);
-  const count = make("input", { type: "number", min: "1", step: "1" });
-  const content = [
-    field("Name", name, "Letters, digits, - and _"),
-    field(
-      "Devices of a fleet",
-      count,
-      "Empty for one device. Each gets the name, followed by the beginning of its id.",
-    ),
-  ];
-  const size = () => (count.value === "" ? null : count.valueAsNumber);
-  const enrolment = await ask(
-    { title: "Enrol a device", content, action: "Create its code", work: () => devices.enrol(name.value, size()) },
-    signal,
-  );
-  if (enrolment !== null) {
-    const uses = size();
-    const shown = [
-      make("p", {}, `Run this on ${uses === null ? "the" : "each"} device before ${deadline(enrolment.expires_at)}:`),
-      command(
-        commandLine(
-          "edgetrain",
-          "device",
-          "enrol",
-          ...(enrolment.api === null ? [] : ["--api", enrolment.api]),
-          "--code",
-          enrolment.code,
-        ),
-      ),
-      hint(
-        `The code works ${uses === null ? "once" : `for ${counted(uses, "device")}`}, and is not shown again: ` +
-          "treat it like a password. A device is listed when it has used it, and may then run and train every task.",
-      ),
-    ];
-    await tell(`The code for ${enrolment.name}`, shown, [], signal);
-  }
 }

@@ -77,6 +77,23 @@ export class Devices extends Members<Device> {
     return request(this.api, `/devices?${query}`, pageOfDevices);
   }
 
+  /** Fetch a page of a fleet's devices, by id. */
+  pageOfFleet(fleet: string): Promise<Page<Device>> {
+    return request(this.api, path`/devices?limit=${LIMIT}&fleet=${fleet}`, pageOfDevices);
+  }
+
+  /** Fetch a device with its history; null if there is none with this id. */
+  async withHistory(id: string): Promise<Device | null> {
+    const isId = /^[\w-]{1,64}$/.test(id);
+    return isId ? ((await request(this.api, path`/devices?id=${id}`, pageOfDevices)).members[0] ?? null) : null;
+  }
+
+  /** Fetch the changes of a device and of its fleet from a part of the record. `next` is set if there are earlier parts. */
+  changes({ device, fleet }: Device, next: string | null): Promise<responses.ChangesDocument> {
+    const query = new URLSearchParams({ device, ...(fleet !== null && { fleet }), ...(next !== null && { next }) });
+    return request(this.api, `/changes?${query}`, responses.ChangesDocument);
+  }
+
   /** Create the code with which a new device joins, or a fleet of `count` devices. */
   enrol(name: string, count: number | null): Promise<responses.EnrolmentDocument> {
     const body = { name, ...(count !== null && { count }) };

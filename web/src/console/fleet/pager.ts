@@ -33,6 +33,15 @@ export class Pager<Member> {
     return this.#go(this.prefix, this.#positions);
   }
 
+  /** Fetch the shown page again without the user's wish. Whatever the user does meanwhile wins. */
+  async update(): Promise<void> {
+    const shown = this.page;
+    const page = await this.fetchPage(this.prefix, this.#positions.at(-1) ?? null);
+    if (this.page === shown) {
+      this.page = page;
+    }
+  }
+
   /** Fetch a page. If that fails, the pager stays where it was. */
   async #go(prefix: string, positions: readonly (string | null)[]): Promise<void> {
     const turn = ++this.#turn;

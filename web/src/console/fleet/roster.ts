@@ -1,13 +1,14 @@
-/** A list of devices or sites: search, pages, and the buttons that suspend and revoke. */
+/** A list of devices or sites: search, pages, and the buttons that suspend and revoke. It keeps itself up to date. */
 
 import { type Child, make, setText } from "../../page/elements";
 import { counted } from "../../page/words";
+import { disconnectedWords, poll, wait } from "../../retrying";
 import { ask } from "../dialog";
 import { ago, moment } from "../numbers";
-import { badge, field, nameField, statusLine, type Tone, toolbar } from "../parts";
+import { badge, field, link, nameField, statusLine, type Tone, toolbar } from "../parts";
 import type { Screen } from "../screen";
 import { type Column, Table } from "../table";
-import type { Change, Members } from "./fleet";
+import type { Change, Members, Page } from "./fleet";
 import { Pager } from "./pager";
 
 interface Member {
@@ -32,6 +33,10 @@ export interface Kind<M extends Member> {
   readonly noun: "device" | "site";
   readonly about: string;
   readonly columns: readonly Column<M>[];
+  /** The link to a member's own page. */
+  readonly linkTo?: (member: M) => string;
+  /** Fetches a page of only some members, which cannot be searched. */
+  readonly fetchPage?: (next: string | null) => Promise<Page<M>>;
   readonly lastSeen: (member: M) => Child;
   readonly stateOf: (member: M) => readonly [string, Tone];
   readonly changesOf: (member: M) => readonly Change[];
@@ -46,11 +51,16 @@ export interface Kind<M extends Member> {
 
 export const BUTTONS: Readonly<Record<Change, string>> = { suspend: "Suspend", resume: "Restore", revoke: "Revoke" };
 
+/** Seconds between two requests for the shown page, and the requests after which its times are worded anew. */
+const SECONDS = 5;
+const TURNS_OF_TIMES = 12;
+
 export class Roster<M extends Member> {
   readonly #pager: Pager<M>;
   readonly #table: Table<M>;
   readonly #status = statusLine("roster-status");
   readonly #place = make("p", { className: "hint", role: "status" });
+  readonly #connection = statusLine("roster-connection");
   readonly #back: HTMLButtonElement;
   readonly #forward: HTMLButtonElement;
 
@@ -59,9 +69,12 @@ export class Roster<M extends Member> {
     private readonly members: Members<M>,
     private readonly kind: Kind<M>,
   ) {
-    this.#pager = new Pager((prefix, next) => members.page(prefix, next));
+    this.#pager = new Pager((prefix, next) => kind.fetchPage?.(next) ?? members.page(prefix, next));
     const columns: readonly Column<M>[] = [
-      { title: "Name", cell: ({ name }) => make("strong", {}, name) },
+      {
+        title: "Name",
+        cell: (member) => make("strong", {}, kind.linkTo ? link(kind.linkTo(member), member.name) : member.name),
+      },
       { title: "State", cell: (member) => badge(...kind.stateOf(member)) },
       { title: "Last seen", cell: kind.lastSeen },
       { title: "Software", look: "version", cell: ({ software }) => software },
@@ -75,31 +88,63 @@ export class Roster<M extends Member> {
 
   /** Load the first page, and show the view. */
   async open(): Promise<void> {
+    const { top, list } = await this.load();
+    this.screen.show(top, make("div", { className: "card" }, ...list));
+  }
+
+  /** Load the first page, and return the row above the list, with these further `tools`, and the list's parts. */
+  async load(...tools: readonly Child[]): Promise<{ readonly top: HTMLElement; readonly list: readonly Child[] }> {
     const { screen, kind } = this;
     await this.#turn(this.#pager.search(""));
+    void screen.load(() => this.#follow());
     const prefix = Object.assign(nameField(false), { type: "search" });
-    const refresh = screen.button("Refresh", () => this.#turn(this.#pager.reload()));
     const submit = make("button", { type: "submit" }, "Search");
     const search = make("form", { className: "search", role: "search" }, field("Name begins with", prefix), submit);
     search.addEventListener("submit", (event) => {
       event.preventDefault();
       void screen.change(() => this.#turn(this.#pager.search(prefix.value)));
     });
-    screen.show(
-      toolbar(make("p", { className: "lead" }, kind.about), screen.button(...kind.add, { look: "primary" })),
-      make(
-        "div",
-        { className: "card" },
-        search,
+    const [text, add] = kind.add;
+    const adding = screen.button(text, () => add().then(() => this.#turn(this.#pager.reload())), { look: "primary" });
+    return {
+      top: toolbar(make("p", { className: "lead" }, kind.about), adding, ...tools),
+      list: [
+        kind.fetchPage === undefined && search,
         this.#status,
+        this.#connection,
         this.#table.element,
-        toolbar(this.#place, refresh, this.#back, this.#forward),
-      ),
-    );
+        toolbar(this.#place, this.#back, this.#forward),
+      ],
+    };
+  }
+
+  /** Show newcomers and changes until the user leaves. A dialog stops that, because its button has to get the focus back. */
+  async #follow(): Promise<void> {
+    const { signal } = this.screen;
+    const isWatched = () => !document.hidden && document.querySelector("dialog[open]") === null;
+    let turns = 0;
+    const check = async () => {
+      if (isWatched()) {
+        await this.#pager.update();
+        setText(this.#connection, "");
+      }
+      if (isWatched()) {
+        turns += 1;
+        this.#draw(turns % TURNS_OF_TIMES === 0);
+      }
+      return SECONDS;
+    };
+    await wait(SECONDS, signal);
+    await poll(check, (failure) => setText(this.#connection, disconnectedWords(failure)), signal);
   }
 
   async #turn(moving: Promise<void>): Promise<void> {
     await moving;
+    setText(this.#status, "");
+    this.#draw(true);
+  }
+
+  #draw(anew: boolean): void {
     const { page, prefix, number } = this.#pager;
     const { noun } = this.kind;
     const hasPages = number > 1 || page.next !== null;
@@ -107,9 +152,8 @@ export class Roster<M extends Member> {
     const count = hasPages
       ? `Page ${number}: ${counted(page.members.length, noun)}.`
       : `${counted(page.members.length, noun)}.`;
-    const indexing = page.isComplete ? "" : ` Older ${noun}s are still being indexed: refresh in a moment.`;
-    this.#table.show(page.members, { anew: true });
-    setText(this.#status, "");
+    const indexing = page.isComplete ? "" : ` Older ${noun}s are still being indexed.`;
+    this.#table.show(page.members, { anew });
     setText(this.#place, `${page.members.length === 0 && !hasPages ? none : count}${indexing}`);
     const hadFocus = document.activeElement;
     this.#back.hidden = number === 1;

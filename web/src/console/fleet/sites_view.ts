@@ -1,11 +1,11 @@
 /** Shows the sites, and invites new ones. */
 
-import { linkTo } from "../../links";
 import { make } from "../../page/elements";
 import { saveFile } from "../../page/saving";
 import { ask, tell } from "../dialog";
 import { moment, plain } from "../numbers";
-import { command, field, hint, link, nameField, twoLines } from "../parts";
+import { command, field, hint, nameField, twoLines } from "../parts";
+import { linkToRunById } from "../runs/names";
 import type { Screen } from "../screen";
 import { type Site, Sites } from "./fleet";
 import { lines, Roster, timeAgo } from "./roster";
@@ -21,7 +21,7 @@ function masksOf({ masks, peers }: Site): Node | string {
 export function showSites(screen: Screen): Promise<void> {
   const sites = new Sites(screen.api);
   const refusal = ({ run_id: run, round, reason }: Site["refusals"][number]) =>
-    make("span", {}, link(linkTo("runs", run), run), `, round ${round}: ${reason}`);
+    make("span", {}, linkToRunById(screen.api, run), `, round ${round}: ${reason}`);
   return new Roster<Site>(screen, sites, {
     noun: "site",
     about: "Organisations that train in their own AWS account or on their own server, within their own policy.",

@@ -1,43 +1,53 @@
-/** Shows the devices of a task on its page of data. */
+/** Shows the devices of a task on its page, and adds new ones. */
 
+import { linkToTask } from "../../links";
 import { make } from "../../page/elements";
 import { plain } from "../numbers";
-import { badge, card, hint } from "../parts";
+import { badge, card, link } from "../parts";
 import type { Screen } from "../screen";
-import { type Column, Table } from "../table";
+import type { Column } from "../table";
+import { describeDevices } from "./devices_view";
+import { enrolDevices } from "./enrolment";
 import { type Device, Devices } from "./fleet";
-import { timeAgo } from "./roster";
-import { deviceState } from "./words";
+import { lines, Roster } from "./roster";
+import { HEALTH_TONES, listProblems } from "./words";
 
-/** Return a card with the first page of a task's devices, or null if it has none. */
-export async function taskDevicesCard(screen: Screen, task: string): Promise<HTMLElement | null> {
+const COLUMNS: readonly Column<Device>[] = [
+  {
+    title: "Model",
+    cell: ({ models: [model] }) =>
+      model !== undefined &&
+      make(
+        "span",
+        { className: "badges" },
+        model.version === null ? "none yet" : `Version ${model.version}`,
+        badge(model.health, HEALTH_TONES[model.health]),
+      ),
+  },
+  { title: "Examples", cell: ({ training: [own] }) => (own === undefined ? "none offered" : plain(own.examples)) },
+  { title: "Updates counted", cell: ({ training: [own] }) => own !== undefined && plain(own.counted) },
+  { title: "Problems", look: "text", cell: (device) => lines(listProblems(device)) },
+];
+
+/** Return a card with a task's devices, also if it has none yet. */
+export async function taskDevicesCard(screen: Screen, task: string): Promise<HTMLElement> {
   const devices = new Devices(screen.api);
-  let { members, next } = await devices.pageOfTask(task, null);
-  if (members.length === 0 && next === null) {
-    return null;
-  }
-  const describe = ({ training }: Device, count: "examples" | "counted") => {
-    const own = training.find((one) => one.task === task);
-    return own === undefined ? null : plain(own[count]);
-  };
-  const columns: Column<Device>[] = [
-    { title: "Device", cell: ({ name }) => make("strong", {}, name) },
-    { title: "State", cell: (device) => badge(...deviceState(device)) },
-    { title: "Examples", cell: (device) => describe(device, "examples") ?? "it only answers" },
-    { title: "Updates counted", cell: (device) => describe(device, "counted") },
-    { title: "Last seen", cell: (device) => timeAgo(device.seen_at ?? device.enrolled_at) },
-  ];
-  const table = new Table("Devices of the task", columns, devices.idOf);
-  const more = screen.button("Show more devices", async () => {
-    const page = await devices.pageOfTask(task, next);
-    [members, next] = [[...members, ...page.members], page.next];
-    show();
+  const narrow = (device: Device): Device => ({
+    ...device,
+    models: device.models.filter((one) => one.task === task),
+    training: device.training.filter((one) => one.task === task),
   });
-  const show = () => {
-    table.show(members);
-    more.hidden = next === null;
+  const fetchPage = async (next: string | null) => {
+    const page = await devices.pageOfTask(task, next);
+    return { ...page, members: [...page.members].sort((one, other) => one.name.localeCompare(other.name)) };
   };
-  show();
-  const lead = hint("Their data stay with them. They state these numbers when they ask for work, without added noise.");
-  return card("Devices", lead, table.element, more);
+  const roster = new Roster<Device>(screen, devices, {
+    ...describeDevices(screen, devices),
+    about: "Their data stay with them. A device is listed here once it runs with this task.",
+    columns: COLUMNS.map((column) => ({ ...column, cell: (device) => column.cell(narrow(device)) })),
+    fetchPage,
+    add: ["Add devices", () => enrolDevices(screen, devices, task)],
+  });
+  const { top, list } = await roster.load(link(linkToTask(task, "runs", "new"), "Train", "button"));
+  return card("Devices", top, ...list);
 }

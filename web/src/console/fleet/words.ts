@@ -9,9 +9,10 @@ export function deviceState({ state, training }: Device): readonly [string, Tone
   if (state === "revoked") {
     return ["revoked", "bad"];
   }
-  return state === "suspended" || training.some(({ suspended_at: since }) => since !== null)
-    ? ["suspended", "odd"]
-    : ["enrolled", "good"];
+  if (state === "suspended" || training.some(({ suspended_at: since }) => since !== null)) {
+    return ["suspended", "odd"];
+  }
+  return training.some(({ is_absent: isAbsent }) => isAbsent) ? ["absent", "odd"] : ["enrolled", "good"];
 }
 
 export function siteState({ state }: Site): readonly [string, Tone] {
@@ -22,8 +23,8 @@ export function siteState({ state }: Site): readonly [string, Tone] {
 }
 
 /** Return the changes that are possible in a state. */
-export function changesIn([, tone]: readonly [string, Tone]): readonly Change[] {
-  return tone === "bad" ? [] : [tone === "odd" ? "resume" : "suspend", "revoke"];
+export function changesIn([state, tone]: readonly [string, Tone]): readonly Change[] {
+  return tone === "bad" ? [] : [state === "suspended" ? "resume" : "suspend", "revoke"];
 }
 
 export const HEALTH_TONES = {
@@ -45,6 +46,9 @@ export function listProblems({ models, training }: Device): readonly string[] {
     ...training.flatMap(({ task, refused, reason }) =>
       refused === 0 ? [] : [`${task}: ${counted(refused, "update")} refused in a row${reason ? ` (${reason})` : ""}`],
     ),
+    ...training.flatMap(({ task, is_absent: isAbsent }) =>
+      isAbsent ? [`${task}: it has missed a round, and has not returned since`] : [],
+    ),
     ...models.flatMap(({ task, reasons }) => reasons.map((reason) => `${task}: ${reason}`)),
   ];
 }
@@ -52,4 +56,32 @@ export function listProblems({ models, training }: Device): readonly string[] {
 /** Return a command line in which each word stays one word for a POSIX shell. */
 export function commandLine(...words: readonly string[]): string {
   return words.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`)).join(" ");
+}
+
+/** The folders on a device. An empty `home` stands for the default one. */
+export interface Folders {
+  readonly examples: string;
+  readonly input: string;
+  readonly home: string;
+}
+
+/** Return the lines that enrol a device and, if there is a task, start it. */
+export function listDeviceCommands(
+  { api, code }: { readonly api: string | null; readonly code: string },
+  task: string | null,
+  folders: Folders,
+): readonly string[] {
+  const home = folders.home.trim() === "" ? "" : ` --folder ${quotePath(folders.home)}`;
+  const enrol = commandLine("edgetrain", "device", "enrol", ...(api === null ? [] : ["--api", api]), "--code", code);
+  if (task === null) {
+    return [enrol + home];
+  }
+  const run = commandLine("edgetrain", "device", "run", "--task", task);
+  return [enrol + home, `${run} --train ${quotePath(folders.examples)} --input ${quotePath(folders.input)}${home}`];
+}
+
+/** Return a path as one word for a shell. A leading `~/` stays outside the quotes, so that it means the home folder. */
+function quotePath(typed: string): string {
+  const path = typed.trim();
+  return path.startsWith("~/") ? `~/${commandLine(path.slice(2))}` : commandLine(path);
 }

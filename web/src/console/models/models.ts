@@ -47,6 +47,30 @@ export class Models {
     return inUse === null ? null : ((await this.version(task, number, inUse))?.comparison ?? null);
   }
 
+  /** Take the next step of measuring two versions on the same examples. */
+  stepComparison(task: string, version: number, beside: number): Promise<responses.ComparisonStep> {
+    return request(
+      this.api,
+      path`/models/${task}/comparisons`,
+      responses.ComparisonStep,
+      postRequest({ version, beside }),
+    );
+  }
+
+  /** Set or replace a task's schedule, which keeps its stages. */
+  setSchedule(task: string, schedule: object): Promise<responses.StoredSchedule> {
+    return request(this.api, path`/schedules/${task}`, responses.StoredSchedule, postRequest(schedule));
+  }
+
+  /** Let the retraining schedule roll its versions out in these stages, or with null no longer. */
+  setStages(task: string, stages: responses.StagePlan | null): Promise<responses.ScheduleStages> {
+    return request(this.api, path`/schedules/${task}/stages`, responses.ScheduleStages, postRequest({ stages }));
+  }
+
+  setPause(task: string, name: string, change: "pause" | "resume"): Promise<responses.ScheduleEntry> {
+    return request(this.api, path`/schedules/${task}/${change}`, responses.ScheduleEntry, postRequest({ name }));
+  }
+
   /** Fetch what needs attention, and the schedules of all tasks. Only operators may. */
   fetchOverview(): Promise<responses.MonitoringOverview> {
     return request(this.api, "/monitoring", responses.MonitoringOverview);

@@ -1,58 +1,42 @@
 /** Shows the published versions of a task's model, and which of them are in use. */
 
-import { findDefaultTask } from "../../detectors";
-import { fill, make, setText } from "../../page/elements";
+import { linkToTask } from "../../links";
+import { type Child, fill, make, setText } from "../../page/elements";
 import { disconnectedWords, poll } from "../../retrying";
 import { moment, plain } from "../numbers";
-import {
-  badge,
-  card,
-  code,
-  explainMissingCard,
-  figures,
-  hint,
-  link,
-  statusLine,
-  taskPills,
-  toolbar,
-  twoLines,
-} from "../parts";
+import { badge, card, code, figures, hint, link, statusLine, toolbar, twoLines } from "../parts";
+import { path } from "../readers";
+import { linkToRunById } from "../runs/names";
 import { unitWords } from "../runs/words";
 import type { Screen } from "../screen";
 import { type Column, Table } from "../table";
+import { compareVersions } from "./comparing";
 import { type Catalogue, type Model, Models, type Rollout, type Version } from "./models";
-import { drawSchedule } from "./schedules_view";
+import { ScheduleCards } from "./schedules_view";
 import { drawStages, isAdvancing } from "./stages";
-import { askPromotion, askRollback, askRollout, showFiles } from "./version_dialogs";
+import { askPromotion, askRollback, askRollout, findVersionInUse, showFiles } from "./version_dialogs";
 import { describeNewRollout, linkToVersion, metricsOf, modelFigures, originOf, usesOf, withWarning } from "./words";
 
-/** Show a task's versions; by default those of the user's first task. */
-export async function showModels(screen: Screen, task: string | null): Promise<void> {
+/** Show a task's versions, and its schedules. */
+export async function showModels(screen: Screen, task: string): Promise<void> {
   const models = new Models(screen.api);
-  const catalogue = await models.catalogue();
-  const chosen = task ?? findDefaultTask(catalogue.models);
-  const model = catalogue.models.find((one) => one.task === chosen);
-  const tasks = taskPills("models", catalogue.models, model?.task);
-  const schedules = screen.rights.operates ? await drawSchedules(models, model?.task ?? task) : [];
+  const catalogue = await models.catalogue(path`?task=${task}`);
+  const model = catalogue.models.find((one) => one.task === task);
+  const cards = screen.rights.operates ? new ScheduleCards(screen, models, task, catalogue.can_roll_out) : null;
+  await cards?.load();
+  const schedules = cards?.element ?? null;
   if (model === undefined) {
     const how = hint("A run publishes a version when it finishes, and so does ", code("edgetrain train"), ".");
-    screen.show(
-      tasks,
-      card(task === null ? "There are no models yet" : `The task ${task} has no model`, how),
-      ...schedules,
-    );
+    screen.show(card(`The task ${task} has no model`, toolbar(how, linkToTraining(screen, task))), schedules);
     return;
   }
-  const view = new ModelView(screen, models, catalogue, model, tasks, schedules);
+  const view = new ModelView(screen, models, catalogue, model, schedules);
   await view.more();
   void screen.load(() => view.followStages());
 }
 
-function drawSchedules(models: Models, task: string | null): Promise<readonly HTMLElement[]> {
-  return models.fetchOverview().then(
-    ({ schedules }) => schedules.filter(({ schedule }) => schedule.task === task).map(drawSchedule),
-    (error) => [explainMissingCard("Schedules", error)],
-  );
+function linkToTraining(screen: Screen, task: string): Child {
+  return screen.rights.runs && link(linkToTask(task, "runs", "new"), "Train", "button");
 }
 
 /** Seconds between two requests for a roll-out that advances by itself. */
@@ -77,13 +61,12 @@ class ModelView {
     private readonly models: Models,
     catalogue: Catalogue,
     private model: Model,
-    tasks: HTMLElement,
-    schedules: readonly HTMLElement[],
+    schedules: Child,
   ) {
     this.#mayRollOut = screen.rights.operates && catalogue.can_roll_out;
     const tools: Column<Row> = { title: "Actions", look: "tools", cell: (row) => this.#tools(row) };
     const published: Column<Row> = { title: "Published", cell: ({ created_at: created }) => moment(created) };
-    const columns = [...COLUMNS, originColumn(screen.rights.runs), published, tools];
+    const columns = [...COLUMNS, originColumn(screen), published, tools];
     this.#table = new Table("Versions", columns, ({ version }) => String(version));
     this.#older = screen.button("Show older versions", () => this.more());
     this.#rollBack = screen.button("Roll back devices", async () => {
@@ -93,18 +76,17 @@ class ModelView {
     });
     const unsigned = screen.rights.operates && !catalogue.can_roll_out;
     screen.show(
-      toolbar(tasks, this.#rollBack),
       this.#figures,
       this.#connection,
       card(
         `Versions of ${model.task}`,
-        this.#status,
+        toolbar(this.#status, linkToTraining(screen, model.task), this.#rollBack),
         this.#table.element,
         this.#older,
         unsigned &&
           hint("This deployment does not let the API sign roll-outs. Use ", code("edgetrain models rollout"), "."),
       ),
-      ...schedules,
+      schedules,
     );
     this.#show();
   }
@@ -134,7 +116,8 @@ class ModelView {
   #show(): void {
     const { rollout } = this.model;
     fill(this.#figures, figures(modelFigures(this.model)), drawStages(rollout));
-    this.#table.show(this.#versions.map((version) => ({ ...version, uses: usesOf(this.model, version.version) })));
+    const rows = this.#versions.map((version) => ({ ...version, uses: usesOf(this.model, version.version) }));
+    this.#table.show(rows, { anew: true }); // a row's buttons also depend on the other versions' uses
     this.#older.hidden = this.#next === null;
     this.#rollBack.hidden = !this.#mayRollOut || rollout === null || rollout.previous_version === null;
   }
@@ -146,10 +129,15 @@ class ModelView {
     const has = (file: string) => row.files.some(({ name }) => name === file);
     // If a trainer's version has no model.onnx yet, the API's refusal says how it gets one.
     const isUsable = has("model.tflite") || has("trainer.tar.gz");
+    const inUse = findVersionInUse(model, row.version);
     const mayPromote = screen.rights.operates && isUsable && !row.uses.includes("live");
     return make(
       "div",
       {},
+      screen.rights.runs &&
+        inUse !== null &&
+        inUse !== row.version &&
+        tool("Compare", () => compareVersions(screen, this.models, model.task, row.version, inUse)),
       mayPromote && tool("Promote", () => this.#promote(row)),
       this.#mayRollOut &&
         isUsable &&
@@ -188,7 +176,7 @@ class ModelView {
   }
 
   async #refresh(): Promise<void> {
-    const { models } = await this.models.catalogue();
+    const { models } = await this.models.catalogue(path`?task=${this.model.task}`);
     this.model = models.find(({ task }) => task === this.model.task) ?? this.model;
     this.#show();
   }
@@ -225,10 +213,13 @@ const COLUMNS: readonly Column<Row>[] = [
 ];
 
 /** Return the column that says where a version comes from. Not everybody may open the page of a central training. */
-function originColumn(seesTrainings: boolean): Column<Row> {
+function originColumn({ api, rights }: Screen): Column<Row> {
   const cell = (version: Row) => {
     const { name, link: page, words } = originOf(version);
-    const isLinked = page !== null && (seesTrainings || "run_id" in version.lineage);
+    if (name !== null && "run_id" in version.lineage) {
+      return twoLines(linkToRunById(api, name), words);
+    }
+    const isLinked = page !== null && rights.runs;
     return name === null ? words : twoLines(isLinked ? link(page, name) : name, words);
   };
   return { title: "Origin", cell };

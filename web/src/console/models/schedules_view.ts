@@ -1,11 +1,28 @@
-/** Shows a task's schedules, what they have spent, and the outcomes of their latest attempts. */
+/** Shows a task's schedules, what they have spent, and the outcomes of their latest attempts; and sets, pauses and resumes them. */
 
 import { linkTo } from "../../links";
-import { type Child, make } from "../../page/elements";
+import "./models.css";
+import { type Child, fill, make, setText } from "../../page/elements";
+import { ask } from "../dialog";
 import { dollars, formatDuration, keepNumbersWhole, moment, plain } from "../numbers";
-import { badge, card, type Figure, figures, hint, link, type Tone } from "../parts";
+import {
+  badge,
+  card,
+  explainMissingCard,
+  type Figure,
+  figures,
+  hint,
+  link,
+  statusLine,
+  type Tone,
+  toolbar,
+} from "../parts";
 import type { Attempt, ScheduleEntry, TaskSchedule } from "../responses";
+import type { Screen } from "../screen";
 import { type Column, Table } from "../table";
+import type { Models } from "./models";
+import { askSchedule } from "./schedule_form";
+import { paragraph } from "./verdict";
 import { linkToVersion } from "./words";
 
 const OUTCOMES: Record<NonNullable<Attempt["outcome"]>, readonly [string, Tone]> = {
@@ -21,26 +38,113 @@ const OUTCOMES: Record<NonNullable<Attempt["outcome"]>, readonly [string, Tone]>
   failed: ["failed", "bad"],
 };
 
-export function drawSchedule(entry: ScheduleEntry): HTMLElement {
-  const { schedule, attempts } = entry;
-  const title = schedule.purpose === "retrain" ? "Scheduled retraining" : "Scheduled evaluation";
-  const table = new Table(title, COLUMNS, ({ id }) => id);
-  table.show(attempts);
-  return card(
-    title,
-    figures(listScheduleFigures(entry)),
-    schedule.is_paused && make("p", { className: "warning" }, keepNumbersWhole(explainPause(schedule))),
-    table.element,
-    attempts.length === 0 && hint("It has not been due yet."),
-  );
+/** The cards of a task's schedules. Without one that retrains, a card offers to set it. */
+export class ScheduleCards {
+  readonly element = make("div", { id: "schedules", className: "schedules" });
+  readonly #status = statusLine("schedule-status");
+
+  constructor(
+    private readonly screen: Screen,
+    private readonly models: Models,
+    private readonly task: string,
+    private readonly canRollOut: boolean,
+  ) {}
+
+  /** Fetch and show the schedules. If that fails, a card says so, and the rest of the view is still shown. */
+  async load(): Promise<void> {
+    try {
+      const entries = (await this.models.fetchOverview()).schedules.filter((one) => one.schedule.task === this.task);
+      const lacksOne = entries.every(({ schedule }) => nameOf(schedule) !== "retrain");
+      fill(this.element, lacksOne && this.#drawOffer(), ...entries.map((entry) => this.#draw(entry)), this.#status);
+    } catch (error) {
+      fill(this.element, explainMissingCard("Schedules", error));
+    }
+  }
+
+  #drawOffer(): HTMLElement {
+    const set = this.screen.button("Set a schedule", () => this.#set(null));
+    set.id = "set-retrain";
+    const about = hint("A schedule retrains this task unattended, within a monthly budget.");
+    return card(TITLES.retrain, toolbar(about, set));
+  }
+
+  #draw(entry: ScheduleEntry): HTMLElement {
+    const { schedule, attempts } = entry;
+    const title = TITLES[schedule.purpose];
+    const table = new Table(title, COLUMNS, ({ id }) => id);
+    table.show(attempts);
+    const tool = (text: string, id: string, work: () => Promise<void>) =>
+      Object.assign(this.screen.button(text, work, { label: `${text}: ${title.toLowerCase()}` }), { id });
+    const name = nameOf(schedule);
+    const about = schedule.is_paused ? paragraph(explainPause(schedule), "warning") : hint(describeAttempts(schedule));
+    return card(
+      title,
+      toolbar(
+        about,
+        tool(schedule.is_paused ? "Resume" : "Pause", `pause-${name}`, () => this.#togglePause(schedule)),
+        schedule.architecture === "federated" && tool("Change", `set-${name}`, () => this.#set(schedule)),
+      ),
+      figures(listScheduleFigures(entry)),
+      table.element,
+      attempts.length === 0 && hint("It has not been due yet."),
+    );
+  }
+
+  async #set(before: TaskSchedule | null): Promise<void> {
+    let words = "";
+    try {
+      const stored = await askSchedule(this.models, this.task, before, this.canRollOut, this.screen.signal);
+      words = stored === null ? "" : ["The schedule is set.", ...stored.notes].join(" ");
+    } finally {
+      // Also after a cancellation: the schedule may be stored, and only its stages refused.
+      await this.#showChange(`set-${before?.purpose ?? "retrain"}`, words);
+    }
+  }
+
+  async #togglePause(schedule: TaskSchedule): Promise<void> {
+    const name = nameOf(schedule);
+    const work = () => this.models.setPause(this.task, name, schedule.is_paused ? "resume" : "pause");
+    const needsCare = schedule.is_paused && !schedule.is_paused_by_operator;
+    const content = [paragraph(explainPause(schedule)), hint("If it was due meanwhile, it trains within a minute.")];
+    const question = { title: "Resume the schedule?", content, action: "Resume", work };
+    if ((await (needsCare ? ask(question, this.screen.signal) : work())) !== null) {
+      const paused = "The schedule is paused. A run in progress finishes, but its version does not go live.";
+      await this.#showChange(`pause-${name}`, schedule.is_paused ? "The schedule is resumed." : paused);
+    }
+  }
+
+  /** Show the schedules anew, and give the focus to the successor of the button that was pressed. */
+  async #showChange(button: string, words: string): Promise<void> {
+    await this.load();
+    document.getElementById(button)?.focus();
+    setText(this.#status, words);
+  }
 }
 
-/** Say why a schedule is paused, and how to resume it. */
-export function explainPause({ task, purpose, pause_reason: reason }: TaskSchedule): string {
-  const why = reason ?? "the deployment was restored. Follow the runbook first.";
-  const choice = purpose === "evaluate" ? " --rounds 0" : "";
-  const command = `edgetrain schedule ${task}${choice} --now`;
-  return `It is paused, because ${why} To resume the schedule, run \`${command}\`.`;
+const TITLES = { retrain: "Scheduled retraining", evaluate: "Scheduled evaluation" } as const;
+
+/** Return the name by which the API knows a schedule among those of its task. */
+function nameOf({ every_seconds: every, purpose }: TaskSchedule): string {
+  return every === null ? "deployed" : purpose;
+}
+
+function describeAttempts({ purpose, rollout }: TaskSchedule): string {
+  if (purpose === "evaluate") {
+    return "It measures the live version.";
+  }
+  return rollout === null
+    ? "It promotes each version that is no worse. Devices keep theirs until you roll one out."
+    : "It rolls out each version that is no worse, and promotes it after the last stage.";
+}
+
+/** Say why a schedule is paused. */
+export function explainPause({ pause_reason: reason, is_paused_by_operator: isWanted }: TaskSchedule): string {
+  if (isWanted) {
+    return "An operator has paused it.";
+  }
+  return reason === null
+    ? "It is paused, because the deployment was restored. Follow the runbook before you resume it."
+    : `It is paused, because ${reason} Resume it when the cause is gone.`;
 }
 
 /** Return when a schedule is due, what it has spent of its budgets, and the stages before a promotion. */
@@ -53,7 +157,7 @@ export function listScheduleFigures({ schedule, month_dollars: spent, epsilon }:
     ["this month", dollars(spent), budget === null ? "without a budget" : `of ${dollars(budget)}`],
   ];
   if (schedule.is_paused) {
-    all[0] = ["next", "paused", "until it is set or run again"];
+    all[0] = ["next", "paused", "until it is resumed"];
   }
   if (total !== null) {
     all.push(["epsilon", plain(epsilon), `of ${plain(total)} for all attempts`]);

@@ -3,6 +3,7 @@
 import { type Child, make } from "../../page/elements";
 import { formatDuration, keepNumbersWhole, moment } from "../numbers";
 import { badge, card, field, menu, tick, wholeNumber } from "../parts";
+import type { StagePlan } from "../responses";
 import type { Extent, Rollout } from "./models";
 
 /** Return the percentages in a text such as "10, 50, 100"; null unless they increase from at least 1 to at most 100. */
@@ -13,28 +14,43 @@ export function parsePercents(text: string): readonly number[] | null {
   return percents.length > 0 && increase ? percents : null;
 }
 
-/** Create the fields that choose between one share of the devices, at first `percent`, and stages. */
-export function createExtentFields(percent: number): { readonly parts: readonly Child[]; readonly read: () => Extent } {
-  const [isStaged, share] = [make("input"), wholeNumber(percent, 1, 100)];
-  const percents = make("input", { type: "text", value: "10, 50, 100" });
-  const [wait, needsCounts] = [wholeNumber(1, 1, 10_000), make("input", { checked: true })];
-  const unit = menu([
-    ["86400", "days"],
-    ["3600", "hours"],
-    ["60", "minutes"],
-  ]);
-  const single = field("Per cent of the devices", share, "A larger share includes the devices of a smaller one.");
-  const staged = make(
+const UNITS = [
+  ["86400", "days"],
+  ["3600", "hours"],
+  ["60", "minutes"],
+] as const;
+
+/** Create the fields for a time and its unit, which is the largest that fits these `seconds`. */
+export function createDurationFields(
+  label: string,
+  unitLabel: string,
+  seconds: number,
+): { readonly parts: readonly HTMLElement[]; readonly read: () => number } {
+  const [size] = UNITS.find(([one]) => seconds % Number(one) === 0) ?? UNITS[2];
+  const count = make("input", { type: "number", required: true, min: "1", step: "any" });
+  count.value = String(seconds / Number(size));
+  const unit = Object.assign(menu(UNITS), { value: size });
+  const read = () => Math.round(count.valueAsNumber * Number(unit.value));
+  return { parts: [field(label, count), field(unitLabel, unit)], read };
+}
+
+/** Create the fields of a plan of stages, which count only while the box `isStaged` is ticked. */
+export function createStageFields(
+  isStaged: HTMLInputElement,
+  plan: StagePlan | null,
+): { readonly part: HTMLElement; readonly read: () => StagePlan | null } {
+  const percents = make("input", { type: "text", value: (plan?.percents ?? [10, 50, 100]).join(", ") });
+  const wait = createDurationFields("Shortest time of a stage", "Unit", plan?.wait_seconds ?? 86_400);
+  const needsCounts = make("input", { checked: plan?.needs_counts ?? true });
+  const part = make(
     "fieldset",
     { className: "fields stages" },
     field("Percentages", percents, "Of the devices in each stage."),
-    field("Shortest time of a stage", wait),
-    field("Unit", unit),
+    ...wait.parts,
     tick("Compare the answers with the other version's. This needs devices that share their counts.", needsCounts),
   );
   const adapt = () => {
-    single.hidden = share.disabled = isStaged.checked;
-    staged.hidden = staged.disabled = !isStaged.checked;
+    part.hidden = part.disabled = !isStaged.checked;
     const isValid = parsePercents(percents.value) !== null;
     percents.setCustomValidity(isValid ? "" : "Enter increasing whole numbers up to 100, such as 10, 50, 100.");
   };
@@ -43,13 +59,26 @@ export function createExtentFields(percent: number): { readonly parts: readonly 
   adapt();
   const readPlan = () => ({
     percents: parsePercents(percents.value) ?? [],
-    wait_seconds: wait.valueAsNumber * Number(unit.value),
+    wait_seconds: wait.read(),
     needs_counts: needsCounts.checked,
   });
-  return {
-    parts: [tick("Advance in stages, while the devices do well", isStaged), single, staged],
-    read: () => (isStaged.checked ? { stages: readPlan() } : { percent: share.valueAsNumber }),
+  return { part, read: () => (isStaged.checked ? readPlan() : null) };
+}
+
+/** Create the fields that choose between one share of the devices, at first `percent`, and stages. */
+export function createExtentFields(percent: number): { readonly parts: readonly Child[]; readonly read: () => Extent } {
+  const isStaged = make("input");
+  const share = wholeNumber(percent, 1, 100);
+  const single = field("Per cent of the devices", share, "A larger share includes the devices of a smaller one.");
+  const staged = createStageFields(isStaged, null);
+  isStaged.addEventListener("input", () => {
+    single.hidden = share.disabled = isStaged.checked;
+  });
+  const read = () => {
+    const stages = staged.read();
+    return stages === null ? { percent: share.valueAsNumber } : { stages };
   };
+  return { parts: [tick("Advance in stages, while the devices do well", isStaged), single, staged.part], read };
 }
 
 /** Return true if a roll-out may still advance or halt by its stages. */

@@ -67,6 +67,7 @@ export async function askPromotion(
     served === null ? "" : ` Version ${served} answers until then, and you can return to it by promoting it again.`;
   const content = [
     ...beforeGoingLive(verdict, comparison),
+    adviseComparing(comparison),
     make("p", {}, `The endpoint checks that version ${version} runs, and then answers all requests with it.${back}`),
     ...(audience ? [make("p", {}, audience)] : []),
     forcing,
@@ -95,6 +96,7 @@ export async function askRollout(
   );
   const content = [
     ...beforeGoingLive(verdict, comparison),
+    adviseComparing(comparison),
     ...extent.parts,
     isAdvancing(rollout) && hint(`This replaces the stages of version ${rollout?.version}, which have not ended.`),
     hint(
@@ -125,11 +127,21 @@ export function askRollback(
   );
 }
 
+/** Return the version with which to compare one: the live one, or else the one that it would replace on the devices. */
+export function findVersionInUse({ endpoint, rollout }: Model, version: number): number | null {
+  const live = endpoint?.version ?? null;
+  return live !== null && live !== version ? live : replacedOnDevices(rollout, version);
+}
+
 /** Return the version that devices run in place of a new one (`_settled` in `edgetrain/server/state/fleet/rollouts.py`). */
 function replacedOnDevices(rollout: Rollout | null, version: number): number | null {
   const isWhole = rollout?.state === "ROLLING" && rollout.percent === 100 && !isAdvancing(rollout);
   const settled = (isWhole ? rollout.version : rollout?.previous_version) ?? null;
   return settled === version ? null : settled;
+}
+
+function adviseComparing(comparison: Comparison | null): HTMLElement | false {
+  return comparison?.is_same_data === false && hint("The version's button Compare measures both on the same examples.");
 }
 
 /** Create the box that an operator has to tick before a version replaces a better one. */

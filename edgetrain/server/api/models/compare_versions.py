@@ -1,0 +1,81 @@
+"""`POST /models/{task}/comparisons`: measure two versions on the same examples, as a run with `promote` does.
+
+The caller starts the runs, so this function needs no right to.
+"""
+
+from edgetrain import keys
+from edgetrain.contracts import DataIndex, Manifest, ReportedRound, RunRecord
+from edgetrain.models.evaluation.verdicts import is_private
+from edgetrain.server.api.callers import check_admin
+from edgetrain.server.api.http import Request, Response, fresh, parameters, read_body
+from edgetrain.server.api.models.catalogue import Catalogue
+from edgetrain.server.api.models.messages import ComparisonRequest, ComparisonStep
+from edgetrain.server.comparison.judging import compare_results
+from edgetrain.server.comparison.measuring import (
+    Evaluation,
+    VersionPair,
+    find_finished_result,
+    measure_pair,
+    pair_versions,
+)
+from edgetrain.server.state.current_task import find_index, read_program
+from edgetrain.server.state.run_context import RunStores, site_store
+from edgetrain.server.validation import places
+from edgetrain.server.validation.inputs import parse_input
+from edgetrain.storage.base import find_record
+
+
+def compare_versions(stores: RunStores, catalogue: Catalogue, request: Request) -> Response:
+    """Return the evaluation that has to run next. After the last one, store and return the comparison.
+
+    Raises:
+        RequestRefused: the caller is not an administrator, or a version is missing.
+    """
+    check_admin(request)
+    parameters(request)
+    task, wanted = request.path["task"], read_body(request, ComparisonRequest)
+    new = catalogue.manifest(task, wanted.version)
+    old = catalogue.manifest(task, wanted.beside)
+    known = catalogue.compare(new, old)
+    if known.is_same_data:
+        return fresh(ComparisonStep(comparison=known))
+    if isinstance(pair := _make_pair(stores, new, old), str):
+        return fresh(ComparisonStep(comparison=known, obstacle=pair))
+    results = measure_pair(stores, pair, lambda evaluation: _find_result(stores, evaluation))
+    if isinstance(results, str):
+        return fresh(ComparisonStep(comparison=known, obstacle=results))
+    if isinstance(results, Evaluation):
+        return fresh(ComparisonStep(comparison=known, place=pair.place, run=results.input | {"run_id": results.run_id}))
+    decision = compare_results(stores, pair, results, is_accepted=None)
+    measured = catalogue.compare(new, old)
+    return fresh(ComparisonStep(comparison=measured, obstacle=None if measured.is_same_data else decision.why))
+
+
+def _make_pair(stores: RunStores, new: Manifest, old: Manifest) -> VersionPair | str:
+    """Return the versions with the place in which they can be measured, or why there is none."""
+    run_id = new.lineage.get("run_id")
+    run = None if run_id is None else find_record(stores.runs, keys.run_record(run_id), RunRecord)
+    if run is None:
+        return f"version {new.version} has no federated run whose clients could measure it"
+    index = find_index(stores.data, new.task) or DataIndex.without_data(new.task)
+    find_site = site_store(stores).site
+    # Devices that were not asked for metrics have trained on their test examples, too.
+    asked = run.input.model_copy(update={"device_metrics": run.devices_report})
+    place = places.choose_place(asked, index, read_program(stores.models, index)[1], find_site)
+    if place is None:
+        return places.explain_missing_place(run.input)
+    evaluation = parse_input(places.make_evaluation_input(run.input, place, old.version))
+    if is_private(old) and (why := places.explain_unmeasurable(old, evaluation, index, find_site)):
+        return why
+    return pair_versions(run, new, old.version, place)
+
+
+def _find_result(stores: RunStores, evaluation: Evaluation) -> ReportedRound | str | None:
+    """Return an evaluation's result. Anybody who starts runs could have given its id to another one."""
+    run = find_record(stores.runs, keys.run_record(evaluation.run_id), RunRecord)
+    if run is None:
+        return None
+    wanted = evaluation.input
+    if (run.task, run.input.rounds, run.input.base_version) != (wanted["task"], 0, wanted["base_version"]):
+        return f"run {run.run_id} does not measure version {wanted['base_version']}"
+    return find_finished_result(stores, evaluation)

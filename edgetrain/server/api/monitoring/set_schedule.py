@@ -1,0 +1,62 @@
+"""`POST /schedules/{task}`, `.../pause` and `.../resume`: do what `edgetrain schedule` does, with the same checks.
+
+Each raises `RequestRefused` if the caller is not an operator.
+"""
+
+from collections.abc import Callable
+from datetime import datetime
+
+from edgetrain import limits
+from edgetrain.errors import PermanentError, RequestRefused, UsageError
+from edgetrain.server.api.http import Request, Response, fresh, read_body, shown
+from edgetrain.server.api.monitoring.messages import NewSchedule, ScheduleChoice, StoredSchedule
+from edgetrain.server.api.monitoring.schedule_requests import read_scheduled_task, refuse_missing_schedule
+from edgetrain.server.state import schedule_changes, schedule_setting
+from edgetrain.server.state.fleet.default_devices import add_task_devices
+from edgetrain.server.state.run_checker import RunChecker
+from edgetrain.server.state.schedules import ScheduleStore
+from edgetrain.server.state.trained_tasks import check_trained
+from edgetrain.server.validation.inputs import parse_input
+
+
+def set_schedule(
+    checker: RunChecker, store: ScheduleStore, clock: Callable[[], datetime], request: Request
+) -> Response:
+    """Set or replace a schedule. It keeps its stages, which only a function that may sign can change."""
+    task, now = read_scheduled_task(request), clock()
+    wanted = read_body(request, NewSchedule, limits.STATE_PAYLOAD_BYTES)
+    try:
+        if wanted.input.get("task", task) != task:
+            raise UsageError(f"input.task is {shown(str(wanted.input['task']))}: expected {task}, or none")
+        check_trained(checker.stores.models, task)
+        terms = schedule_setting.parse_terms(wanted.every, wanted.at, wanted.monthly_dollars, wanted.total_epsilon, now)
+        schedule_setting.refuse_own_fields(wanted.input)
+        typed, consent = schedule_setting.split_consent({**wanted.input, "task": task}, {}, has_stages=False)
+        given, notes = schedule_setting.check_attempts(
+            checker,
+            add_task_devices(checker.stores, typed, now.timestamp()),
+            terms.total_epsilon,
+            names_clients=parse_input(typed).names_clients,
+        )
+    except PermanentError as error:
+        # The message may quote the input, whose JSON can have half of a surrogate pair.
+        raise RequestRefused(str(error).encode(errors="backslashreplace").decode(), code="schedule_invalid") from error
+    schedule = schedule_setting.make_schedule(checker.stores, terms, given | consent, None)
+    entry = schedule_setting.store_schedule(store, schedule, terms, keeps_stages=True)
+    return fresh(StoredSchedule(entry=entry, notes=tuple(notes)))
+
+
+def pause_schedule(store: ScheduleStore, clock: Callable[[], datetime], request: Request) -> Response:
+    """Let a schedule begin no further attempt."""
+    task = read_scheduled_task(request)
+    name = read_body(request, ScheduleChoice).name
+    with refuse_missing_schedule():
+        return fresh(schedule_changes.pause_schedule(store, task, name, clock()))
+
+
+def resume_schedule(store: ScheduleStore, clock: Callable[[], datetime], request: Request) -> Response:
+    """End a schedule's pause."""
+    task = read_scheduled_task(request)
+    name = read_body(request, ScheduleChoice).name
+    with refuse_missing_schedule():
+        return fresh(schedule_changes.resume_schedule(store, task, name, clock()))

@@ -1,0 +1,36 @@
+"""`POST /schedules/{task}/stages`: let a schedule roll its versions out. Only the function that signs roll-outs may allow that."""
+
+from edgetrain.contracts.schedules import TaskSchedule
+from edgetrain.errors import RequestRefused
+from edgetrain.server.api.http import Request, Response, fresh, read_body
+from edgetrain.server.api.monitoring.messages import ScheduleStages
+from edgetrain.server.api.monitoring.schedule_requests import read_scheduled_task, refuse_missing_schedule
+from edgetrain.server.state.schedule_changes import change_schedule
+from edgetrain.server.state.schedules import ScheduleStore, allow_rollouts
+from edgetrain.storage.base import ObjectStore
+
+
+def set_schedule_stages(store: ScheduleStore, models: ObjectStore, request: Request, *, can_roll_out: bool) -> Response:
+    """Set or remove the stages of a task's retraining schedule.
+
+    Raises:
+        RequestRefused: the caller is not an operator, the API may not sign, or the task has no such schedule.
+    """
+    task = read_scheduled_task(request)
+    wanted = read_body(request, ScheduleStages)
+    if not can_roll_out:
+        raise RequestRefused(
+            "this deployment lets no function sign roll-outs (api_rollouts=no), so a schedule cannot have stages",
+            code="signing_disabled",
+        )
+
+    def allow(row: TaskSchedule) -> dict[str, object]:
+        fields: dict[str, object] = {"rollout": wanted.stages}
+        allow_rollouts(
+            models, row.model_copy(update=fields)
+        )  # first, so that no tick finds stages that are not allowed
+        return fields
+
+    with refuse_missing_schedule():
+        change_schedule(store, task, "retrain", allow)
+    return fresh(wanted)

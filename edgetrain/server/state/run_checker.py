@@ -1,0 +1,43 @@
+"""Check a run before its start, with what StartRun does not know: the enrolled devices."""
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+
+from edgetrain.contracts import MIN_MASKED
+from edgetrain.server.state.current_task import find_current_spec
+from edgetrain.server.state.fleet.reachable import Enrolled, lack_of_devices
+from edgetrain.server.state.run_context import RunStores
+from edgetrain.server.validation.default_masks import warn_of_plain_sums
+from edgetrain.server.validation.inputs import parse_input
+from edgetrain.server.validation.run import CheckedRun
+
+
+@dataclass(frozen=True)
+class RunChecker:
+    """A deployment as a command or a route sees it. `check` is `check_run` with that caller's rights."""
+
+    stores: RunStores
+    check: Callable[[Mapping[str, Any]], CheckedRun]
+    enrolled: Enrolled
+
+
+def settle_default_masks(checker: RunChecker, run_input: dict[str, Any], say: Callable[[str], None]) -> dict[str, Any]:
+    """Say whether a learner's new run masks its sums. Return its input, which declines masks if only they would need more devices."""
+    wanted = parse_input(run_input)
+    spec = find_current_spec(checker.stores.models, wanted.task)
+    if spec is None or spec.learner is None:
+        return run_input
+    checked = checker.check(run_input)
+    if checked.masks_note is None:
+        return run_input
+    if checked.input.secure_aggregation and wanted.devices:
+        fewest = MIN_MASKED if checked.keeper is None else checked.keeper.fewest
+        masked = checked.input.model_copy(update={"min_clients": max(checked.input.quorum, fewest)})
+        find_lack = partial(lack_of_devices, checker.enrolled, checker.stores.tickets, spec=spec)
+        if (lack := find_lack(masked)) is not None and find_lack(wanted) is None:
+            say(warn_of_plain_sums(f"with masks, {lack}"))
+            return run_input | {"secure_aggregation": False}
+    say(checked.masks_note)
+    return run_input

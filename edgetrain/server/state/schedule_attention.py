@@ -1,0 +1,54 @@
+"""Show a task's schedules under *Needs attention* for as long as a pause or their last results call for it."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from edgetrain.contracts.drift import Attention
+from edgetrain.contracts.schedules import TaskSchedule
+from edgetrain.server.state.fleet.monitoring import MonitoringStore
+from edgetrain.server.state.schedules import ScheduleStore
+
+#: The outcomes that need attention.
+PROBLEMS: Final = {"failed": "has failed", "budget_spent": "has spent its budget", "needs_person": "needs a person"}
+SUBJECTS: Final = {
+    "retrain": "The schedule",
+    "evaluate": "The schedule that measures",
+    "deployed": "The schedule of `-c retrain`",
+}
+
+
+def update_attention(schedules: ScheduleStore, monitoring: MonitoringStore, changed: TaskSchedule) -> None:
+    """Set or clear a task's row, by one schedule as it will be stored, and by the task's others.
+
+    The row names every finding. It begins with the newest one, and has that one's `since`.
+    """
+    rows = [changed, *(one for one in schedules.schedules(changed.task) if one.name != changed.name)]
+    findings = [finding for one in rows if not one.is_removed for finding in _list_findings(one)]
+    if not findings:
+        monitoring.clear_attention(changed.task, "schedule", None)
+        return
+    findings.sort(key=lambda one: (one.since, one.summary), reverse=True)
+    summary = " ".join(one.summary for one in findings)
+    causes = tuple(cause for one in findings for cause in one.causes or ())
+    monitoring.set_attention(findings[0].model_copy(update={"summary": summary, "causes": causes or None}))
+
+
+def _list_findings(schedule: TaskSchedule) -> Iterator[Attention]:
+    def describe(since: str, words: str) -> Attention:
+        summary = f"{SUBJECTS[schedule.name]} {words}"
+        return Attention(
+            task=schedule.task,
+            kind="schedule",
+            version=None,
+            since=since,
+            is_alarming=True,
+            summary=summary,
+            causes=(f"{schedule.name} since {since}",),
+        )
+
+    if schedule.is_paused and not schedule.is_paused_by_operator:
+        yield describe(schedule.paused_at or schedule.set_at, f"is {schedule.explain_pause()}")
+    if (problem := schedule.problem) is not None:
+        version = "" if problem.version is None else f" (version {problem.version})"
+        words = f"{PROBLEMS[str(problem.outcome)]}{version}: {problem.why}."
+        yield describe(schedule.problem_since or problem.due_at, words)

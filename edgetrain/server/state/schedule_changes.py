@@ -1,0 +1,48 @@
+"""Choose one of a task's schedules, and pause, resume or otherwise change it."""
+
+from collections.abc import Callable
+from datetime import datetime
+from typing import Any
+
+from edgetrain.contracts.schedules import ScheduleEntry, ScheduleName, TaskSchedule, format_time
+from edgetrain.errors import UsageError
+from edgetrain.server.state.fleet.monitoring import MonitoringStore
+from edgetrain.server.state.schedule_attention import update_attention
+from edgetrain.server.state.schedules import ScheduleStore
+
+
+def choose_schedule(store: ScheduleStore, task: str, *, is_evaluation: bool) -> ScheduleName:
+    """Return the name of the schedule that measures, or else of the task's first."""
+    names: tuple[ScheduleName, ...] = ("evaluate",) if is_evaluation else ("retrain", "deployed", "evaluate")
+    stored = {one.name for one in store.schedules(task) if not one.is_removed}
+    return next((name for name in names if name in stored), names[0])
+
+
+def change_schedule(
+    store: ScheduleStore, task: str, name: ScheduleName, choose_fields: Callable[[TaskSchedule], dict[str, Any]]
+) -> TaskSchedule:
+    """Change fields of a schedule. Raises `UsageError` if the task does not have it."""
+
+    def change(row: TaskSchedule | None) -> TaskSchedule:
+        if row is None or row.is_removed:
+            kind, option = (" that only measures", " and --rounds 0") if name == "evaluate" else ("", "")
+            raise UsageError(
+                f"task {task!r} has no schedule{kind}: set one with `edgetrain schedule {task} --every 7d --monthly-dollars 5`{option}"
+            )
+        return row.model_copy(update=choose_fields(row))
+
+    return store.change(task, name, change)
+
+
+def pause_schedule(store: ScheduleStore, task: str, name: ScheduleName, now: datetime) -> ScheduleEntry:
+    """Let a schedule begin no further attempt. One that is paused already keeps its reason. Raises as `change_schedule` does."""
+    fields = {"is_paused": True, "is_paused_by_operator": True, "paused_at": format_time(now), "asked_at": None}
+    return store.summarise(change_schedule(store, task, name, lambda row: {} if row.is_paused else fields), now)
+
+
+def resume_schedule(store: ScheduleStore, task: str, name: ScheduleName, now: datetime) -> ScheduleEntry:
+    """End a schedule's pause, whatever its reason. Its budgets and times stay. Raises as `change_schedule` does."""
+    resumed = store.set_paused(change_schedule(store, task, name, lambda _: {}), None)
+    store.keep_appointment(resumed, now)
+    update_attention(store, MonitoringStore(store.rows), resumed)
+    return store.summarise(resumed, now)

@@ -1,0 +1,222 @@
+"""Check a schedule as far as that is possible before its first attempt, and store it. The command and the API both do so here."""
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from numbers import Real
+from typing import Any, Final
+
+from edgetrain import limits
+from edgetrain.common.text.durations import format_duration, parse_duration
+from edgetrain.contracts.devices import StagePlan
+from edgetrain.contracts.schedules import ScheduleEntry, TaskSchedule, format_time
+from edgetrain.errors import UsageError
+from edgetrain.models.evaluation.verdicts import is_private
+from edgetrain.server.state.current_task import find_current_spec
+from edgetrain.server.state.fleet.default_devices import falls_to_devices
+from edgetrain.server.state.fleet.monitoring import MonitoringStore
+from edgetrain.server.state.live_version import choose_base, find_live_version
+from edgetrain.server.state.run_checker import RunChecker, settle_default_masks
+from edgetrain.server.state.run_context import RunStores, site_store
+from edgetrain.server.state.schedule_attention import update_attention
+from edgetrain.server.state.schedules import ScheduleStore, get_epsilon
+from edgetrain.server.validation import places
+from edgetrain.server.validation.features import Draft
+from edgetrain.server.validation.inputs import parse_input
+from edgetrain.server.validation.run import CheckedRun
+from edgetrain.server.validation.unused import notes_on_unused
+
+TIME_OF_DAY: Final = re.compile(r"([01]?\d|2[0-3]):([0-5]\d)")
+MAX_TOTAL_EPSILON: Final = 1e6
+#: The fields of a run's input that are not checked with the rest, because each attempt decides on them.
+DECIDED_BY_ATTEMPTS: Final = ("promote", "accept_interface_change")
+
+
+@dataclass(frozen=True, kw_only=True)
+class ScheduleTerms:
+    """A schedule's checked times and budgets."""
+
+    every_seconds: int
+    first_at: datetime
+    is_time_given: bool
+    monthly_dollars: float
+    total_epsilon: float | None
+    set_at: datetime
+
+
+def parse_terms(
+    every: str | timedelta, at: str | None, monthly_dollars: float, total_epsilon: float | None, now: datetime
+) -> ScheduleTerms:
+    """Check a schedule's times and budgets. Raises `UsageError`."""
+    seconds, first_at = parse_times(every, at, now)
+    _check_amount("--monthly-dollars", monthly_dollars, limits.MAX_BUDGET_DOLLARS)
+    if total_epsilon is not None:
+        _check_amount("--total-epsilon", total_epsilon, MAX_TOTAL_EPSILON)
+    return ScheduleTerms(
+        every_seconds=seconds,
+        first_at=first_at,
+        is_time_given=at is not None,
+        monthly_dollars=monthly_dollars,
+        total_epsilon=total_epsilon,
+        set_at=now,
+    )
+
+
+def parse_times(every: str | timedelta, at: str | None, now: datetime) -> tuple[int, datetime]:
+    """Return the seconds between attempts, and the time of the first. Raises `UsageError`."""
+    seconds = round(parse_duration(every, "--every", at_least=1))
+    if not limits.TICK_SECONDS <= seconds <= limits.MAX_SCHEDULE_SECONDS:
+        shortest, longest = map(format_duration, (limits.TICK_SECONDS, limits.MAX_SCHEDULE_SECONDS))
+        raise UsageError(f"--every is {every!r}: expected {shortest} to {longest}")
+    if at is None:
+        return seconds, now + timedelta(seconds=seconds)
+    if (match := TIME_OF_DAY.fullmatch(str(at).strip())) is None:
+        raise UsageError(f"--at is {at!r}: expected a time of day in UTC, such as 03:00")
+    today = now.replace(hour=int(match[1]), minute=int(match[2]), second=0, microsecond=0)
+    return seconds, today if today > now else today + timedelta(days=1)
+
+
+def _check_amount(option: str, value: object, most: float) -> None:
+    if isinstance(value, bool) or not isinstance(value, Real) or not 0 < float(value) <= most:
+        raise UsageError(f"{option} is {value!r}: expected a number above 0, and at most {most:,.0f}")
+
+
+def refuse_own_fields(given: Mapping[str, Any]) -> None:
+    """Raise `UsageError` if a schedule's input has a field that only a single attempt can have."""
+    for name in ("run_id", "training_id", "release_terms"):
+        if given.get(name) is not None:
+            raise UsageError(f"{name}: expected none in a schedule, because each attempt gets its own")
+
+
+def split_consent(
+    document: Mapping[str, Any], options: Mapping[str, Any], *, has_stages: bool
+) -> tuple[dict[str, Any], dict[str, Any]]:
+    """Return a run's `document` without `DECIDED_BY_ATTEMPTS`, and the field with the user's answer to a change of interface, if any.
+
+    The `options` override the document's fields.
+
+    Raises:
+        UsageError: they ask for something that a schedule does not do.
+    """
+    given = {**document, **options}
+    rest = {name: value for name, value in document.items() if name not in DECIDED_BY_ATTEMPTS}
+    if given.get("promote") is False:
+        raise UsageError("promote is false: expected true, or nothing, because a schedule promotes what is no worse")
+    if given.get("rounds") != 0:
+        accepts = given.get("accept_interface_change")
+        return rest, {} if accepts is None else {"accept_interface_change": accepts}
+    if has_stages:
+        raise UsageError("--stages: expected none with --rounds 0, which trains no version")
+    if given.get("promote") and given.get("base_version", "live") != "live":
+        raise UsageError("--promote: expected none with --rounds 0, which only measures the version")
+    return {"base_version": "live", **rest}, {}  # nothing goes live, so no consent is needed
+
+
+def check_attempts(
+    checker: RunChecker, given: Mapping[str, Any], total_epsilon: float | None, *, names_clients: bool
+) -> tuple[dict[str, Any], list[str]]:
+    """Check a schedule's runs as StartRun would now. Return the input to store, and what is known about the attempts.
+
+    Unless the user's input `names_clients`, its `cohort` is dropped, so that each attempt counts the devices anew.
+
+    Raises:
+        PermanentError: the runs would be refused, or the budget of epsilon does not fit them.
+    """
+    stores, wanted, notes = checker.stores, parse_input(given), list[str]()
+    stored = {name: value for name, value in given.items() if names_clients or name != "cohort"}
+    first = {**given}
+    if not wanted.is_evaluation:
+        live = find_live_version(stores.models, stores.devices, wanted.task)
+        first, _ = choose_base(stores.models, given, live, find_current_spec(stores.models, wanted.task))
+    first = settle_default_masks(checker, first, notes.append)
+    if first.get("secure_aggregation") is False:
+        stored["secure_aggregation"] = False
+    checked = checker.check(first)
+    _check_epsilon(checked, total_epsilon)
+    return stored, [*notes, *notes_on_unused(Draft(wanted, "deployment")), *_describe_attempts(stores, checked)]
+
+
+def _check_epsilon(checked: CheckedRun, total: float | None) -> None:
+    """Refuse private runs without an epsilon or without a total for it, and a total that would limit nothing."""
+    run, epsilon = checked.input, get_epsilon(checked.input)
+    if checked.site_needs is not None and checked.site_needs.example_privacy is not None:
+        raise UsageError(
+            "these sites have privacy budgets: give --example-epsilon for each attempt, and --total-epsilon"
+        )
+    if run.privacy is None and run.example_privacy is None:
+        if total is not None:
+            raise UsageError("--total-epsilon limits private runs: add --epsilon or --example-epsilon, or leave it out")
+    elif not epsilon:
+        raise UsageError(
+            "a schedule adds up epsilons: give --epsilon or --example-epsilon in place of a noise multiplier"
+        )
+    elif total is None or total < epsilon:
+        raise UsageError(f"each attempt spends epsilon {epsilon:g}: expected a --total-epsilon of at least that")
+
+
+def _describe_attempts(stores: RunStores, checked: CheckedRun) -> list[str]:
+    """Return what is known now about the attempts' results. Raises `UsageError` if a private version must not be measured."""
+    run, spec, sites = checked.input, checked.spec, site_store(stores)
+    said = [*checked.notes, *checked.carried, *(checked.site_needs.sentences() if checked.site_needs else ())]
+    if checked.site_needs is not None and checked.site_needs.noisy:
+        said.append("Each attempt measures the live version with noise, which takes from the sites' own budgets.")
+    if run.is_evaluation:
+        base = checked.base
+        if base and is_private(base) and (why := places.explain_unmeasurable(base, run, checked.index, sites.site)):
+            raise UsageError(why)
+        return said
+    if spec.learner is not None and run.base_version is None:
+        said.append(f"The learner {spec.learner.name} starts anew in each attempt, on all data.")
+    if (place := places.choose_place(run, checked.index, spec, sites.site)) is None:
+        said.append(f"Only you can replace the live version, because {places.explain_missing_place(run)}.")
+    else:
+        said.append(f"Each version is compared with the live one {places.WORDS[place]}.")
+    if spec.trainer is not None:
+        said.append("Only you can promote a version, because functions do not run a trainer's export.")
+    return said
+
+
+def make_schedule(
+    stores: RunStores,
+    terms: ScheduleTerms,
+    given: dict[str, Any],
+    rollout: StagePlan | None,
+    *,
+    is_central: bool = False,
+) -> TaskSchedule:
+    """Return the row of a new schedule with this checked input."""
+    return TaskSchedule(
+        task=given["task"],
+        purpose="evaluate" if given.get("rounds") == 0 else "retrain",
+        architecture="central" if is_central else "federated",
+        input=given,
+        every_seconds=terms.every_seconds,
+        next_at=format_time(terms.first_at),
+        monthly_dollars=terms.monthly_dollars,
+        total_epsilon=terms.total_epsilon,
+        rollout=rollout,
+        counts_devices=not is_central and falls_to_devices(stores, parse_input(given)),
+        set_at=format_time(terms.set_at),
+    )
+
+
+def store_schedule(
+    store: ScheduleStore, schedule: TaskSchedule, terms: ScheduleTerms, *, keeps_stages: bool = False
+) -> ScheduleEntry:
+    """Store a schedule. With the same interval and no time of day, one that is replaced keeps its times."""
+
+    def replace(stored: TaskSchedule | None) -> TaskSchedule:
+        if stored is None:
+            return schedule
+        kept = ["current", "release", "yardsticks", "paused_by_rollout"]
+        if not terms.is_time_given and stored.every_seconds == terms.every_seconds:
+            kept.append("next_at")
+        if keeps_stages:
+            kept.append("rollout")
+        return schedule.model_copy(update={name: getattr(stored, name) for name in kept})
+
+    stored = store.change(schedule.task, schedule.name, replace)
+    store.keep_appointment(stored, terms.set_at)
+    update_attention(store, MonitoringStore(store.rows), stored)
+    return store.summarise(stored, terms.set_at)
