@@ -19,8 +19,8 @@ from edgetrain.tasks.example_identity import Mask, hash_rows
 FILE: Final = "trained_examples.npy"
 #: The hash of an example's input, and the deployment's time of its first round, in seconds since 1970.
 ENTRY: Final = np.dtype([("key", "<u8"), ("since", "<f8")])
-#: Beyond this number, the oldest entries are dropped.
-MAX_ENTRIES: Final = 1_000_000
+#: The most entries of examples that have left the folder. They may return, or an earlier version may encode them in this way.
+MAX_ABSENT: Final = 100_000
 
 
 class TrainedExamples:
@@ -37,13 +37,15 @@ class TrainedExamples:
         if self._added == (identity := (data_sha256, ticket.spec.sha256, len(x))):
             return
         known = self._read()
-        keys = np.setdiff1d(hash_rows(x), known["key"])
+        present = hash_rows(x)
+        known = np.delete(known, np.flatnonzero(~np.isin(known["key"], present))[:-MAX_ABSENT])
+        keys = np.setdiff1d(present, known["key"])
         new = np.empty(len(keys), ENTRY)
         new["key"] = keys
         new["since"] = 0 if self.has_unknown_past else _parse_time(ticket.deadline) - ticket.seconds
         with suppress(OSError):  # a gap in the record only favours the shared model (ADR 18)
             if len(new):
-                np.save(body := io.BytesIO(), np.concatenate([known, new])[-MAX_ENTRIES:])
+                np.save(body := io.BytesIO(), np.concatenate([known, new]))
                 replace_file(self._disk, self._file, body.getvalue())
             self._added = identity
             self.has_unknown_past = False
