@@ -13,7 +13,7 @@ from edgetrain.inputs.declarations import find_encoding_settings
 from edgetrain.models.personal.candidates import Candidates
 from edgetrain.models.personal.choosing import Judge
 from edgetrain.models.personal.examples import Examples
-from edgetrain.models.personal.losses import find_min_spread, measure_candidates, measure_models
+from edgetrain.models.personal.losses import find_min_spread, measure_candidates, measure_models, weigh_classes
 from edgetrain.models.personal.training import LocalTrainer
 
 
@@ -61,15 +61,16 @@ class Trial(NamedTuple):
 
 
 class Contest:
-    """Decides by any of the tested examples, which are numbered through all `trials`. The client has so many training `examples`."""
+    """Decides by any of the tested examples, which are numbered through all `trials`. `training` are all of the client's."""
 
-    def __init__(self, trainer: LocalTrainer, trials: Sequence[Trial], examples: int) -> None:
+    def __init__(self, trainer: LocalTrainer, trials: Sequence[Trial], training: Examples) -> None:
         """Measure the continued models, which every trial has to have."""
-        self._trainer, self._trials, self._examples = trainer, trials, examples
+        self._trainer, self._trials, self._examples = trainer, trials, training.size
         spec = trainer.program.spec
-        self._judge = Judge(find_encoding_settings(spec).count_repeats(), find_min_spread(spec))
+        self._costs = weigh_classes(spec, training)
+        self._judge = Judge(find_encoding_settings(spec).count_repeats(), find_min_spread(spec, self._costs))
         found = [(candidates, one.tested) for one in trials if (candidates := one.entrants.continued) is not None]
-        self._losses = np.hstack([measure_candidates(trainer.program, *one) for one in found])
+        self._losses = np.hstack([measure_candidates(trainer.program, *one, self._costs) for one in found])
         self._shares = found[0][0].shares
 
     def decide(self, rows: Array | slice) -> Decision:
@@ -95,5 +96,5 @@ class Contest:
         for entrants, tested in self._trials:
             if (model := entrants.train_alone()) is None:
                 return None
-            losses.append(measure_models(self._trainer.program, [model], tested)[0])
+            losses.append(measure_models(self._trainer.program, [model], tested, self._costs)[0])
         return np.concatenate(losses)

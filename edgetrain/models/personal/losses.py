@@ -19,33 +19,47 @@ SQUARED_SCORES: Final = ("mean_squared_error", "root_mean_squared_error", "r2_sc
 MAX_LOSS: Final = 1e100
 #: Differences in the Brier score of classes and labels are measured against at least this much, where a mistake costs up to 1.
 MIN_SPREAD: Final = 0.15
+#: With `balanced` classes, one that a client lacks counts this many times as much as its most frequent one.
+MAX_BALANCED_COST: Final = 20
 
 
-def measure_candidates(program: TrainingProgram, candidates: Candidates, examples: Examples) -> Float64:
-    """Return the losses [candidates, examples]."""
+def weigh_classes(spec: TaskSpec, training: Examples) -> Float64:
+    """Return what it costs to miss each class, as the task's thresholds and class weights imply. The least cost is 1."""
+    costs = np.ones(1) if spec.thresholds is None else 1 / np.array(spec.thresholds)
+    if spec.class_weight == "balanced":
+        counts = np.bincount(training.y[spec.y[0].name].astype(np.intp).ravel(), minlength=len(spec.labels))
+        costs = costs / np.maximum(counts, counts.max() / MAX_BALANCED_COST)
+    elif spec.class_weight is not None and any(spec.class_weight):
+        costs = costs * spec.class_weight
+    return np.asarray(costs / costs[costs > 0].min())
+
+
+def measure_candidates(program: TrainingProgram, candidates: Candidates, examples: Examples, costs: Float64) -> Float64:
+    """Return the losses [candidates, examples]. `costs` are those of `weigh_classes`."""
     if not program.spec.is_standalone:
-        return measure_models(program, map(candidates.mix, candidates.shares), examples)
+        return measure_models(program, map(candidates.mix, candidates.shares), examples, costs)
     # A forest's scores are linear in its leaves, so its mixtures need not be built.
     answers = np.tensordot(candidates.shares, [program.infer(one, examples.x) for one in candidates.models], 1)
-    return np.stack([_compute_losses(program.spec, one, examples) for one in answers])
+    return np.stack([_compute_losses(program.spec, one, examples, costs) for one in answers])
 
 
-def measure_models(program: TrainingProgram, models: Iterable[Tensors], examples: Examples) -> Float64:
-    """Return the losses [models, examples]."""
+def measure_models(program: TrainingProgram, models: Iterable[Tensors], examples: Examples, costs: Float64) -> Float64:
+    """Return the losses [models, examples]. `costs` are those of `weigh_classes`."""
     if not _needs_own_loss(program.spec):
-        return np.stack([_compute_losses(program.spec, program.infer(one, examples.x), examples) for one in models])
+        answers = (program.infer(one, examples.x) for one in models)
+        return np.stack([_compute_losses(program.spec, one, examples, costs) for one in answers])
     singles = [examples.select(slice(row, row + 1)) for row in range(examples.size)]
     return _limit(np.array([[program.loss(weights, *one) for one in singles] for weights in models]))
 
 
-def find_min_spread(spec: TaskSpec) -> float:
+def find_min_spread(spec: TaskSpec, costs: Float64) -> float:
     """Return the least standard error of a sum of differences between losses.
 
     Without it, a few easy examples would clearly favour a model that is merely surer, or that never predicts a rare class.
     """
     if spec.kind == "regression" or _needs_own_loss(spec):
         return 0.0
-    return MIN_SPREAD * float(_weigh_classes(spec).max())
+    return MIN_SPREAD * float(costs.max())
 
 
 def _needs_own_loss(spec: TaskSpec) -> bool:
@@ -58,7 +72,7 @@ def _name_score(spec: TaskSpec) -> str:
     return spec.loss if spec.score == "loss" else SHORT_METRICS.get(spec.score, spec.score)
 
 
-def _compute_losses(spec: TaskSpec, answers: Array, examples: Examples) -> Float64:
+def _compute_losses(spec: TaskSpec, answers: Array, examples: Examples, costs: Float64) -> Float64:
     """Return the error of numbers, or the Brier score, which tells models apart with fewer examples than their mistakes do."""
     labels = examples.y[spec.y[0].name]
     with np.errstate(all="ignore"):
@@ -73,16 +87,8 @@ def _compute_losses(spec: TaskSpec, answers: Array, examples: Examples) -> Float
                 chances /= spec.thresholds
                 chances /= chances.sum(-1, keepdims=True)
             truth = labels[..., None] == np.arange(chances.shape[-1])
-            losses = np.square(chances - truth).sum(-1) / 2 * (truth * _weigh_classes(spec)).sum(-1)
+            losses = np.square(chances - truth).sum(-1) / 2 * (truth * costs).sum(-1)
     return _limit(losses.reshape(examples.size, -1).mean(1))
-
-
-def _weigh_classes(spec: TaskSpec) -> Float64:
-    """Return what it costs to miss each class, as the task's thresholds and fixed class weights imply. The least cost is 1."""
-    costs = np.ones(1) if spec.thresholds is None else 1 / np.array(spec.thresholds)
-    if isinstance(spec.class_weight, tuple) and any(spec.class_weight):
-        costs = costs * spec.class_weight
-    return np.asarray(costs / costs[costs > 0].min())
 
 
 def _limit(losses: Float64) -> Float64:

@@ -103,7 +103,7 @@ def _judge_by_held_out(entrants: Entrants, held: Examples) -> tuple[Decision, li
     """Return the winner on the held-out examples, and for each fold of them the winner on the others."""
     if entrants.continued is None:
         raise _TooFewExamples
-    contest = Contest(entrants.trainer, [Trial(entrants, held)], entrants.examples.size)
+    contest = Contest(entrants.trainer, [Trial(entrants, held)], entrants.examples)
     fold = deal_folds(entrants.trainer.program.spec, held)
     folds = [Fold(np.flatnonzero(fold == at), entrants.build(contest.decide(fold != at))[1]) for at in np.unique(fold)]
     return contest.decide(slice(None)), folds
@@ -120,7 +120,7 @@ def _cross_validate(entrants: Entrants) -> tuple[Decision, list[Fold]]:
             tested.append(split.tested)
     if sum(map(len, tested)) < MIN_JUDGING_EXAMPLES:
         raise _TooFewExamples
-    contest = Contest(trainer, trials, examples.size)
+    contest = Contest(trainer, trials, examples)
     fold = np.arange(len(trials)).repeat([len(rows) for rows in tested])
     folds = [Fold(tested[at], one.entrants.build(contest.decide(fold != at))[1]) for at, one in enumerate(trials)]
     return contest.decide(slice(None)), folds

@@ -8,6 +8,7 @@ from edgetrain.contracts import SAMPLE_WEIGHT, TensorSpec
 from edgetrain.contracts.learners import RescaledLinear, Trees
 from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.errors import DataInvalid, UsageError
+from edgetrain.federated.learners.linear.relative import compute_forecast
 from edgetrain.federated.learners.registry import add_learner
 from edgetrain.inputs.audio.spec import Sound
 from edgetrain.inputs.logs.spec import Windows
@@ -118,6 +119,27 @@ def test_a_layer_keeps_its_rescaling_and_its_single_logit():
         assert make_personal_model(one, shared, own, held).choice != "shared"
 
 
+def test_a_forecast_is_refitted_in_units_of_its_usual_change():
+    class Forecast(linear.Program):
+        def infer(self, weights, x):
+            return compute_forecast(super().infer(weights, x[:, :10]), *np.hsplit(x[:, 10:], 3))
+
+    plain = make_layer().spec
+    wider = plain.model_copy(update={"x": TensorSpec(name="x", shape=(13,))})
+    program = Forecast(add_learner(wider, RescaledLinear(is_relative=True)))
+
+    def draw_windows(count, *, is_odd):
+        x, y = draw(program, count, count, is_odd=is_odd)
+        change, last = np.random.default_rng(0).integers(0, 50, (2, count, 1))  # some windows are flat
+        references = np.hstack([change, last, 0 * last])
+        return Examples(np.float32(np.hstack([x, references])), {"y": compute_forecast(y["y"], change, last, 0)})
+
+    shared, new = train(program, draw_windows(800, is_odd=False)), draw_windows(500, is_odd=True)
+    made = make_personal_model(program, shared, draw_windows(200, is_odd=True), draw_windows(30, is_odd=True))
+    assert made.choice == "continued"
+    assert measure_error(program, made.weights, new) < measure_error(program, shared, new) / 10
+
+
 def test_it_is_deterministic_and_leaves_the_shared_weights_unchanged(trees):
     program, shared = trees
     before = boosting.join_bytes(shared)
@@ -187,8 +209,11 @@ def test_a_class_that_a_new_device_lacks_stays_possible():
     assert (logits.max(1) - logits[:, 3]).max() < 20
 
 
-def test_a_client_without_the_rare_class_does_not_unlearn_it():
-    program = make_trees("classification", 2, thresholds=(0.9, 0.1))
+@pytest.mark.parametrize(
+    ("rule", "odds"), [({"thresholds": (0.9, 0.1)}, 1 / 9), ({"class_weight": "balanced", "weighted": True}, 1)]
+)
+def test_a_client_without_the_rare_class_does_not_unlearn_it(rule, odds):
+    program = make_trees("classification", 2, **rule)
 
     def draw_rare(count, seed):
         x, _ = draw(program, count, seed)
@@ -197,7 +222,7 @@ def test_a_client_without_the_rare_class_does_not_unlearn_it():
     shared, new = train(program, draw_rare(1500, 0)), draw_rare(1000, 3)
     own, held = (one.select(one.y["y"] == 0) for one in (draw_rare(200, 1), draw_rare(30, 2)))
     logits = program.infer(make_personal_model(program, shared, own, held).weights, new.x)
-    assert balanced_accuracy_score(new.y["y"], logits[:, 1] - logits[:, 0] > np.log(1 / 9)) > 0.9
+    assert balanced_accuracy_score(new.y["y"], logits[:, 1] - logits[:, 0] > np.log(odds)) > 0.9
 
 
 @pytest.mark.parametrize("make", [make_trees, make_layer])
