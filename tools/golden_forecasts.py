@@ -46,6 +46,12 @@ def write_forecast_logs() -> Iterator[tuple[Windows, str, str]]:
             f"a forecast in the zone {zone or 'local'}",
             _write_log(EVEN, _make_speller(f"%Y-%m-%d %H:%M:%S{zone}")),
         )
+    yield long, "a forecast with a lone row", _write_long_table([("1", "a")]) + "\n1,a,2026-11-25 21:00:00,1,2"
+    unnamed = METER.model_copy(update={"time_column": "1"})
+    yield unnamed, "a forecast whose clock has no name", _write_log(EVEN, header="")
+    total = METER.model_copy(update={"version": 2, "is_total": True, "max_gap": 5})
+    readings: list[object] = [*range(90, 100), 0, 101, 102, 0, 0, 105, 106, 1, 2, 3, 0, 0, 0, 0, 1]
+    yield total, "a forecast of a total with dips and resets", _write_readings(readings, STEP)
     counted = METER.model_copy(update={"has_calendar": False})
     yield counted, "a forecast with a restart", _write_log([*EVEN, *EVEN], lambda step: 900 * step)
     yield counted, "a forecast with a late row", _write_log([*range(9), 10, 9, 11, 12], lambda step: 900_000 * step)
@@ -71,10 +77,17 @@ def _write_calendar_logs() -> Iterator[tuple[Windows, str, str]]:
     local = pd.date_range("2024-03-21", periods=14, tz="America/St_Johns") - pd.DateOffset(days=20)
     yield daily, "a forecast of local days", write(local.delete(4))
     yield METER.model_copy(update={"rate": 1 / DAY}), "a forecast of local days without steps", write(local)
+    sales = _write_readings([3, 1, 4, 1, 5, "", 2, 6, 5, 3], timedelta(days=1))
+    yield daily, "a forecast of daily counts", sales
     working = daily.model_copy(update={"working_days": ("Mon", "Tue", "Wed", "Thu", "Fri")})
     days = pd.bdate_range("2024-03-11", periods=20).delete([14, 15]).union([pd.Timestamp("2024-03-16")])
     yield working, "a forecast of working days", write(days)
     yield working.model_copy(update={"ahead": 5}), "a forecast of working days, a week ahead", write(days)
+    zoned = working.model_copy(update={"zones": ("+01:00", "+02:00")})
+    midnights = pd.bdate_range("2024-03-18", periods=16, tz="Europe/Madrid")
+    for zone in ("UTC", "America/New_York"):
+        yield zoned, f"a forecast of days that were converted to {zone}", write(midnights.tz_convert(zone))
+    yield zoned, "a forecast of days that were converted to Unix time", write(midnights.as_unit("s").astype("int64"))
 
 
 def _write_dated_logs() -> Iterator[tuple[str, str]]:
@@ -101,6 +114,8 @@ def _write_dated_logs() -> Iterator[tuple[str, str]]:
     yield "dates before 1970", _write_log(EVEN).replace("2026", "1966")
     yield "Unix times", _write_log([*range(7, 14), *range(7)], lambda step: 1000 * (FIRST + step * STEP).timestamp())
     yield "a Unix time of zero", _write_log(EVEN, lambda step: (step != 9) * (FIRST + step * STEP).timestamp())
+    blocks = _write_log([*range(12, 24), *range(12)], lambda step: (step != 5) * (FIRST + step * STEP).timestamp())
+    yield "a Unix time of zero and the newest block first", blocks
     yield "a missing time", empty_cells(0, [9])
     yield "a silent channel", empty_cells(1, range(2, 12))
     yield "missing readings", empty_cells(2, [1, 10])
@@ -120,6 +135,12 @@ def _write_long_table(series: list[tuple[str, str]]) -> str:
     header, *rows = _write_log(step for step in EVEN for _ in series).splitlines()
     named = (",".join([*series[at % len(series)], row]) for at, row in enumerate(rows))
     return "\n".join([f"store,item,{header}", *named])
+
+
+def _write_readings(readings: list[object], step: timedelta) -> str:
+    """Return a log with these readings of the channel that is forecast."""
+    rows = (f"{FIRST + row * step:%Y-%m-%d %H:%M},{np.sin(row):.2f},{one}" for row, one in enumerate(readings))
+    return "\n".join(["time,gz,ax", *rows])
 
 
 def _make_speller(form: str) -> Callable[[float], str]:

@@ -68,7 +68,7 @@ class ClockColumns:
 
     Attributes:
         places: their positions, from the coarsest to the finest.
-        names: their names.
+        names: their names, or the number of one that has none.
         has_short_dates: whether they have periods without a day, or dates in digits (`edgetrain.inputs.logs.short_dates`).
     """
 
@@ -107,7 +107,7 @@ def find_log_clock(log: Table, taken: Collection[str] = (), given: str | None = 
         different = len(distinct(top.columns[place])[0])
         return different > 1, is_recognised, different
 
-    return max(filter(search.can_read, search.list_candidates()), key=rank, default=None)
+    return max(filter(search.can_read, search.list_candidates()), key=rank, default=None) or search.find_unnamed()
 
 
 def find_table_clock(table: Table, taken: Collection[str], clients: Array | None = None) -> ClockColumns | None:
@@ -126,7 +126,8 @@ class _Search:
         self._clients = clients
         self._has_months = "month" in map(plain, table.names)
         others = {*map(plain, taken)}
-        #: The plain names of the columns without another role. A task cannot name a clock that has no name.
+        self._unnamed = [at for at, name in enumerate(table.names) if not name and str(at + 1) not in others]
+        #: The plain names of the columns without another role. Those of a log without a name are left to `find_unnamed`.
         self._names = {
             at: name for at, name in enumerate(map(plain, table.names)) if name not in others and (name or not is_log)
         }
@@ -145,9 +146,17 @@ class _Search:
         yield from self._pair_years()
         yield from self._add_times_of_day(short)
 
+    def find_unnamed(self) -> ClockColumns | None:
+        """Return the first column without a name that has dates, as pandas writes an index."""
+        for place in self._unnamed:
+            notation = Notation.detect(expand_short_dates(self.top, place, reads_digits=False), place)
+            if notation is not None and notation.form == "date":
+                return self.describe(place)
+        return None
+
     def describe(self, *places: int) -> ClockColumns:
         """Return the clock in these columns."""
-        names = tuple(self.top.names[at] for at in places)
+        names = tuple(self.top.names[at] or str(at + 1) for at in places)
         if len(places) > 1:
             joined = join_columns(self.top, PLUS.join(names), places)
             return ClockColumns(places, names, starts_with_short_date(joined, len(self.top.names), reads_digits=False))

@@ -139,7 +139,8 @@ def _expose_times(frame: Any, options: "DataOptions", task: Task | None) -> Any:
     elif task is not None:
         needs_index = isinstance(settings, Windows) and options.rate is None
     elif options.window is not None and options.rate is None:
-        needs_index = frame.index.dtype.kind == "M"
+        levels = map(frame.index.get_level_values, range(frame.index.nlevels))
+        needs_index = any(level.dtype.kind == "M" for level in levels)
         if needs_index and (clock := find_log_clock(convert_to_table("data", frame))) is not None:
             # Columns such as year and month are mostly derived from the index, which is finer.
             needs_index = clock.has_short_dates or len(clock.places) > 1

@@ -1,7 +1,7 @@
 """Import logs for a forecast: a window's label is a later reading of the same log."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -9,13 +9,16 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.common.spool import JoinedRows, Spool
+from edgetrain.common.text.names import listed
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import DataIndex
 from edgetrain.datasets.holdout.train_test_split import ImportHoldOut
 from edgetrain.datasets.logs.forecasts import Series, cut_examples, join_series, split_by_time
 from edgetrain.datasets.logs.window_source import WITHOUT_WINDOW, LogSource, WindowBatch
-from edgetrain.datasets.sources import checked_examples
+from edgetrain.datasets.sources import ClientPart, checked_examples
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.logs.dips import DIPS
+from edgetrain.inputs.logs.places import Places
 from edgetrain.inputs.logs.reader import explain_no_window
 from edgetrain.inputs.logs.rows import RowParser
 
@@ -33,10 +36,25 @@ class _Log(NamedTuple):
     origin: str
     file: Path | None
     is_dated: bool
+    #: The rows at which a running total dips, or an empty text.
+    dips: str
 
 
 class ForecastSource(LogSource):
     """Logs without labels. A client's files with dates continue each other, so that there may be one for each day."""
+
+    #: A function that writes the seconds of the logs, if all have dates.
+    _write_time: Callable[[float], str] | None = None
+
+    def __iter__(self) -> Iterator[ClientPart]:
+        """Yield the parts. Unless they are an owner's, a note then gives the dates of the test set."""
+        #: The first and the last end of each client's test windows, in seconds.
+        self._test_ends: list[float] = []
+        yield from super().__iter__()
+        if self._test_ends and self._write_time is not None and self._tables.options.owner is None:
+            first = self._write_time(min(self._test_ends))
+            last = self._write_time(max(self._test_ends))
+            self.notes = [*self.notes, f"The test set has the windows that end from {first} to {last}"]
 
     def choose_default_test(self, earlier: DataIndex | None) -> None:
         """Keep the test on each client's latest period."""
@@ -48,6 +66,9 @@ class ForecastSource(LogSource):
         cut = Counter[str]()
         lack = ""
         self.origins = {"train": [], "test": []}
+        # The series of a long table that each remark is about, by the remark and the name of their log.
+        concerned = defaultdict[tuple[str, str], list[str]](list)
+        totals = Counter[tuple[str, str]]()
         for (client, person, series), logs in self._read_logs(remarks).items():
             for log in _join_logs(client, logs, remarks):
                 counts = Counter[str]()
@@ -62,12 +83,19 @@ class ForecastSource(LogSource):
                     cut[client] += len(x)
                     yield WindowBatch(client, person, log.file, spool.put(x), y, times=times)
                 if cut[client] == before:
-                    remarks.name(WITHOUT_WINDOW, log.name)
+                    concerned[WITHOUT_WINDOW, log.name].append(series or "")
                     lack = lack or self._explain_lack(log, counts)
                 elif self._tables.options.owner:
                     self.origins["train"].append((log.origin, cut[client] - before))
                 for remark, count in (+counts).items():
-                    remarks.add(remark, log.name, count)
+                    totals[remark, log.name] += count
+                    concerned[remark, log.name].append((remark == DIPS and log.dips) or series or "")
+        for (remark, name), parts in concerned.items():
+            where = ", ".join(filter(None, [name, listed([*filter(None, parts)])]))
+            if remark == WITHOUT_WINDOW:
+                remarks.name(remark, where)
+            else:
+                remarks.add(remark, where, totals[remark, name])
         if lack and not cut.total():
             raise DataFileInvalid(lack)
 
@@ -81,23 +109,28 @@ class ForecastSource(LogSource):
         tables = self._tables
         logs = defaultdict[tuple[str, int, str | None], list[_Log]](list)
         first_files: dict[str, str] = {}
+        are_dated = True
         for owner, table in tables.read(self._form.adapt_reading(tables.options.reading), remarks):
             counts = Counter[str]()
+            places = Places()
             for client, person, part, log in self._split_series(owner, table):
                 parser = RowParser(self._settings, counts, self._rate, self._time_column)
                 seconds, rows = parser.order_whole(log)
+                places.add_series(parser.places, part)
                 self._note_unused(log, parser, ())
                 if len(rows):
                     values = np.concatenate([piece for _, piece in parser.read_values(log, rows)])
                     series = Series(parser.convert_to_utc(seconds), values)
                     name = table.name if client == owner else client
-                    if part is not None:
-                        name += f" ({part})"
+                    own = Places()
+                    own.add_series(parser.places, part)
+                    are_dated &= parser.is_dated
+                    self._write_time = parser.describe_moment if are_dated else None
                     origin = tables.find_origin(table)
                     logs[client, person, part].append(
-                        _Log(series, log.where, name, origin, tables.last_file, parser.is_dated)
+                        _Log(series, log.where, name, origin, tables.last_file, parser.is_dated, own.describe(DIPS))
                     )
-            self._add_remarks(table, counts, first_files, remarks)
+            self._add_remarks(table, counts, places, first_files, remarks)
         return logs
 
     def _choose_sides(
@@ -111,7 +144,10 @@ class ForecastSource(LogSource):
         """Return which windows train, and which are the latest. A running total does not learn from its resets."""
         is_default = isinstance(self._hold_out, ImportHoldOut) and self._hold_out.together
         share = TEST_SHARE if is_default else self._hold_out.share
-        trained, tested = split_by_time(self._settings, np.concatenate([one.times for one in batches]), share)
+        ends = np.concatenate([one.times for one in batches])
+        trained, tested = split_by_time(self._settings, ends, share)
+        if tested.any():
+            self._test_ends += [float(ends[tested].min()), float(ends[tested].max())]
         if self._settings.is_total:
             labels = np.concatenate([one.y for one in batches])[:, 0]
             trained &= labels >= np.array([window[-1, 0] for window in x])
@@ -126,7 +162,7 @@ def _join_logs(client: str, logs: list[_Log], remarks: Remarks) -> Iterator[_Log
     if len(logs) == 1 or not all(log.is_dated for log in logs):
         yield from logs
     elif (series := join_series([log.series for log in logs])) is not None:
-        yield logs[0]._replace(series=series, name=client, where=f"the series that includes {logs[0].where}")
+        yield logs[0]._replace(series=series, name=client, dips="", where=f"the series that includes {logs[0].where}")
     elif len(folders) > 1:
         for own in folders.values():
             yield from _join_logs(client, own, remarks)

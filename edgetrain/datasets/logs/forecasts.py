@@ -9,6 +9,7 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from edgetrain.common.array_types import Array
+from edgetrain.inputs.logs.dips import DipFinder
 from edgetrain.inputs.logs.forecast_cutter import ForecastCutter, mark_new_readings, mark_restarts
 from edgetrain.inputs.logs.ordering import RESTARTS
 from edgetrain.inputs.logs.reader import BATCH_NUMBERS
@@ -65,6 +66,8 @@ def cut_examples(settings: Windows, series: Series, counts: Counter[str]) -> Ite
 def _find_labels(settings: Windows, seconds: Array, readings: Array) -> tuple[Array, Array]:
     """Return one row in each hop for which the later reading exists, and these readings. None is made up to fill a gap."""
     step = 1 / settings.rate
+    if settings.is_total:
+        readings = np.where(DipFinder().mark(readings), np.nan, readings)
     rows = np.flatnonzero(mark_new_readings(seconds, readings))
     times = seconds[rows]
     wanted = times + settings.ahead * step

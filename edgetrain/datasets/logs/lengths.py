@@ -81,6 +81,14 @@ def fit_horizon(given: object, calendar: Calendar) -> tuple[int, Calendar]:
     return ahead, Calendar(exact)
 
 
+def choose_event_rate(given: object, rate: float) -> float:
+    """Return the rate nearest to that of irregular rows at which `--ahead` is a whole number of steps."""
+    seconds = parse_length(given, "ahead").seconds
+    if not seconds or 1 / rate >= DAY:
+        return rate
+    return min(max(1, round(seconds * rate)), limits.MAX_WINDOW_SAMPLES) / seconds
+
+
 def choose_lengths(options: DataOptions, rate: float, *, may_be_private: bool = False) -> tuple[int, int]:
     """Return the window and the hop for labelled logs. Windows for private runs do not overlap, so a sample is in only one."""
     length = count_window(options.window, Calendar(rate))

@@ -44,6 +44,9 @@ from edgetrain.inputs.tables.table import Table
 from edgetrain.tasks.base import Task, advise_generating
 
 LOG_FILES: Final = ClassFiles(noun="logs", example="log.csv", endings=ENDINGS, are_logs=True)
+#: The columns of a history that Home Assistant exports, and the states that it writes for a sensor without a reading.
+HISTORY_COLUMNS: Final = ("entity_id", "state", "last_changed")
+HISTORY_GAPS: Final = ("unavailable", "unknown")
 
 
 def open_logs(folder: Folder, task: Task) -> Logs:
@@ -177,9 +180,12 @@ class _Opener:
         return all("/" in name for name in self._logs)
 
     def has_clock(self) -> bool:
-        """Return whether the first log has a clock."""
+        """Return whether the first log has a clock with a name. Tables of examples often have an index of dates."""
         head = self._files.read_head(_get_first(next(iter(self._logs.values()))))
-        return head is not None and len(head) >= limits.MIN_WINDOW_SAMPLES and find_log_clock(head) is not None
+        if head is None or len(head) < limits.MIN_WINDOW_SAMPLES:
+            return False
+        clock = find_log_clock(head)
+        return clock is not None and bool(head.names[clock.places[0]])
 
     def find_logs(self, sensors: Sensors, channels: Collection[str] = ()) -> None:
         """Sort the files into the logs of these sensors."""
@@ -195,6 +201,8 @@ class _Opener:
         given = parse_sensors(self._folder.options.input_options.get("sensors"))
         sensors = Sensors(find_sensor_files(self._files, given))
         first = self._read_first(self._files.find_logs(sensors, (), Remarks()))
+        if all(first.find(name) is not None for name in HISTORY_COLUMNS):
+            first = self._add_gaps(HISTORY_GAPS).apply(first)
         self._reserve_clock(first)
         label = self._options.label_column
         # A forecast of several sensors names its channel, such as `out.temp`, which is no column of the table.
@@ -207,6 +215,13 @@ class _Opener:
             sensors = find_sensor_column(first, (*self._taken, *USUAL, *unread), given, may_ask=not has_series)
         self.find_logs(sensors)
         return first
+
+    def _add_gaps(self, texts: Sequence[str]) -> Reading:
+        """Let further texts stand for a missing value, and return the new way of reading."""
+        missing = tuple(dict.fromkeys([*self._reading.missing, *texts]))
+        self._options = replace(self._options, reading=replace(self._options.reading, missing=missing))
+        self._reading = replace(self._reading, missing=missing)
+        return self._reading
 
     def _reserve_clock(self, first: Table) -> None:
         """Find the clock before anything else, so that its columns are not taken for sensors, series or labels."""

@@ -16,6 +16,7 @@ from edgetrain.datasets.from_options import parse_learned
 from edgetrain.datasets.kinds import Proposal, TaskRequest
 from edgetrain.datasets.logs.files import Logs
 from edgetrain.datasets.logs.lengths import (
+    choose_event_rate,
     choose_forecast_hop,
     choose_forecast_window,
     choose_lengths,
@@ -78,6 +79,8 @@ def propose_task(request: TaskRequest) -> Proposal:
     clock = _find_clock(tables, options, is_public=public is not None)
     calendar = Calendar(clock.rate)
     if options.ahead is not None:
+        if clock.is_irregular and options.rate is None:
+            clock = replace(clock, rate=choose_event_rate(options.ahead, clock.rate))
         calendar = fit_horizon(options.ahead, _find_calendar(tables if public is None else None, clock, options))[1]
         clock = replace(clock, rate=calendar.rate)
     elif options.window is not None:
@@ -325,8 +328,7 @@ def _explain_clock(settings: Windows) -> list[str]:
 
 def _explain_forecast(settings: Windows) -> list[str]:
     ahead, window, hop = map(settings.describe_samples, (settings.ahead, settings.length, settings.hop))
-    seasons = "the month" if settings.steps == "months" else "the hour and the weekday"
-    calendar = f", and from {seasons}" if settings.has_calendar else ""
+    calendar = f", and from {settings.describe_seasons()}" if settings.has_calendar else ""
     reasons = []
     if settings.working_days:
         reasons.append(

@@ -1,9 +1,13 @@
 """Find the series and the time zones of the logs from which a task is generated."""
 
+from collections import Counter
 from collections.abc import Collection
 from dataclasses import replace
 from itertools import islice
 
+import numpy as np
+
+from edgetrain.common.text.durations import DAY
 from edgetrain.common.text.figures import counted
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_words import option
@@ -13,11 +17,13 @@ from edgetrain.datasets.logs.files import Logs
 from edgetrain.datasets.logs.survey import read_first_logs
 from edgetrain.datasets.logs.unread_times import list_unread_times
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.logs.rows import RowParser
 from edgetrain.inputs.logs.series import list_present, split_series
 from edgetrain.inputs.logs.series_search import find_series_columns, select_largest_series
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.times import Notation
 from edgetrain.inputs.logs.zones import list_zones
+from edgetrain.inputs.tables.dates import LOCAL
 from edgetrain.inputs.tables.table import Table
 
 
@@ -60,14 +66,17 @@ def survey_series(logs: Logs, time_column: str | None, *, is_forecast: bool) -> 
 
 
 def survey_zones(logs: Logs, settings: Windows) -> tuple[str, ...]:
-    """Return the zones of the first logs' times, if a forecast learns the hour of the day from them."""
-    if not settings.has_calendar or settings.steps is not None:
+    """Return the zones of the first logs' times, if a forecast learns the hour of the day from them, or their midnights are its days."""
+    if not settings.needs_dates:
         return ()
     zones = set[str]()
+    parser = RowParser(settings, Counter())
     for log in read_first_logs(logs):
+        if settings.steps and (np.nan_to_num(parser.read_local_times(log)) % DAY).any():
+            return ()
         if (clock := find_log_clock(log, given=settings.time_column)) is not None:
             zones |= list_zones(*clock.join(log))
-    return tuple(sorted(zones))
+    return tuple(sorted(zones - {LOCAL} if settings.steps else zones))
 
 
 def _explain_series(columns: tuple[str, ...], count: int, *, has_clients: bool) -> str:

@@ -11,6 +11,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.text.durations import DAY, MONTH
 from edgetrain.datasets.logs.files import Logs
 from edgetrain.datasets.logs.survey import Clock, read_first_logs
+from edgetrain.inputs.logs.dips import DipFinder
 from edgetrain.inputs.logs.rows import RowParser, read_channel
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.steps import UNIT_SECONDS, WEEKDAYS, Calendar, StepUnit
@@ -114,6 +115,7 @@ def survey_total(logs: Logs, settings: Windows) -> bool:
 
 def is_running_total(series: Sequence[Array], length: int) -> bool:
     """Return whether readings rise and hardly ever fall, except when they are reset. A window has this `length`."""
+    series = [one[~DipFinder(RESET).mark(one)] for one in series]  # a meter's glitches are no resets
     earlier = np.concatenate([np.empty(0), *(one[:-1] for one in series)])
     later = np.concatenate([np.empty(0), *(one[1:] for one in series)])
     rises = np.count_nonzero(later > earlier)

@@ -70,6 +70,8 @@ class Clock:
     parts: tuple[str, ...] = ()
     #: Whether it has periods without a day, or dates in digits.
     has_short_dates: bool = False
+    #: Whether a forecast's rows keep no usual step, as when a sensor reports only its changes.
+    is_irregular: bool = False
 
 
 def survey_clock(tables: Logs, window: float, rate: float | None, column: str | None) -> Clock:
@@ -136,7 +138,9 @@ def _choose_clock(
     Raises:
         DataFileInvalid: a column looks like time and cannot be read, or a clock `is_needed` and no `rate` replaces it.
     """
-    if (found := find_log_clock(log, taken, column)) is not None:
+    found = find_log_clock(log, taken, column)
+    # With a rate, an index of dates that the user has not chosen is left aside, and the rows are counted.
+    if found is not None and (rate is None or column is not None or log.names[found.places[0]]):
         return found
     refuse_unread_times(log, taken, has_pace=rate is not None)
     if is_needed and rate is None:
@@ -195,13 +199,18 @@ def measure_period(times: Array) -> float:
 
 
 def _measure_series_period(times: Array) -> float:
-    """Return the step that most readings keep, exactly or with jitter, however many are missing. Otherwise see `measure_period`."""
+    """Return the step that most readings keep, or else the result of `measure_period`."""
+    return _find_usual_period(times) or measure_period(times)
+
+
+def _find_usual_period(times: Array) -> float | None:
+    """Return the step that most readings keep, exactly or with jitter, however many are missing; None if there is none."""
     steps = measure_steps(times)
     distances = np.abs(steps / np.quantile(steps, 1 / 2, method="lower") - 1)
     for tolerance in SERIES_TOLERANCES:
         if (is_usual := distances < tolerance).mean() > 1 / 2:
             return float(steps[is_usual].mean())
-    return measure_period(times)
+    return None
 
 
 def _read_logs(tables: Logs, fewest: int = limits.MIN_WINDOW_SAMPLES) -> Iterator[Table]:
@@ -228,7 +237,7 @@ def _measure_clock(
     log, place = found.join(written)
     if Notation.detect(log, place) is None and (words := log.numbers(place).words).any():
         raise DataFileInvalid(f"{log.cell(int(words.argmax()), place)}: expected numbers, or {EXPECTED_TIMES}")
-    notation, name, day_first, unit = Notation.detect(log, place) or Notation(), log.names[place], log.day_first, None
+    notation, name, day_first, unit = Notation.detect(log, place) or Notation(), found.name, log.day_first, None
     if notation.form == "number":
         times = read_clock_numbers(log, place, None, alone=False)
     else:
@@ -251,9 +260,11 @@ def _measure_clock(
         tick, period = np.median(ticks) * SECONDS[unit or "s"], period * SECONDS[unit or "s"]
         _refuse_bursts(log, found, ticks * SECONDS[unit or "s"], LONG_STEP * max(tick, period), window)
         if tick <= max(MAX_TICK, UNUSUAL * MAX_COPIES * period, window):
-            return Clock(name, _round_rate(1 / period), unit, day_first, is_dated, found.names, found.has_short_dates)
+            clock = Clock(name, _round_rate(1 / period), unit, day_first, is_dated, found.names, found.has_short_dates)
+            return replace(clock, is_irregular=is_series and _find_usual_period(times) is None)
+    first_cell = written.cell(0, place) if len(found.places) == 1 else log.cell(0, place)
     raise DataFileInvalid(
-        f"{log.cell(0, place)}, and its {len(log):,} rows have too few different times to show the rate and the gaps: expected "
+        f"{first_cell}, and its {len(log):,} rows have too few different times to show the rate and the gaps: expected "
         f"times that are not rounded, as a spreadsheet may do; or {_advise_ignoring(found)} and {option('rate')}"
     )
 

@@ -116,18 +116,17 @@ def model():
 
 def _format_settings(settings: Windows) -> str:
     """Return the assignment of `input_kind`, with remarks."""
-    seasons = "the month is an input" if settings.steps == "months" else "the hour and the weekday are inputs"
     remarks = {
         "rate": "samples in a second; logs with another rate are resampled",
         "length": f"samples, which is {settings.describe_samples(settings.length)}",
         "hop": "samples from one window to the next",
         "max_gap": "no window spans a longer step between two readings, in samples",
         "series_columns": "they name each row's series in a long table",
-        "zones": "of the training logs; times in another get a note",
+        "zones": "of the training logs",
         "slow_channels": "the seconds for which a reading stays valid",
         "label_at": 'or "mean", for the mean of a window\'s labels',
         "ahead": f"samples, which is {settings.describe_samples(settings.ahead)}",
-        "has_calendar": f"{seasons}, so times have to be dates",
+        "has_calendar": f"the model gets {settings.describe_seasons()}, so times have to be dates",
         "steps": f"a step is {settings.describe_samples(1)} in the calendar",
         "is_total": "a running total, which falls only when it is reset",
         "has_short_dates": "times may be written as in 1949-01, 1990 Q1 or 20210101",

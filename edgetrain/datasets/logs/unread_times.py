@@ -48,8 +48,8 @@ def refuse_unread_times(log: Table, taken: Collection[str], *, has_pace: bool) -
     place, row = next(iter(first_rows.items()))
     if not log.names[place]:
         raise DataFileInvalid(
-            f"{log.cell(row, place)}, which looks like a time: expected a name for this column in the header, so that it "
-            f"can be the clock; or {option('rate')} if the rows are evenly spaced and begin with the oldest"
+            f"{log.cell(row, place)}, which looks like a time, but cannot be the clock: expected {EXPECTED_TIMES}; "
+            f"or {option('rate')} if the rows are evenly spaced and begin with the oldest"
         )
     ignoring = " and ".join(option("ignore_column", shlex.quote(log.names[at])) for at in first_rows if log.names[at])
     raise DataFileInvalid(

@@ -46,6 +46,7 @@ from edgetrain.datasets.tables.rows import group_rows
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.declarations import require_settings
 from edgetrain.inputs.logs.ordering import COPIES, ClockStandsStill
+from edgetrain.inputs.logs.places import Places
 from edgetrain.inputs.logs.reader import explain_no_window
 from edgetrain.inputs.logs.rows import RowParser, choose_series_columns
 from edgetrain.inputs.logs.series import split_series
@@ -197,11 +198,13 @@ class LogSource(RecordingSource):
         self.has_traced_sides = {one.missing for one in self._earlier} == {settings.missing}
         for client, table in self._tables.read(self._form.adapt_reading(self._tables.options.reading), remarks):
             counts, before = Counter[str](), total
-            for name, person, _, log in self._split_series(client, table):
+            places = Places()
+            for name, person, series, log in self._split_series(client, table):
                 parser = RowParser(settings, counts, self._rate, self._time_column)
                 skipped = Counter[str]()
                 labels, learned = self._read_labels(log, skipped)
                 seconds, rows = parser.order_whole(log)
+                places.add_series(parser.places, series)
                 if self._has_classes:
                     share_labels(labels, rows, parser.sensors.group_rows(log).values())
                     unlabelled = int(np.isnan(labels).sum()) - skipped.total()
@@ -240,7 +243,7 @@ class LogSource(RecordingSource):
             elif self._tables.options.owner:
                 split = "test" if self._tables.is_last_a_test else "train"
                 self.origins[split].append((self._tables.find_origin(table), total - before))
-            self._add_remarks(table, counts, first_files, remarks)
+            self._add_remarks(table, counts, places, first_files, remarks)
         self.has_traced_sides &= not self._untraced
         note_other_classes(read.other, remarks)
         if lack and not total and not read.other:
@@ -255,10 +258,12 @@ class LogSource(RecordingSource):
         note_unused(log, [*learned, *parser.find_clock_columns(log), *map(log.find, named)])
 
     @staticmethod
-    def _add_remarks(table: Table, counts: Counter[str], first_files: dict[str, str], remarks: Remarks) -> None:
+    def _add_remarks(
+        table: Table, counts: Counter[str], places: Places, first_files: dict[str, str], remarks: Remarks
+    ) -> None:
         """Add a table's irregularities and notes. A skipped column is named with its first file, which `first_files` records."""
         for remark, count in (+counts).items():
-            remarks.add(remark, table.name, count)
+            remarks.add(remark, ", ".join(filter(None, [table.name, places.describe(remark)])), count)
         for remark, what in table.notes:
             is_repeated = remark.startswith(SKIPPED_COLUMN) and first_files.setdefault(remark, what) != what
             remarks.name(remark, "and further logs" if is_repeated else what)

@@ -21,6 +21,11 @@ def is_frame(value: object) -> bool:
     return hasattr(value, "columns") and hasattr(value, "iloc")
 
 
+def is_series(value: object) -> bool:
+    """Return whether the value is a Series of pandas."""
+    return hasattr(value, "iloc") and not is_frame(value)
+
+
 def is_named(value: object) -> bool:
     """Return whether the value is a DataFrame or a dict."""
     return is_frame(value) or isinstance(value, Mapping)
@@ -69,15 +74,36 @@ def apply_header_option(table: Table, reading: Reading) -> Table:
 def convert_to_log(data: Any, time_column: str | None, channel: str) -> Any:
     """Return a DataFrame with the times of its index in a column, unless it has that column. A Series becomes the `channel`.
 
-    Anything else is returned as it is.
+    All levels of a MultiIndex become columns, because they name the series of a long table. Anything else is returned as it is.
     """
-    if hasattr(data, "iloc") and not is_frame(data):
+    if is_series(data):
         data = data.to_frame(channel)
+    if is_frame(data) and data.index.nlevels > 1:
+        return _expose_levels(data, time_column or "time")
     if not is_frame(data) or time_column is None or plain(time_column) in map(plain, list_column_names(data)):
         return data
-    index = data.index.to_timestamp() if hasattr(data.index, "to_timestamp") else data.index
+    index = _convert_periods(data.index)
     has_times = index.dtype.kind == "M" or plain(str(index.name)) == plain(time_column)
     return data.assign(**{time_column: index}) if has_times else data
+
+
+def _expose_levels(frame: Any, time_column: str) -> Any:
+    """Return a DataFrame with a column for each level of its index. A level of dates without a name is the `time_column`."""
+    known = {*map(plain, list_column_names(frame))}
+    levels = {}
+    for number, name in enumerate(frame.index.names):
+        level = _convert_periods(frame.index.get_level_values(number))
+        if name is not None:
+            levels[str(name)] = level
+        else:
+            levels[time_column if level.dtype.kind == "M" else f"level_{number}"] = level
+    added = {name: level for name, level in levels.items() if plain(name) not in known}
+    return frame.reset_index(drop=True).assign(**added)
+
+
+def _convert_periods(index: Any) -> Any:
+    """Return an index of periods as their first moments, and any other as it is."""
+    return index.to_timestamp() if hasattr(index, "to_timestamp") else index
 
 
 def _convert_cells(array: npt.NDArray[Any], values: Any) -> npt.NDArray[Any]:

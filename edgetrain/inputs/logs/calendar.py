@@ -12,6 +12,7 @@ from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.steps import MONTHS_IN_YEAR
 from edgetrain.inputs.logs.times import Notation
 from edgetrain.inputs.logs.timetable import place_times
+from edgetrain.inputs.logs.zones import UTC, restore_midnights
 from edgetrain.inputs.tables.clocks import UNITS, UNIX_TIMES
 from edgetrain.inputs.tables.dates import START
 from edgetrain.inputs.tables.table import Table
@@ -21,14 +22,29 @@ HOUR: Final = SECONDS["h"]
 UNIX_START: Final = 946_684_800
 
 
-def read_local_times(table: Table, place: int, day_first: bool | None, *, alone: bool) -> Array:
+def read_local_times(table: Table, place: int, settings: Windows, *, alone: bool) -> Array:
     """Return the seconds since the year 2000 on the clock that each row shows; for Unix times in UTC, and for other numbers NaN.
+
+    In steps of days or months, a row that is at midnight in one of the task's zones is on that clock.
 
     Raises:
         DataFileInvalid: a text is no date, or the column has only other numbers.
     """
-    if Notation.detect(table, place) != Notation():
-        return Notation("date").read_seconds(replace(table, notes=[]), place, day_first, alone=alone)
+    zones = settings.zones if settings.steps else ()
+    notation = Notation.detect(table, place)
+    if notation == Notation():
+        utc = _read_unix_times(table, place)
+        return restore_midnights(utc, utc, zones)
+    quiet = replace(table, notes=[])
+    local = Notation("date").read_seconds(quiet, place, settings.day_first, alone=alone)
+    if not zones or notation is None or notation.zone is None:
+        return local
+    utc = Notation("date", UTC).read_seconds(quiet, place, settings.day_first, alone=alone)
+    return restore_midnights(local, utc, zones)
+
+
+def _read_unix_times(table: Table, place: int) -> Array:
+    """Return Unix times in any unit as seconds since the year 2000, and other numbers as NaN. Raises if there are only such."""
     numbers = table.numbers(place).values
     seconds = np.full(len(numbers), np.nan)
     for unit in UNITS:
@@ -45,7 +61,7 @@ def read_seasons(table: Table, place: int, settings: Windows, *, alone: bool) ->
     Raises:
         DataFileInvalid: a time is no date.
     """
-    local = read_local_times(table, place, settings.day_first, alone=alone)
+    local = read_local_times(table, place, settings, alone=alone)
     if settings.steps == "months":
         return np.asarray(place_times(settings.calendar, local) // MONTH % MONTHS_IN_YEAR)
     return np.asarray((local + START.weekday() * DAY) % WEEK / HOUR)

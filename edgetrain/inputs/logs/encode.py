@@ -14,6 +14,7 @@ from edgetrain.common.text.remarks import Remarks
 from edgetrain.inputs.examples import ExampleBatch, InputOrigin, NoWindow, add_series
 from edgetrain.inputs.logs.cutter import Cut
 from edgetrain.inputs.logs.files import LogFiles, LogFolder, read_log
+from edgetrain.inputs.logs.places import Places
 from edgetrain.inputs.logs.reader import LogReader, describe_irregularities, make_reading
 from edgetrain.inputs.logs.rows import RowParser, choose_series_columns
 from edgetrain.inputs.logs.sensors import Sensors
@@ -67,6 +68,7 @@ def encode_table(settings: Windows, table: Table, origin: InputOrigin) -> Iterat
     table = make_reading(settings, origin.reading or Reading()).apply(table)
     options = _read_clock_options(origin)
     counts = Counter[str]()
+    places = Places()
     lacking: list[str] = []
     first_refusal = None
     has_windows = False
@@ -82,9 +84,10 @@ def encode_table(settings: Windows, table: Table, origin: InputOrigin) -> Iterat
             lacking.append(series)
             first_refusal = first_refusal or NoWindow(f"{refusal}. This is its series {series}, and no other has one")
         counts.update(reader.counts)
+        places.add_series(reader.places, series)
     if first_refusal is not None and not has_windows:
         raise first_refusal
-    yield from _report_notes(settings, table.notes, _list_notes(counts, lacking))
+    yield from _report_notes(settings, table.notes, _list_notes(counts, places, lacking))
 
 
 def _encode_pieces(
@@ -105,12 +108,12 @@ def _encode_pieces(
         yield from _report_notes(settings, table.notes, ())
     yield from (make_batch(series, readers.open(series).finish()) for series in readers)
     lacking = [series for series in readers if series is not None and series not in answered]
-    yield from _report_notes(settings, (), _list_notes(readers.count_irregularities(), lacking))
+    yield from _report_notes(settings, (), _list_notes(readers.count_irregularities(), Places(), lacking))
 
 
-def _list_notes(counts: Counter[str], lacking: Sequence[str]) -> list[str]:
+def _list_notes(counts: Counter[str], places: Places, lacking: Sequence[str]) -> list[str]:
     """Return a sentence about each kind of irregularity, and one with the series that are `lacking` a window."""
-    notes = describe_irregularities(counts)
+    notes = describe_irregularities(counts, places)
     if lacking:
         notes.append(f"Skipped series without a whole window: {len(lacking):,} ({listed(lacking)})")
     return notes

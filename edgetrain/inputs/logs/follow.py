@@ -15,6 +15,7 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.examples import ExampleBatch, InputOrigin
 from edgetrain.inputs.following import Follower
 from edgetrain.inputs.logs.cutter import EMPTY, GAPS, INCOMPLETE, Cut
+from edgetrain.inputs.logs.dips import DIPS
 from edgetrain.inputs.logs.forecast_cutter import WITHOUT_READING
 from edgetrain.inputs.logs.ordering import RESTARTS
 from edgetrain.inputs.logs.reader import LogReader, make_reading
@@ -23,7 +24,7 @@ from edgetrain.inputs.logs.series import split_series
 from edgetrain.inputs.logs.series_readers import SeriesReaders
 from edgetrain.inputs.logs.series_search import select_largest_series
 from edgetrain.inputs.logs.spec import Windows
-from edgetrain.inputs.logs.strays import STRAYS
+from edgetrain.inputs.logs.strays import LONE, STRAYS
 from edgetrain.inputs.logs.units import find_named_unit, parse_rate
 from edgetrain.inputs.tables import sheets
 from edgetrain.inputs.tables.columns import Columns, Number
@@ -34,7 +35,7 @@ from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.typed_csv import format_header, format_rows, make_tag
 
 #: The irregularities that cost windows, besides a missing channel.
-LOSSES: Final = (GAPS, RESTARTS, STRAYS, WITHOUT_TIME, EMPTY)
+LOSSES: Final = (GAPS, RESTARTS, STRAYS, LONE, DIPS, WITHOUT_TIME, EMPTY)
 #: The first bytes of a file, which show whether its rows are in order.
 HEAD_BYTES: Final = 1 << 14
 #: The rows that may come late, and still be put in order while a log grows.

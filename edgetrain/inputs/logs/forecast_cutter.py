@@ -10,9 +10,10 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.durations import SECONDS
 from edgetrain.inputs.logs.cutter import FASTER, GAPS, OTHER_RATE, Cut
+from edgetrain.inputs.logs.dips import DIPS, DipFinder
 from edgetrain.inputs.logs.ordering import MAX_DELAY, RESTARTS
 from edgetrain.inputs.logs.spec import Windows
-from edgetrain.inputs.logs.timetable import NEAR
+from edgetrain.inputs.logs.timetable import MAX_HOLIDAYS, NEAR
 
 #: A window has an outlier if its range is so many times that without this share of its lowest and of its highest samples.
 OUTLYING: Final = 100
@@ -65,6 +66,12 @@ def _count_with_outliers(samples: Array) -> int:
     return int(((usual > 0) & (ordered[:, -1] - ordered[:, 0] > OUTLYING * usual)).sum())
 
 
+def _mark_counts(samples: Array) -> Array:
+    """Return which of [windows, length] may be counts that reach 0: whole numbers whose lowest is at most about half the highest."""
+    lowest = samples.min(1)
+    return np.asarray((samples % 1 == 0).all(1) & (lowest >= 0) & (2 * lowest <= samples.max(1) + 1))
+
+
 class _History:
     """The recent readings of one channel. The first is a zero from infinitely long ago."""
 
@@ -99,6 +106,7 @@ class ForecastCutter:
 
     def _begin_anew(self) -> None:
         self._histories = [_History() for _ in range(self._settings.shape[1])]
+        self._dips = DipFinder()
         self._previous = np.nan
 
     def adopt_readings(self, earlier: Self) -> None:
@@ -110,6 +118,8 @@ class ForecastCutter:
             self._histories[at] = known.get(name, self._histories[at])
         if self._settings.has_calendar and earlier._settings.has_calendar:
             self._histories[-1] = earlier._histories[-1]
+        if self._settings.channels[0] == earlier._settings.channels[0]:
+            self._dips = earlier._dips
         self._previous = earlier._previous
 
     def feed(self, seconds: Array, values: Array, is_wanted: Array | None = None) -> Cut:
@@ -122,7 +132,13 @@ class ForecastCutter:
             if is_restart[begin]:
                 self.counts[RESTARTS] += 1
                 self._begin_anew()
-            cuts.append(self._cut(seconds[begin:end], values[begin:end], is_wanted[begin:end]))
+            rows = np.arange(begin, end)
+            if self._settings.is_total:
+                is_dip = self._dips.mark(values[rows, 0])
+                self.counts[DIPS] += int(is_dip.sum())
+                rows = rows[~is_dip]
+            if len(rows):
+                cuts.append(self._cut(seconds[rows], values[rows], is_wanted[rows]))
             self._previous = seconds[end - 1]
         return Cut.join(cuts)
 
@@ -176,10 +192,16 @@ class ForecastCutter:
 
     def _count_windows(self, places: Array, ages: Array) -> None:
         """Count the windows with too few, too many or outlying readings, from the positions and ages of those that they use."""
-        length = self._settings.length
+        settings = self._settings
+        length = settings.length
+        samples = self._histories[0].values[places]
         held = (ages >= NEAR).sum(1)
-        self.counts[OUTLIER] += _count_with_outliers(self._histories[0].values[places])
-        may_count_days = self._settings.calendar.size == 1 and self._settings.steps == "days"
-        self.counts[ABSENT_DAYS if may_count_days and not self._settings.is_total else HELD] += int((held > 0).sum())
+        self.counts[OUTLIER] += _count_with_outliers(samples)
+        may_lack_zeros = np.zeros(len(samples), np.bool_)
+        if settings.steps == "days" and settings.calendar.size == 1 and not settings.is_total:
+            may_lack_zeros = (held > 0) & _mark_counts(samples)
+        self.counts[ABSENT_DAYS] += int(may_lack_zeros.sum())
+        holidays = MAX_HOLIDAYS if settings.working_days else 0
+        self.counts[HELD] += int(((ages >= holidays + NEAR).any(1) & ~may_lack_zeros).sum())
         self.counts[SPARSE] += int((held >= length // 2).sum())
         self.counts[FASTER] += int((places[:, -1] - places[:, 0] > length * OTHER_RATE).sum())

@@ -16,7 +16,10 @@ from edgetrain.inputs.logs.timetable import Timetable, place_times, skips_holida
 from edgetrain.inputs.tables.clocks import UNITS
 from edgetrain.inputs.tables.dates import choose_zone, parse_zone
 
-DAYS_OFF: Final = "Skipped rows on a weekday that is not among the task's working_days"
+DAYS_OFF: Final = (
+    "Skipped rows on a weekday that is not among the task's working_days "
+    "(if their times were converted to another zone, write them as in the training logs)"
+)
 UNIX_UNITS: Final[dict[float, TimeUnit]] = dict(zip(UNITS, ("s", "ms", "us", "ns"), strict=True))
 
 
@@ -49,7 +52,9 @@ class ForecastDates:
             offsets = local - times + (parse_zone(self._notation.zone) or 0)
         elif len(dated := np.flatnonzero(~np.isnan(local))):
             factor = times[dated[0]] / (local[dated[0]] + UNIX_START)
-            self._unix_unit = UNIX_UNITS[min(UNITS, key=lambda unit: abs(unit - factor))]
+            unit = min(UNITS, key=lambda unit: abs(unit - factor))
+            self._unix_unit = UNIX_UNITS[unit]
+            offsets = np.round(local + UNIX_START - times / unit)
         seconds = times
         if settings.steps is not None:
             seconds = place_times(self.calendar, local)
@@ -65,5 +70,5 @@ class ForecastDates:
 
     def _format(self, local: float, offset: float) -> float | str:
         if self._notation.form == "number":
-            return self._notation.format(local + UNIX_START, self._unix_unit)
+            return self._notation.format(local - offset + UNIX_START, self._unix_unit)
         return Notation("date", self._notation.zone and choose_zone([offset])).format(local, "s")

@@ -14,6 +14,7 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.examples import NoWindow, Span
 from edgetrain.inputs.logs.cutter import INCOMPLETE, Cut, WindowCutter
 from edgetrain.inputs.logs.forecast_cutter import ForecastCutter
+from edgetrain.inputs.logs.places import Places
 from edgetrain.inputs.logs.rows import RowParser
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.strays import StrayFilter
@@ -56,6 +57,11 @@ class LogReader:
     def counts(self) -> Counter[str]:
         """How often each irregularity has occurred so far."""
         return +self._cutter.counts
+
+    @property
+    def places(self) -> Places:
+        """The single rows that a whole log has lost."""
+        return self._parser.places
 
     def continue_with(self, settings: Windows) -> None:
         """Cut further rows with other settings. Their windows begin anew, as after a gap, except for those of forecasts."""
@@ -136,7 +142,7 @@ class LogReader:
 
     def list_notes(self) -> list[str]:
         """Return a sentence about each kind of irregularity so far."""
-        return describe_irregularities(self.counts)
+        return describe_irregularities(self.counts, self.places)
 
     def _cut(self, table: Table, seconds: Array, values: Array) -> Cut:
         try:
@@ -145,9 +151,13 @@ class LogReader:
             raise DataFileInvalid(f"{table.where}: {error}") from None
 
 
-def describe_irregularities(counts: Counter[str]) -> list[str]:
+def describe_irregularities(counts: Counter[str], places: Places) -> list[str]:
     """Return a sentence about each kind of irregularity in a log."""
-    return [f"{remark}: {count:,}" for remark, count in sorted(counts.items())]
+    sentences = []
+    for remark, count in sorted(counts.items()):
+        where = places.describe(remark)
+        sentences.append(f"{remark}: {count:,} ({where})" if where else f"{remark}: {count:,}")
+    return sentences
 
 
 def explain_no_window(where: str, settings: Windows, seconds: Array, counts: Counter[str], further: str = "") -> str:

@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from datetime import timedelta
 from typing import Final, cast
 
 import numpy as np
@@ -14,20 +15,23 @@ from edgetrain.common.text.durations import SECONDS, TimeUnit
 from edgetrain.common.text.numbers import Mark
 from edgetrain.common.text.option_words import option
 from edgetrain.errors import DataFileInvalid
-from edgetrain.inputs.logs.calendar import read_local_times, read_seasons, sort_dated_rows
+from edgetrain.inputs.logs.calendar import UNIX_START, read_local_times, read_seasons, sort_dated_rows
+from edgetrain.inputs.logs.dips import DIPS, DipFinder
 from edgetrain.inputs.logs.forecast_dates import ForecastDates, choose_calendar
 from edgetrain.inputs.logs.ordering import MAX_DELAY
+from edgetrain.inputs.logs.places import Places
 from edgetrain.inputs.logs.sensors import OTHER_SENSOR, Sensors
 from edgetrain.inputs.logs.series import list_present
 from edgetrain.inputs.logs.series_search import MAX_SIMULTANEOUS, find_series_columns, select_largest_series
 from edgetrain.inputs.logs.short_dates import expand_short_dates
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.split_clocks import join_clock, list_clock_columns
-from edgetrain.inputs.logs.strays import STRAYS, drop_strays, find_misplaced
+from edgetrain.inputs.logs.strays import LONE, STRAYS, drop_strays, find_lone_rows, find_misplaced
 from edgetrain.inputs.logs.times import FIRST_STEPS, Notation, choose_unit, list_named_clocks, measure_steps
+from edgetrain.inputs.logs.timetable import describe_position
 from edgetrain.inputs.logs.units import find_named_unit
-from edgetrain.inputs.logs.zones import describe_other_zone, name_zone
-from edgetrain.inputs.tables.dates import parse_zone
+from edgetrain.inputs.logs.zones import UTC, describe_other_zone, name_zone
+from edgetrain.inputs.tables.dates import START, parse_zone
 from edgetrain.inputs.tables.marks import MarkRule
 from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.values import for_gaps, read_numbers
@@ -64,6 +68,8 @@ class RowParser:
         self.is_dated = False
         #: The dates of a forecast whose steps follow a calendar.
         self.dates: ForecastDates | None = None
+        #: The single rows that a whole log loses.
+        self.places = Places()
 
     def continue_with(self, settings: Windows, counts: Counter[str]) -> None:
         """Parse further rows for other settings. The log keeps its clock, or the rate at which its rows were counted."""
@@ -102,16 +108,23 @@ class RowParser:
         if self.settings.is_forecast and self.is_dated:
             misplaced = [find_misplaced(seconds, own, every, step) for own, every in zip(kept, ordered, strict=True)]
             rows = sort_dated_rows(seconds, np.concatenate([rows, *misplaced]), step)
-        self.counts[STRAYS] += sum(map(len, ordered)) - len(rows)
+        if sum(map(len, ordered)) > len(rows):
+            lone = np.concatenate([find_lone_rows(seconds, *pair) for pair in zip(kept, ordered, strict=True)])
+            skipped = np.setdiff1d(np.concatenate(ordered), rows)
+            for remark, own in ((LONE, np.intersect1d(skipped, lone)), (STRAYS, np.setdiff1d(skipped, lone))):
+                self.counts[remark] += len(own)
+                self.places.add_rows(remark, table, own)
         if self.settings.is_forecast:
-            self._require_one_series(table, times, rows)
+            readings = read_channel(table, self._find_channels(table)[0], self.settings.decimal, alone=False)
+            self._require_one_series(table, times, readings, rows)
+            if self.settings.is_total:  # the cutter skips and counts them
+                self.places.add_rows(DIPS, table, np.sort(rows[DipFinder().mark(readings[rows])]))
         if not by_sensor and (rows[1:] < rows[:-1]).any():
             self.counts[SORTED] += len(rows)
         return seconds[rows], rows
 
-    def _require_one_series(self, table: Table, times: Array, rows: Array) -> None:
+    def _require_one_series(self, table: Table, times: Array, readings: Array, rows: Array) -> None:
         """Refuse a forecast's log if many of its ordered rows have the same time and different readings."""
-        readings = read_channel(table, self._find_channels(table)[0], self.settings.decimal, alone=False)
         rows = rows[~np.isnan(readings[rows])]
         clashes = np.flatnonzero((np.diff(times[rows]) == 0) & (np.diff(readings[rows]) != 0))
         if len(clashes) > MAX_SIMULTANEOUS * len(rows):
@@ -127,6 +140,17 @@ class RowParser:
         if self.settings.steps:  # they are on the log's own clock
             return seconds
         return seconds - (parse_zone((self._notation or Notation()).zone) or 0)
+
+    def describe_moment(self, seconds: float) -> str:
+        """Return for a reader the date of seconds that `convert_to_utc` has returned, as far as the steps show it."""
+        if self.settings.steps:
+            return describe_position(self.settings.calendar, seconds)
+        notation = self._notation or Notation()
+        if notation.form == "number":
+            seconds -= UNIX_START
+        zone = UTC if notation.form == "number" else notation.zone
+        moment = START + timedelta(seconds=round(seconds + (parse_zone(zone) or 0)))
+        return f"{moment}{zone or ''}"
 
     def read_values(self, table: Table, rows: Array) -> Iterator[tuple[slice, Array]]:
         """Yield the values of these rows in pieces, each after its place among them. Raises `DataFileInvalid` for an invalid cell."""
@@ -250,7 +274,8 @@ class RowParser:
         seconds = self._follow_calendar(table, place, notation, times, alone=alone)
         self._notation = notation
         self.counts[WITHOUT_TIME] += int(np.isnan(times).sum())
-        if notation is not None and (remark := describe_other_zone(name_zone(notation), settings.zones)):
+        zones_of_hours = () if settings.steps else settings.zones
+        if notation is not None and (remark := describe_other_zone(name_zone(notation), zones_of_hours)):
             self.counts[remark] += int((~np.isnan(times)).sum())
         return seconds
 
@@ -262,7 +287,7 @@ class RowParser:
         if notation is None or (calendar := choose_calendar(settings, notation)) is None:
             self.dates = None
             return times
-        local = read_local_times(table, place, settings.day_first, alone=alone)
+        local = read_local_times(table, place, settings, alone=alone)
         readings = read_channel(table, self._find_channels(table)[0], settings.decimal, alone=alone)
         if self.dates is None or self.dates.calendar != calendar:
             self.dates = ForecastDates(calendar, notation)
@@ -272,7 +297,7 @@ class RowParser:
     def read_local_times(self, table: Table) -> Array:
         """Return the local time of each row of a whole log with dates, or raise `DataFileInvalid`."""
         table, place = self._prepare_clock(table)
-        return read_local_times(table, cast("int", place), self.settings.day_first, alone=False)
+        return read_local_times(table, cast("int", place), self.settings, alone=False)
 
     def _number_rows(self, table: Table) -> Array:
         """Return the position of each further row in the log, or among the rows of its sensor."""

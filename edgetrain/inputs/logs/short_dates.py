@@ -76,8 +76,18 @@ def expand_short_dates(table: Table, place: int, *, reads_digits: bool) -> Table
     cells, codes = distinct(table.columns[place])
     texts = ["" if is_gap(cell, table.missing) else read_cell_text(cell) for cell in cells]
     columns = [*table.columns]
-    columns[place] = np.array([expand_short_date(text) or text for text in texts], np.dtypes.StringDType())[codes]
+    columns[place] = np.array([*map(_expand_if_valid, texts)], np.dtypes.StringDType())[codes]
     return replace(table, columns=columns, _read={})
+
+
+def _expand_if_valid(text: str) -> str:
+    """Return a valid short date in ISO 8601, and any other text as it is, so that a refusal quotes what the file has."""
+    expanded = expand_short_date(text) or text
+    try:
+        date.fromisoformat(expanded[: len("2024-12-31")])
+    except ValueError:
+        return text
+    return expanded
 
 
 def find_month(name: str) -> int | None:

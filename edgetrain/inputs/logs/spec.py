@@ -30,7 +30,7 @@ SEVERAL_SENSORS: Final = "several_sensors"
 #: The features for `ahead`, and for `label_at="end"`.
 FORECASTS: Final = "forecasts"
 LABEL_AT_END: Final = "label_at_end"
-#: The features for a clock in several columns in a task without `ahead`, and for `has_short_dates`.
+#: The features for a clock in several columns or without a name in a task without `ahead`, and for `has_short_dates`.
 SPLIT_CLOCKS: Final = "split_clocks"
 SHORT_DATES: Final = "short_dates"
 #: The plus sign between the columns of a clock. That in `Time (UTC+1)` belongs to one column's name.
@@ -70,6 +70,7 @@ class Windows(InputSettings):
         is_total: whether a forecast's first channel is a running total, which falls only when it is reset.
         series_columns: the columns that name a row's series in a long table. A log without them is one series.
         zones: those in which a forecast has learned its hours, such as "+01:00" or "local". Other times get a note.
+            With `steps`, those in which the days begin: a row at midnight there is read as that day, in whichever zone it is written.
         has_short_dates: whether the clock has periods such as `1949-01`, or digits such as `20210101`, which otherwise are numbers.
     """
 
@@ -182,6 +183,12 @@ class Windows(InputSettings):
             return counted(samples, "row")
         return self.calendar.describe(samples)
 
+    def describe_seasons(self) -> str:
+        """Return what the calendar's channel shows."""
+        if self.steps == "months":
+            return "the month"
+        return "the weekday" if self.steps else "the hour and the weekday"
+
     def compute_naive_answers(self, x: "Array", /) -> "dict[str, Array]":
         """Return each channel's last value; for a forecast that of the first, its last change, and its latest in each season."""
         if not self.is_forecast:
@@ -234,13 +241,16 @@ class Windows(InputSettings):
 
     def list_features(self) -> tuple[str, ...]:
         """Return the features of those settings that the first clients for logs lack."""
+        clock = self.time_column or ""
+        has_parts = BETWEEN_COLUMNS.search(clock) is not None
+        is_unnamed = clock.isdigit() and not all(map(str.isdigit, self.channels))
         needed = {
             SEVERAL_SENSORS: self.joins_sensors,
             FORECASTS: self.is_forecast,
             SERIES_COLUMNS: bool(self.series_columns),
             LABEL_AT_END: self.label_at == "end",
             CALENDAR_FORECASTS: self.version > 1,
-            SPLIT_CLOCKS: not self.is_forecast and BETWEEN_COLUMNS.search(self.time_column or "") is not None,
+            SPLIT_CLOCKS: not self.is_forecast and (has_parts or is_unnamed),
             SHORT_DATES: self.has_short_dates,
         }
         return tuple(name for name, is_needed in needed.items() if is_needed)

@@ -73,6 +73,8 @@ class Calendar:
         """Return the time that steps take, such as `15 min`, `3 months` or `1 working day`."""
         if self.working_days:
             return counted(steps, "working day")
+        if self.unit == "days" and self.size % len(WEEKDAYS) == 0:
+            return counted(steps * self.size // len(WEEKDAYS), "week")
         if self.unit != "months":
             return describe_duration(steps / self.rate)
         years, months = divmod(steps * self.size, MONTHS_IN_YEAR)

@@ -21,6 +21,7 @@ MAX_LEAD: Final = 2.5
 FIRST_ROWS: Final = 3
 
 STRAYS: Final = "Skipped single rows whose time does not fit the rows around them"
+LONE: Final = "First or last rows that give no forecast, because a long gap separates them from the others"
 
 
 @dataclass(frozen=True)
@@ -93,8 +94,10 @@ class StrayFilter:
         is_kept = np.ones(len(seconds), np.bool_)
         if is_beginning:
             is_kept[0] = not self._tolerances.is_first_stray(*seconds[:FIRST_ROWS].tolist())
+        is_lone = bool(not is_kept[0] and seconds[0] < seconds[1])
         self._mark_strays(seconds, is_kept)
-        self._counts[STRAYS] += int((~is_kept).sum())
+        self._counts[LONE] += is_lone
+        self._counts[STRAYS] += int((~is_kept).sum()) - is_lone
 
         ready = len(seconds)
         before = self._find_time_before(ready - 1, seconds, is_kept)
@@ -102,7 +105,7 @@ class StrayFilter:
             ready -= 1
             is_kept[-1] = False
         elif is_last and self._settings.is_forecast and self._tolerances.is_last_stray(before, seconds[-1]):
-            self._counts[STRAYS] += 1
+            self._counts[LONE if seconds[-1] > before else STRAYS] += 1
             is_kept[-1] = False
         self.waiting = seconds[ready:].copy(), values[ready:].copy()
         self._previous = self._find_time_before(len(seconds), seconds, is_kept)
@@ -132,6 +135,17 @@ class StrayFilter:
 def drop_strays(settings: Windows, seconds: Array, rows: Array) -> Array:
     """Return the `rows` of a whole log without the strays. `seconds` has all of its times."""
     return StrayFilter(settings, Counter()).feed(seconds[rows], rows, is_last=True)[1]
+
+
+def find_lone_rows(seconds: Array, kept: Array, rows: Array) -> Array:
+    """Return the first and the last of the `rows` if they were not `kept`, but are in order. Their times may well be right."""
+    lone = []
+    if len(kept) < len(rows):
+        if rows[0] != kept[0] and seconds[rows[0]] < seconds[rows[1]]:
+            lone.append(rows[0])
+        if rows[-1] != kept[-1] and seconds[rows[-1]] > seconds[kept[-1]]:
+            lone.append(rows[-1])
+    return np.array(lone, np.intp)
 
 
 def find_misplaced(seconds: Array, kept: Array, rows: Array, step: float) -> Array:

@@ -47,6 +47,21 @@ def place_times(calendar: Calendar, local: Array) -> Array:
     return np.where(is_known, positions, np.nan)
 
 
+def describe_position(calendar: Calendar, position: float) -> str:
+    """Return the date at a position, or in steps of months only its month, as in `2024-12`."""
+    if calendar.unit == "months":
+        return str(np.datetime64(START, "M") + int(position // MONTH))
+    return str(np.datetime64(START, "D") + _count_days(calendar, int(position // DAY)))
+
+
+def _count_days(calendar: Calendar, day: int) -> int:
+    """Return the days since the year 2000 of a day on the axis, which may have only working days."""
+    if not calendar.working_days:
+        return day
+    weeks, rank = divmod(day, len(calendar.working_days))
+    return weeks * len(WEEKDAYS) + calendar.working_days[rank] - START.weekday()
+
+
 def skips_holidays(calendar: Calendar, ahead: int) -> bool:
     """Return whether a forecast for an absent day is for the next row instead. Further ahead, that has a forecast of its own."""
     return bool(calendar.working_days) and ahead == 1
@@ -106,8 +121,7 @@ class Timetable:
             dates = [START.date() + timedelta(days=local // DAY) for local in self._local[shown[shown >= 0]].tolist()]
             days = (_add_months(dates, steps * calendar.size) - START.date()).days
         elif calendar.working_days:
-            weeks, rank = divmod(int(self._positions[row] // DAY) + steps, len(calendar.working_days))
-            days = weeks * len(WEEKDAYS) + calendar.working_days[rank] - START.weekday()
+            days = _count_days(calendar, int(self._positions[row] // DAY) + steps)
         else:
             days += steps * calendar.size
         return days * DAY + seconds

@@ -1,11 +1,12 @@
-"""Notice a log whose hours mean something else than those from which a forecast has learned, because its zone differs."""
+"""Handle a log in another zone than those from which a forecast has learned: its hours get a note, and its days stay the same."""
 
 from collections.abc import Sequence
 from typing import Final
 
 import numpy as np
 
-from edgetrain.common.text.durations import SECONDS
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.durations import DAY, SECONDS
 from edgetrain.inputs.logs.times import Notation
 from edgetrain.inputs.tables.dates import LOCAL, parse_zone
 from edgetrain.inputs.tables.table import Table
@@ -25,6 +26,15 @@ def list_zones(log: Table, place: int) -> set[str]:
     rows = np.unique(np.linspace(0, len(log) - 1, SAMPLED_ROWS).astype(np.intp))
     notations = (Notation.detect(log.rows(slice(row, row + 1)), place) for row in rows.tolist())
     return {name_zone(notation) for notation in notations if notation is not None}
+
+
+def restore_midnights(local: Array, utc: Array, zones: Sequence[str]) -> Array:
+    """Return local times in which a midnight of one of the `zones` that was converted to another zone is that midnight again."""
+    offsets = [offset for offset in map(parse_zone, zones) if offset is not None]
+    may_be_converted = (local % DAY != 0) & ((local == utc) | ~np.isin(local - utc, offsets))
+    for offset in offsets:
+        local = np.where(may_be_converted & ((utc + offset) % DAY == 0), utc + offset, local)
+    return local
 
 
 def describe_other_zone(zone: str, trained: Sequence[str]) -> str | None:

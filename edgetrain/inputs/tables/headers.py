@@ -92,6 +92,8 @@ def read_header(
         if named is not None
         else max((at for at in full if at < data), key=lambda at: _count_filled(top[at][1]), default=data)
     )
+    if has_names is not False and named is None and at == data > 0 and _names_a_series(top[at - 1][1], top[at][1]):
+        at -= 1
     line, cells = top[at]
     below = [row for _, row in top[at + 1 :] if row != cells]
     if has_names is None:
@@ -135,6 +137,13 @@ def is_of_numbers(rows: Sequence[Sequence[Cell]], place: int) -> bool:
 def recurs(cell: Cell, rows: Sequence[Sequence[Cell]], place: int) -> bool:
     """Return whether a cell's text is in the same column of one of these rows."""
     return any(read_cell_text(cells[place]) == read_cell_text(cell) for cells in rows if place < len(cells))
+
+
+def _names_a_series(cells: Sequence[Cell], below: Sequence[Cell]) -> bool:
+    """Return whether a row has one name after an empty cell, above an index that is no number, as pandas writes a Series."""
+    if not len(cells) == len(below) == len(("index", "values")):
+        return False
+    return not read_cell_text(cells[0]) and not is_number(below[0]) and not (is_gap(cells[1]) or is_number(cells[1]))
 
 
 def _top_if_readable(sheet: Sheet, sheets: Sequence[Sheet]) -> list[Row]:

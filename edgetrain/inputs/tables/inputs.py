@@ -47,7 +47,11 @@ def not_measured(table: Table, place: int, *, is_strict: bool = False) -> str | 
     are_days = are_compact_dates(values)
     are_times = not is_strict and (steps >= 0).all() and are_unix_times(values)
     is_too_long = 2 * len(np.unique(values.astype(np.float32))) <= count
-    return f"it has dates, times or ids, such as {values[0]:.0f}" if are_days or are_times or is_too_long else None
+    if not (are_days or are_times or is_too_long):
+        return None
+    first = table.columns[place][int(np.isnan(table.numbers(place).values).argmin())]
+    example = first.strip() if isinstance(first, str) else f"{values[0]:.0f}"  # a float loses the last digits of an id
+    return f"it has dates, times or ids, such as {example}"
 
 
 def plain_inputs(table: Table, places: Sequence[int], count: int, task: str, kept: Collection[int]) -> list[int]:

@@ -111,13 +111,19 @@ class Table:
     def find(self, name: str) -> int | None:
         """Return the position of the column with this name, in any letter case unless several differ only in that.
 
+        A column without a name is called by its number, from 1, as messages call it.
+
         Raises:
             DataFileInvalid: several have it.
         """
         same = self._places_by_name.get(name) or self._places_by_plain_name.get(plain(name), [])
         if len(same) > 1:
             raise DataFileInvalid(f"{self.where}: {len(same)} columns are named {name}: expected only one")
-        return same[0] if same else None
+        return same[0] if same else self._unnamed_places.get(name)
+
+    @cached_property
+    def _unnamed_places(self) -> dict[str, int]:
+        return {str(at + 1): at for at, name in enumerate(self.names) if not name}
 
     @cached_property
     def _places_by_name(self) -> dict[str, list[int]]:

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from edgetrain.common.text.figures import format_metric, name_metric
+from edgetrain.common.text.figures import format_apart, format_metric, name_metric
 from edgetrain.contracts.assessment import AnswerResults
 from edgetrain.contracts.metrics import choose_naive_metric
 
@@ -24,14 +24,16 @@ class NaiveComparison:
 
     def describe(self, named_metric: str) -> str:
         """Return a clause with the naive answer's error, for a sentence that has last spoken of `named_metric`."""
-        clause = f"the best naive answer ({self.name}) gives {format_metric(self.metric, self.error)}"
-        if self.metric == named_metric:
-            return clause
-        return f"{clause} in {name_metric(self.metric)}, against the model's {format_metric(self.metric, self.own)}"
+        own, error = format_apart(self.metric, self.own, self.error)
+        clause = f"the best naive answer ({self.name}) gives {error}"
+        if self.metric != named_metric:
+            return f"{clause} in {name_metric(self.metric)}, against the model's {own}"
+        # If both would look alike, only further digits show why one model gets a warning and another does not.
+        return clause if own == format_metric(self.metric, self.own) else f"{clause}, against the model's {own}"
 
     def describe_loss(self) -> str:
         """Return both errors in a phrase that follows "this model"."""
-        own, error = (format_metric(self.metric, one) for one in (self.own, self.error))
+        own, error = format_apart(self.metric, self.own, self.error)
         return f"is no better than copying {self.name} ({name_metric(self.metric)} {own} and {error})"
 
 

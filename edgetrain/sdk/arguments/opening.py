@@ -29,7 +29,7 @@ from edgetrain.errors import UsageError
 from edgetrain.inputs.registry import list_formats
 from edgetrain.sdk.arguments.arrays import ARRAY_OPTIONS, convert_to_pair, has_pairs, is_pooled, list_clients
 from edgetrain.sdk.arguments.given import LEARNED, RIGHT_DATA, Given, refuse, refuse_other_options
-from edgetrain.sdk.arguments.tables import complete_model, list_frames, resolve_frame_options
+from edgetrain.sdk.arguments.tables import complete_model, convert_series, list_frames, resolve_frame_options
 from edgetrain.sdk.arguments.tasks import is_model, is_new_task, is_task, resolve_task
 from edgetrain.sdk.arguments.test_sets import add_test_set
 from edgetrain.sdk.data.client_folders import ClientFolders, client_folders
@@ -84,7 +84,7 @@ def task_and_data(given: Given, reporter: Reporter) -> Iterator[tuple[Task, Spli
         UsageError: an argument is invalid; the message shows a right one.
         TaskNotFound, TaskInvalid, DataFileInvalid: the task or the data cannot be read.
     """
-    given = replace(given, note=reporter.note)
+    given = convert_series(replace(given, note=reporter.note))
     if isinstance(given.task, str | os.PathLike) or is_task(given.task):
         defined = [*OF_MODELS]
         if given.kind in LEARNED and given.model == Trees.name and list_frames(given) is not None:

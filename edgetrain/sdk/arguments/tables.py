@@ -13,6 +13,7 @@ from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.tables.frames import (
     is_frame,
     is_named,
+    is_series,
     join_columns,
 )
 from edgetrain.datasets.tables.with_trees import find_label_column
@@ -25,6 +26,22 @@ from edgetrain.sdk.arguments.given import LEARNED, Given, refuse
 from edgetrain.sdk.arguments.tasks import is_model, is_new_task, resolve_task
 from edgetrain.tasks.base import Task, columns_of
 from edgetrain.tasks.partition import CLIENTS
+
+
+def convert_series(given: Given) -> Given:
+    """Return the arguments with a DataFrame for each Series of a forecast. Its column is named as the one that is forecast."""
+    parts = {"data": given.data} if is_series(given.data) else name_parts(given.data)
+    if not parts or not all(map(is_series, parts.values())) or not _is_one_series(given):
+        return given
+    if given.options.label_column is not None:
+        name = given.options.label_column
+    elif is_new_task(given.task) or is_model(given.task):
+        names = {part.name for part in parts.values()}
+        name = str(names.pop() or "value") if len(names) == 1 else "value"
+    else:
+        name = resolve_task(given, None).labels[0]
+    frames = {client: part.to_frame(name) for client, part in parts.items()}
+    return replace(given, data=frames["data"] if is_series(given.data) else frames)
 
 
 def list_frames(given: Given) -> Mapping[str, Any] | None:

@@ -15,6 +15,7 @@ from edgetrain.datasets.one_client import make_reader_task
 from edgetrain.datasets.options import DataOptions
 from edgetrain.federated.weights import decode
 from edgetrain.inputs import Windows
+from edgetrain.models.evaluation.naive_answers import NaiveComparison
 from edgetrain.models.evaluation.verdicts import verdict_of
 from edgetrain.models.runtime.metrics.assessing import assess_answers
 from edgetrain.models.runtime.metrics.naive_answers import name_naive_forecasts
@@ -74,6 +75,13 @@ def test_the_naive_errors_are_those_of_the_shifted_series(is_from_sums):
     assert verdict_of(metrics, found, is_federated=True).warning == (
         "Warning: this model is no better than copying the same time a day before (mean absolute error 0.750 and 0.375)."
     )
+
+
+def test_errors_that_look_alike_get_the_digits_that_tell_them_apart():
+    won = NaiveComparison("the last value", "mean_absolute_error", error=17.3446, own=17.3018)
+    assert won.describe("mean_absolute_error").endswith("gives 17.3446, against the model's 17.3018")
+    lost = NaiveComparison("the last value", "mean_absolute_error", error=11.1034, own=11.1241)
+    assert lost.describe_loss().endswith("11.1241 and 11.1034)")
 
 
 @pytest.mark.parametrize("is_total", [False, True])

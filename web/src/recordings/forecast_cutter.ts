@@ -4,8 +4,9 @@ import { DAY } from "../tables/dates";
 import type { ForecastDates } from "./forecast_dates";
 import { HOUR } from "./log_calendar";
 import { FASTER, GAPS, joinsSensors, type LogSettings, OTHER_RATE, type Row } from "./log_cutter";
+import { DIPS, DipFinder } from "./log_dips";
 import { MAX_DELAY, RESTARTS } from "./log_ordering";
-import { NEAR } from "./log_timetable";
+import { MAX_HOLIDAYS, NEAR } from "./log_timetable";
 import type { Remarks, Span, Window } from "./recording";
 
 /** A window has an outlier if its range is so many times that without this share of its lowest and of its highest samples. */
@@ -23,6 +24,12 @@ function hasOutlier(samples: readonly number[]): boolean {
   const measureRange = (trimmed: number) => (ordered.at(-1 - trimmed) as number) - (ordered[trimmed] as number);
   const usual = measureRange(Math.ceil(TRIMMED * samples.length));
   return usual > 0 && measureRange(0) > OUTLYING * usual;
+}
+
+/** Return whether a window's samples may be counts that reach 0: whole numbers whose lowest is at most about half the highest. */
+function mayBeCounts(samples: readonly number[]): boolean {
+  const lowest = Math.min(...samples);
+  return samples.every(Number.isInteger) && lowest >= 0 && 2 * lowest <= Math.max(...samples) + 1;
 }
 
 /** The readings of one channel. The first is a zero from infinitely long ago. */
@@ -89,6 +96,7 @@ class History {
 export class ForecastCutter {
   readonly #step: number;
   #histories: History[] = [];
+  #dips = new DipFinder();
   #previous = Number.NaN;
 
   constructor(
@@ -110,6 +118,10 @@ export class ForecastCutter {
       this.#beginAnew();
     }
     this.#previous = time;
+    if (this.settings.is_total && this.#dips.isDip(values[0] as number)) {
+      this.remarks.count(DIPS);
+      return [];
+    }
     const isNew = this.#countRow(time, values[0] as number);
     for (const [channel, history] of this.#histories.entries()) {
       history.add(time, values[channel] as number);
@@ -130,6 +142,7 @@ export class ForecastCutter {
   #beginAnew(): void {
     const length = this.settings.channels.length + Number(this.settings.has_calendar);
     this.#histories = Array.from({ length }, () => new History(this.#step));
+    this.#dips = new DipFinder();
     this.#previous = Number.NaN;
   }
 
@@ -192,11 +205,15 @@ export class ForecastCutter {
 
   /** Count a window with too few, too many or outlying readings, from the positions and ages of those that it uses. */
   #countWindow(places: readonly number[], ages: readonly number[]): void {
-    const { length, steps, rate, is_total } = this.settings;
+    const { length, steps, rate, is_total, working_days } = this.settings;
     const mayCountDays = steps === "days" && rate === 1 / DAY && !is_total;
     const held = ages.filter((age) => age >= NEAR).length;
-    this.remarks.count(OUTLIER, hasOutlier(places.map((place) => this.#series.getValue(place))));
-    this.remarks.count(mayCountDays ? ABSENT_DAYS : HELD, held > 0);
+    const samples = places.map((place) => this.#series.getValue(place));
+    const mayLackZeros = mayCountDays && held > 0 && mayBeCounts(samples);
+    const holidays = working_days.length > 0 ? MAX_HOLIDAYS : 0;
+    this.remarks.count(OUTLIER, hasOutlier(samples));
+    this.remarks.count(ABSENT_DAYS, mayLackZeros);
+    this.remarks.count(HELD, !mayLackZeros && ages.some((age) => age >= holidays + NEAR));
     this.remarks.count("Windows that lack half of their readings or more", held >= Math.floor(length / 2));
     this.remarks.count(FASTER, (places.at(-1) as number) - (places[0] as number) > length * OTHER_RATE);
   }

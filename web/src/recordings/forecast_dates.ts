@@ -1,7 +1,6 @@
 /** Reads a forecast's dates in the steps of its calendar, and writes its answers' times, like `forecast_dates.py`. */
 
-import { parseZone } from "../tables/dates";
-import { findUnixUnit, readLocalTimes, UNIX_START } from "./log_calendar";
+import { findUnixUnit, readLocalTimes, readUtcTimes, UNIX_START } from "./log_calendar";
 import type { LogSettings } from "./log_cutter";
 import { STRAYS } from "./log_strays";
 import { type Clock, convertSeconds, formatDate, formatZone } from "./log_times";
@@ -16,7 +15,8 @@ import {
 } from "./log_timetable";
 import type { Remarks, Span } from "./recording";
 
-const DAYS_OFF = "Skipped rows on a weekday that is not among the task's working_days";
+const DAYS_OFF =
+  "Skipped rows on a weekday that is not among the task's working_days (if their times were converted to another zone, write them as in the training logs)";
 
 export interface ForecastDates {
   /** The seconds by which the rows are cut; NaN to skip one. */
@@ -54,13 +54,14 @@ export function readForecastDates(
     return null;
   }
   const zone = clock.zone ?? null;
-  const rows = readLocalTimes(clock).map((local, at) => {
+  const utc = readUtcTimes(clock);
+  const rows = readLocalTimes(clock, settings).map((local, at) => {
     const time = clock.times[at] as number;
     const hasReading = !Number.isNaN(readings[at]);
     const seconds = settings.steps === null ? time : placeTime(calendar, local);
     remarks.count(STRAYS, Number.isNaN(local) && !Number.isNaN(time));
     remarks.count(DAYS_OFF, Number.isNaN(seconds) && !Number.isNaN(local) && hasReading);
-    return { seconds, local, offset: zone === null ? 0 : local - time + (parseZone(zone) ?? 0), hasReading };
+    return { seconds, local, offset: local - (utc[at] as number), hasReading };
   });
   const timetable = new Timetable(
     calendar,
@@ -69,7 +70,7 @@ export function readForecastDates(
   const unixUnit = clock.times.map(findUnixUnit).find((unit) => unit !== undefined) ?? 1;
   const write = ({ local, offset }: LocalTime) => {
     if (clock.readLocalDates === undefined) {
-      return convertSeconds(local + UNIX_START, 1 / unixUnit);
+      return convertSeconds(local - offset + UNIX_START, 1 / unixUnit);
     }
     return formatDate(local) + (zone === null ? "" : formatZone(offset));
   };

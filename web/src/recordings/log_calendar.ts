@@ -1,10 +1,11 @@
 /** What forecasts take from a log's dates: local times, seasons and the order of rows, like `edgetrain/inputs/logs/calendar.py`. */
 
 import { inputFailure } from "../failures";
-import { DAY, START } from "../tables/dates";
-import type { Row } from "./log_cutter";
+import { DAY, parseZone, START } from "../tables/dates";
+import type { LogSettings, Row } from "./log_cutter";
 import type { Clock } from "./log_times";
 import { type Calendar, MONTH, MONTHS_IN_YEAR, modulo, placeTime, START_WEEKDAY } from "./log_timetable";
+import { LOCAL, restoreMidnight } from "./log_zones";
 
 export const HOUR = 3600;
 const WEEK = 7 * DAY;
@@ -19,29 +20,44 @@ export function findUnixUnit(time: number): number | undefined {
   return UNIX_UNITS.find((unit) => MIN_UNIX_SECONDS < time / unit && time / unit < MAX_UNIX_SECONDS);
 }
 
-/** Return whether a clock has dates, or Unix times in one unit. */
-export function isDated({ times, readLocalDates }: Clock): boolean {
-  const units = new Set(times.filter((time) => !Number.isNaN(time)).map(findUnixUnit));
+/** Return whether a clock has dates, or the `times` of the rows that are kept are Unix times in one unit. */
+export function isDated({ readLocalDates }: Clock, times: readonly number[]): boolean {
+  const units = new Set(times.map(findUnixUnit));
   return readLocalDates !== undefined || (units.size === 1 && !units.has(undefined));
 }
 
-/** Return the seconds since the year 2000 on the clock that each row shows; for Unix times in UTC. Throws `Failure`. */
-export function readLocalTimes({ times, readLocalDates }: Clock): readonly number[] {
-  if (readLocalDates !== undefined) {
-    return readLocalDates();
+/**
+ * Return the seconds since the year 2000 on the clock that each row shows; for Unix times in UTC. In steps of days or
+ * months, a row that is at midnight in one of the task's zones is on that clock. Throws `Failure`.
+ */
+export function readLocalTimes(clock: Clock, { steps, zones }: LogSettings): readonly number[] {
+  const utc = readUtcTimes(clock);
+  const local = clock.readLocalDates?.() ?? utc;
+  if (steps === null || clock.zone === null) {
+    return local;
   }
-  const local = times.map((time) => time / (findUnixUnit(time) ?? Number.NaN) - UNIX_START);
-  if (local.every(Number.isNaN) && !times.every(Number.isNaN)) {
+  const offsets = zones.filter((zone) => zone !== LOCAL).map((zone) => parseZone(zone) as number);
+  return local.map((time, at) => restoreMidnight(time, utc[at] as number, offsets));
+}
+
+/** Return the seconds since the year 2000 in UTC, in which dates without a zone count as well. Throws `Failure`. */
+export function readUtcTimes({ times, zone, readLocalDates }: Clock): readonly number[] {
+  if (readLocalDates !== undefined) {
+    const offset = parseZone(zone ?? null) ?? 0;
+    return times.map((time) => time - offset);
+  }
+  const utc = times.map((time) => time / (findUnixUnit(time) ?? Number.NaN) - UNIX_START);
+  if (utc.every(Number.isNaN) && !times.every(Number.isNaN)) {
     throw inputFailure(
       "the forecast needs the hour and weekday of each row: expected dates such as 2024-12-31 14:30, or Unix times",
     );
   }
-  return local;
+  return utc;
 }
 
 /** Return the calendar's channel: the hours since Monday began, or in steps of months the month. Throws `Failure`. */
-export function readSeasons(clock: Clock, calendar: Calendar | null): number[] {
-  return readLocalTimes(clock).map((local) => {
+export function readSeasons(clock: Clock, calendar: Calendar | null, settings: LogSettings): number[] {
+  return readLocalTimes(clock, settings).map((local) => {
     if (calendar?.unit === "months") {
       return modulo(Math.floor(placeTime(calendar, local) / MONTH), MONTHS_IN_YEAR);
     }

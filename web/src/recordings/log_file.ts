@@ -9,11 +9,12 @@ import { ForecastCutter } from "./forecast_cutter";
 import { getCalendar, readForecastDates } from "./forecast_dates";
 import { isDated, readSeasons, sortDatedRows } from "./log_calendar";
 import { describeWindow, LogCutter, type LogSettings, type Row } from "./log_cutter";
+import { DIPS, DipFinder } from "./log_dips";
 import { interleaveSensors, sortRows, splitAtRestarts } from "./log_ordering";
 import { type SpreadTable, spreadRows } from "./log_sensors";
-import { joinSeries, NoWindow, splitSeries } from "./log_series";
-import { joinClock, listClockColumns } from "./log_split_clocks";
-import { dropStrays, findMisplaced, STRAYS } from "./log_strays";
+import { joinSeries, NoWindow, type Series, splitSeries } from "./log_series";
+import { joinClock, listClockColumns, nameClock } from "./log_split_clocks";
+import { dropStrays, findLoneRows, findMisplaced, LONE, STRAYS } from "./log_strays";
 import { CLOCK_NAME, type Clock, chooseUnit, convertSeconds, findNamedUnit, readDates } from "./log_times";
 import { describeOtherZone, LOCAL, UTC } from "./log_zones";
 import { type Part, type Recording, Remarks, type Window } from "./recording";
@@ -30,33 +31,31 @@ const MAX_SIMULTANEOUS = 0.2;
 /** `rate` is that of a log without times. Throws `Failure`. */
 export function readLog(settings: LogSettings, written: Table, rate: number | null): Recording {
   const remarks = new Remarks();
-  const all = splitSeries(written, settings.series_columns).map(({ name, table }) => ({
+  const all = splitSeries(nameClock(written, settings), settings.series_columns).map(({ name, table }) => ({
     name,
-    ...readSeries(settings, table, rate, remarks),
+    ...readSeries(settings, { name, table }, rate, remarks),
   }));
   const listNotes = () => [...remarks.list(), ...(all[0]?.unused ?? [])];
   return { parts: joinSeries(all, remarks), listNotes, separator: written.separator };
 }
 
 /** Return the parts of one series, and the notes on what was not used of its table. Throws `Failure`. */
-function readSeries(settings: LogSettings, written: Table, rate: number | null, remarks: Remarks) {
+function readSeries(settings: LogSettings, series: Series, rate: number | null, remarks: Remarks) {
+  const written = series.table;
   const { table, owners } = spreadRows(joinClock(written, settings), settings, remarks);
   const columns = settings.channels.map((channel) => readChannel(table, channel, settings, MAX_VALUE));
   const name = findClock(table, settings, rate);
   const clock = readClock({ table, owners }, name, settings, rate ?? settings.rate);
   if (settings.has_calendar) {
-    columns.push(readSeasons(clock, getCalendar(settings)));
+    columns.push(readSeasons(clock, getCalendar(settings), settings));
   }
   const dates = readForecastDates(settings, clock, columns[0] as number[], remarks);
   const axis = dates ?? clock;
   const timed = axis.times
-    .map((time, at) => ({ time, owner: owners?.[at], values: columns.map((column) => column[at] as number) }))
+    .map((time, at) => ({ time, at, owner: owners?.[at], values: columns.map((column) => column[at] as number) }))
     .filter(({ time }) => !Number.isNaN(time));
   remarks.count("Skipped rows without a time", clock.times.filter(Number.isNaN).length);
-  const zoneRemark = describeOtherZone(clock.zone === undefined ? UTC : (clock.zone ?? LOCAL), settings.zones);
-  if (zoneRemark !== null) {
-    remarks.count(zoneRemark, timed.length);
-  }
+  noteOtherZone(clock, timed.length, settings, remarks);
   const bySensor = owners && settings.sensors.map((_, at) => timed.filter(({ owner }) => owner === at));
   const sorted = (bySensor ?? [timed]).map(sortRows);
   const fastest = sorted.reduce((most, own) => (own.length > most.length ? own : most));
@@ -66,9 +65,13 @@ function readSeries(settings: LogSettings, written: Table, rate: number | null, 
   const joined = bySensor === null ? kept.flat() : interleaveSensors(kept);
   const isForecast = settings.ahead > 0;
   const misplaced = kept.flatMap((own, at) => findMisplaced(own, inSeconds[at] as Row[], 1 / settings.rate));
-  const rows = isForecast ? orderSeries(joined, misplaced, clock, settings) : joined;
-  remarks.count(STRAYS, timed.length - rows.length);
+  const keptTimes = joined.map(({ time }) => time / unit);
+  const hasDates = settings.steps !== null || isDated(clock, keptTimes);
+  const rows = isForecast ? orderSeries(joined, misplaced, hasDates, settings) : joined;
   const used = new Set(rows.map(({ values }) => values));
+  const lone = kept.flatMap((own, at) => findLoneRows(own, inSeconds[at] as Row[])).map(({ values }) => values);
+  const skipped = { used, lone, dips: findDips(rows, settings) };
+  noteSkippedRows(timed, skipped, { ...series, table }, remarks);
   const inFileOrder = timed.filter(({ values }) => used.has(values));
   if (bySensor === null && rows.some(({ values }, at) => values !== inFileOrder[at]?.values)) {
     remarks.count("Rows that were sorted by their time", rows.length);
@@ -82,9 +85,42 @@ function readSeries(settings: LogSettings, written: Table, rate: number | null, 
   return { parts, unused };
 }
 
+/** Count a log's rows if their hours are not those that the model has learned. Steps of days or months have no hours. */
+function noteOtherZone({ zone }: Clock, rows: number, { steps, zones }: LogSettings, remarks: Remarks): void {
+  const remark = describeOtherZone(zone === undefined ? UTC : (zone ?? LOCAL), steps === null ? zones : []);
+  if (remark !== null) {
+    remarks.count(remark, rows);
+  }
+}
+
+/** Name the lines of the rows that are dips or not `used`. Rows are known by their values, and `at` is their position. */
+function noteSkippedRows(
+  rows: readonly (Row & { readonly at: number })[],
+  { used, lone, dips }: { used: Set<Row["values"]>; lone: Row["values"][]; dips: Set<Row["values"]> },
+  { name, table }: Series,
+  remarks: Remarks,
+): void {
+  const describe = (at: number) => `line ${table.lines?.[at] ?? at + 1}${name ? ` in ${name}` : ""}`;
+  for (const { at, values } of rows) {
+    if (dips.has(values)) {
+      remarks.locate(DIPS, describe(at));
+    } else if (!used.has(values)) {
+      const remark = lone.includes(values) ? LONE : STRAYS;
+      remarks.count(remark);
+      remarks.locate(remark, describe(at));
+    }
+  }
+}
+
+/** Return the values of the ordered rows at which a running total dips. The cutter skips and counts them. */
+function findDips(rows: readonly Row[], { is_total }: LogSettings): Set<Row["values"]> {
+  const finder = new DipFinder();
+  return new Set(rows.map(({ values }) => values).filter((values) => is_total && finder.isDip(values[0] as number)));
+}
+
 /** Return the rows of a forecast in order. Throws `Failure` if many have the same time and different readings. */
-function orderSeries(rows: Row[], misplaced: Row[], clock: Clock, { rate, channels }: LogSettings): Row[] {
-  const ordered = isDated(clock) ? sortDatedRows([...rows, ...misplaced], 1 / rate) : rows;
+function orderSeries(rows: Row[], misplaced: Row[], hasDates: boolean, { rate, channels }: LogSettings): Row[] {
+  const ordered = hasDates ? sortDatedRows([...rows, ...misplaced], 1 / rate) : rows;
   const known = ordered.filter(({ values }) => !Number.isNaN(values[0]));
   const clashes = known.filter(({ time, values }, at) => {
     const previous = known[at - 1];

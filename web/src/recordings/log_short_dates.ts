@@ -1,7 +1,7 @@
 /** Rewrites periods such as `1949-01` and digits such as `20210101` in ISO 8601, like `edgetrain/inputs/logs/short_dates.py`. */
 
 import { findReadings, isGap } from "../tables/cells";
-import { DAY } from "../tables/dates";
+import { DAY, parseMoment } from "../tables/dates";
 import { stripped } from "../tables/text";
 import type { LogSettings } from "./log_cutter";
 
@@ -29,7 +29,13 @@ export function expandShortDates(cells: readonly string[], { missing, has_short_
   const isEmpty = (cell: string) => isGap(cell, []) || missing.includes(cell);
   const first = cells.find((cell) => !isEmpty(cell)) ?? "";
   const isShort = (has_short_dates || findReadings(first).length === 0) && expandShortDate(first) !== null;
-  return cells.map((cell) => (isShort && !isEmpty(cell) ? (expandShortDate(cell) ?? cell) : cell));
+  return cells.map((cell) => (isShort && !isEmpty(cell) ? expandIfValid(cell) : cell));
+}
+
+/** Return a valid short date in ISO 8601, and any other text as it is, so that a refusal quotes what the file has. */
+function expandIfValid(cell: string): string {
+  const expanded = expandShortDate(cell) ?? cell;
+  return parseMoment(expanded.slice(0, "2024-12-31".length), false) === null ? cell : expanded;
 }
 
 /** Return `1990` for `1990.0`, as pandas writes the whole numbers of a column with gaps, and any other text as it is. */

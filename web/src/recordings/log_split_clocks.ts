@@ -31,6 +31,14 @@ export function listClockColumns(table: Table, settings: LogSettings): string[] 
   return !hasColumn(settings.time_column ?? "") && parts.every(hasColumn) ? parts : [];
 }
 
+/** Return the table in which a clock without a name has its number as its name, if the task calls it so. */
+export function nameClock(table: Table, { time_column: name }: LogSettings): Table {
+  if (name === null || table.names.includes(name)) {
+    return table;
+  }
+  return { ...table, names: table.names.map((own, at) => (own === "" && name === `${at + 1}` ? name : own)) };
+}
+
 /** Return the table with a further column for its clock, if that is in several columns. A missing part leaves it empty. */
 export function joinClock(table: Table, settings: LogSettings): Table {
   const names = listClockColumns(table, settings);

@@ -5,6 +5,7 @@ import { MAX_DELAY } from "./log_ordering";
 
 const MAX_LEAD = 2.5;
 export const STRAYS = "Skipped single rows whose time does not fit the rows around them";
+export const LONE = "First or last rows that give no forecast, because a long gap separates them from the others";
 
 /** Return the rows of a whole log without the strays. Times are in seconds. */
 export function dropStrays<T extends Row>(rows: readonly T[], settings: LogSettings): T[] {
@@ -38,6 +39,18 @@ export function dropStrays<T extends Row>(rows: readonly T[], settings: LogSetti
     }
   }
   return kept;
+}
+
+/** Return the first and the last of the `rows` if they were not `kept`, but are in order. Their times may well be right. */
+export function findLoneRows<T extends Row>(kept: readonly T[], rows: readonly T[]): T[] {
+  if (kept.length === rows.length) {
+    return [];
+  }
+  const [first, second] = rows as readonly [T, T];
+  const last = rows.at(-1) as T;
+  const isFirstLone = first !== kept[0] && first.time < second.time;
+  const isLastLone = last.time > (kept.at(-1) as T).time;
+  return [...(isFirstLone ? [first] : []), ...(isLastLone ? [last] : [])];
 }
 
 /** Return the `rows` that were not `kept`, but fill holes between those. Their dates are right, and only their places wrong. */

@@ -18,7 +18,7 @@ const FRIDAY = 4;
 const MONTH_TOLERANCE = 0.01;
 const EXACT = 1e-9;
 /** So many working days in a row may be holidays. */
-const MAX_HOLIDAYS = 7;
+export const MAX_HOLIDAYS = 7;
 /** The earlier steps that show on which day of its month a row is due. */
 const SHOWN_STEPS = 12;
 

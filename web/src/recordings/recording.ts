@@ -1,6 +1,7 @@
 /** A file or a live sensor, as the windows that a model answers. */
 
 import type { Failure } from "../failures";
+import { listed } from "../tables/text";
 
 /** A window's place, in the recording's own time. */
 export interface Span {
@@ -35,6 +36,7 @@ export interface Part {
 /** Counts the irregularities of a recording. */
 export class Remarks {
   readonly #counts = new Map<string, number>();
+  readonly #places = new Map<string, string[]>();
   readonly #sentences: string[] = [];
 
   /** `times` is false if it has not occurred, and true for once. */
@@ -44,13 +46,23 @@ export class Remarks {
     }
   }
 
+  /** Name a place, such as a line, at which a remark has occurred. */
+  locate(remark: string, place: string): void {
+    const places = this.#places.get(remark) ?? [];
+    places.push(place);
+    this.#places.set(remark, places);
+  }
+
   /** Add a sentence that is complete without a count. */
   state(sentence: string): void {
     this.#sentences.push(sentence);
   }
 
   list(): string[] {
-    const counted = [...this.#counts].map(([remark, count]) => `${remark}: ${count.toLocaleString("en-GB")}`);
+    const counted = [...this.#counts].map(([remark, count]) => {
+      const places = this.#places.get(remark);
+      return `${remark}: ${count.toLocaleString("en-GB")}${places ? ` (${listed(places)})` : ""}`;
+    });
     return [...counted.sort(), ...this.#sentences];
   }
 }

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from edgetrain import keys
+from edgetrain.common.text.figures import counted
 from edgetrain.contracts import TaskSpec
 from edgetrain.inputs.declarations import find_served_settings
 from edgetrain.models.inference.answer_parts import CLASSES, AnswerPart
@@ -76,19 +77,20 @@ def _describe_input(spec: TaskSpec, facts: Facts) -> Iterator[str]:
     elif (windows := facts.get("windows")) is not None:
         yield wording.WINDOWS.format(
             length=windows["length"],
-            seconds=1 / windows["rate"],
+            step=windows["step"],
             channels=_list(windows["channels"]),
             hop=windows["hop"],
         )
         has_months = windows.get("steps") == "months"
-        if has_months:
-            yield wording.MONTHS
+        if windows["series_columns"]:
+            yield wording.SERIES.format(columns=_list(windows["series_columns"]))
         if "working_days" in windows:
             yield wording.WORKING_DAYS.format(days=", ".join(windows["working_days"]))
         if windows["has_calendar"]:
             yield wording.MONTH if has_months else wording.CALENDAR
         if windows["ahead"]:
-            yield wording.FORECAST.format(**windows)
+            yield wording.FORECAST.format(readings=counted(windows["ahead"], "reading"))
+        yield wording.CALENDAR_LOGS if "steps" in windows else wording.EVEN_LOGS
         yield wording.IRREGULAR_LOGS
     else:
         interface = describe_interface(spec)
@@ -144,8 +146,11 @@ def _list_shared_code(facts: Facts) -> Iterator[str]:
         kinds = [kind for kind in programs.BY_KIND if any(column["kind"] == kind for column in facts["columns"])]
         yield from (programs.CELLS, *(programs.BY_KIND[kind] for kind in kinds))
         yield programs.TABLE.format(", ".join(f'"{kind}": encode_{kind}' for kind in kinds))
+    elif (windows := facts.get("windows")) is not None:
+        yield programs.CLOCK if "clock_columns" in windows else programs.WITHOUT_CLOCK
+        yield programs.WINDOWS
     else:
-        yield programs.WINDOWS if "windows" in facts else programs.ARRAYS
+        yield programs.ARRAYS
     yield programs.ANSWER
 
 

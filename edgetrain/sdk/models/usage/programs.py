@@ -160,23 +160,95 @@ def encode(rows):
 rows = usage["example"]  # or csv.DictReader's rows, or frame.to_dict("records")
 """
 
-WINDOWS: Final = (
-    MOMENT
-    + """
-def encode(rows):
-    windows = usage["windows"]
-    samples = [[float(row[name]) for name in windows["channels"]] for row in rows]
-    if windows["has_calendar"]:
-        for sample, row in zip(samples, rows):
-            moment = read_moment(str(row[windows["time_column"]]))
-            hours = 24 * moment.weekday() + moment.hour + moment.minute / 60 + moment.second / 3600
-            sample.append(moment.month - 1 if windows.get("steps") == "months" else hours)
-    starts = range(0, len(samples) - windows["length"] + 1, windows["hop"])
-    return np.array([samples[start : start + windows["length"]] for start in starts], np.float32)
+CLOCK: Final = r"""
+import re
+from datetime import datetime, timedelta
 
-rows = usage["example"] * usage["windows"]["length"]  # or csv.DictReader's rows
+MONTHS = "jan feb mar apr may jun jul aug sep oct nov dec".split()
+
+def read_time(row, windows):  # on the clock that the row shows
+    names = [windows["time_column"]] if windows["time_column"] in row else windows["clock_columns"]
+    cells = [row[name] if name in row or not name.isdigit() else [*row.values()][int(name) - 1] for name in names]
+    parts = [str(cell).strip().lower().removesuffix(".0") for cell in cells]
+    text = " ".join([part.removesuffix(" 00:00:00") for part in parts])
+    if re.fullmatch(r"[\d.]+", text) and text.count(".") < 2 and not windows["has_short_dates"]:
+        unit = next(unit for unit in (1, 1e3, 1e6, 1e9) if float(text) / unit < 2.2e9)
+        return datetime(1970, 1, 1) + timedelta(seconds=float(text) / unit)
+    text = re.sub(r"(?<=:\d\d)([.,]\d+)? ?(z|utc|[-+]\d\d:?\d\d)?$", "", text)
+    in_digits = re.match(r"\d{6}", text)
+    numbers = re.findall(r"^\d{4}|\d\d?" if in_digits else r"\d+", text)
+    month = next((at for at, name in enumerate(MONTHS, 1) if name in text), None)
+    begins_with_year = len(numbers[0]) == 4
+    year = numbers.pop(0 if begins_with_year else min(len(numbers) - 1, 1 if month else 2))
+    year = int(year) if len(year) == 4 else datetime.strptime(year, "%y").year
+    numbers = [int(number) for number in numbers]
+    period = f"{text} {names[-1].lower() if len(names) == 2 else ''}"
+    if month:
+        numbers.insert(0, month)
+    elif len(numbers) == 1 and "q" in period:
+        numbers = [3 * numbers[0] - 2]
+    elif len(numbers) == 1 and "w" in period:
+        return datetime.fromisocalendar(year, numbers[0], 1)
+    elif len(numbers) > 1 and not begins_with_year and (windows["day_first"] or "." in text[:3]):
+        numbers[:2] = numbers[1], numbers[0]
+    month, day, hour, minute, second = numbers[:5] + [1, 1, 0, 0, 0][len(numbers) :]
+    if re.search(r"[ap]m$", text):
+        hour = hour % 12 + 12 * text.endswith("pm")
+    return datetime(year, month, day) + timedelta(hours=hour, minutes=minute, seconds=second)
+
+def count_steps(moment, windows):  # None on a day off
+    if windows["steps"] == "months":
+        return (12 * moment.year + moment.month - 1) // windows["step_size"]
+    weeks, weekday = divmod(moment.toordinal() - 1, 7)
+    if not (days := windows["weekdays"]):
+        return moment.toordinal() // windows["step_size"]
+    return weeks * len(days) + days.index(weekday) if weekday in days else None
+
+def place_rows(rows, windows):  # the row and the season at each step
+    timed = [(read_time(row, windows), row) for row in rows]
+    if timed[0][0] > timed[-1][0]:
+        timed.reverse()
+    placed = {}
+    for number, (moment, row) in enumerate(timed):
+        step = count_steps(moment, windows) if "steps" in windows else number
+        hours = 24 * moment.weekday() + moment.hour + moment.minute / 60 + moment.second / 3600
+        season = moment.month - 1 if windows.get("steps") == "months" else hours
+        if step is not None:
+            placed.setdefault(step, (row, [season] if windows["has_calendar"] else []))
+    return placed
 """
-)
+
+WITHOUT_CLOCK: Final = """
+def place_rows(rows, windows):
+    return {step: (row, []) for step, row in enumerate(rows)}
+"""
+
+WINDOWS: Final = """
+def cut_series(rows, windows):
+    placed = place_rows(rows, windows)
+    steps = np.array(sorted(placed))
+    rows, seasons = zip(*(placed[step] for step in steps))
+    samples = np.hstack([[[float(row[name]) for name in windows["channels"]] for row in rows], seasons])
+    for row, end in zip(rows, steps):
+        wanted = np.arange(end + 1 - windows["length"], end + 1)
+        places = np.searchsorted(steps, wanted, "right") - 1  # an absent step repeats the row before it
+        is_due = places[0] >= 0 and (wanted[0] - steps[0]) % windows["hop"] == 0
+        if is_due and (wanted - steps[places]).max() < windows["max_gap"]:
+            window = samples[np.maximum(places, np.searchsorted(steps, wanted[0]))]
+            window[:, 0] = samples[places, 0]
+            yield row, window
+
+def cut_windows(rows):  # each window after its last row, series by series
+    windows, series = usage["windows"], {}
+    for row in rows:
+        series.setdefault(tuple(str(row.get(name)) for name in windows["series_columns"]), []).append(row)
+    return [pair for own in series.values() for pair in cut_series(own, windows)]
+
+def encode(rows):
+    return np.array([window for _, window in cut_windows(rows)], np.float32)
+
+rows = usage["example"] * (usage["windows"]["length"] // len(usage["example"]))  # or csv.DictReader's rows
+"""
 
 ARRAYS: Final = """
 def encode(rows):

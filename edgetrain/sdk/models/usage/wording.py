@@ -70,20 +70,27 @@ are gaps, too, except among categories that are words. A known category wins ove
 """
 
 WINDOWS: Final = """
-An example is a window of a log: {length} consecutive readings, oldest first, one every {seconds:g} s. A reading has these
+An example is a window of a log: {length} consecutive readings, oldest first, one every {step}. A reading has these
 channels, in the log's own units: {channels}. The first window begins with the first reading, and each further one {hop} later.
 """
 CALENDAR: Final = """
 A further, last channel has the hours since Monday 00:00 on the clock of the reading's time, from 0 to below 168. For a Unix time, that
 clock is UTC.
 """
-MONTHS: Final = "Those seconds are a mean: the readings are whole months of the calendar apart."
+SERIES: Final = """
+A long table has one series for each value of {columns}, and no window spans two. The answers come series by series, and
+`cut_windows` in the code returns each window's last row with it.
+"""
 MONTH: Final = "A further, last channel has the month of the reading's time, from 0 for January to 11."
 WORKING_DAYS: Final = "Only these days have readings: {days}. A holiday repeats the row before it."
-FORECAST: Final = "The answer is a forecast of the first channel, {ahead} readings after the window's last one."
+FORECAST: Final = "The answer is a forecast of the first channel, {readings} after the window's last one."
+EVEN_LOGS: Final = "The code takes a series' rows in order, at this rate and without gaps."
+CALENDAR_LOGS: Final = (
+    "The code reads the dates as the training logs have them, and fills a step without a row as `predict` does."
+)
 IRREGULAR_LOGS: Final = """
-The code takes the rows of one series, in order, at this rate and without gaps. `predict` and `edgetrain.encode` also divide, sort,
-resample and fill other logs, and begin anew after a long gap. Without them, do that first.
+`predict` and `edgetrain.encode` also sort and resample other logs, fill empty cells, and skip wrong times and the dips of a running
+total. Without them, do that first.
 """
 
 #: A kind of input -> what an example is.

@@ -13,6 +13,7 @@ from edgetrain.datasets.logs.propose import propose_task
 from edgetrain.datasets.one_client import make_reader_task
 from edgetrain.errors import UsageError
 from edgetrain.inputs.declarations import find_settings
+from edgetrain.inputs.logs.dips import DIPS
 from tests.helpers.meters import describe_forecaster
 
 
@@ -123,7 +124,7 @@ def test_two_meters_of_one_client_stay_apart_and_both_test(generate):
     logs = {"home/a": make_log(18), "home/b": make_log(18).assign(kwh=range(100, 118))}
     source = generate(logs, ahead="1h", window="8h", sensors="none")[1]()
     assert list_ends([*source][1]) == [15, 16, 115, 116]
-    assert source.notes[-1] == "Clients whose logs cover the same period, and count as a series each: home"
+    assert source.notes[-2] == "Clients whose logs cover the same period, and count as a series each: home"
 
 
 @pytest.mark.parametrize(
@@ -177,11 +178,49 @@ def test_a_horizon_that_is_not_whole_steps_of_the_calendar_is_refused(generate, 
 
 def test_a_running_total_is_tested_on_its_resets_and_does_not_learn_from_them(generate):
     log = make_log(400).assign(kwh=np.r_[1000:1200, 0:180, 0:20])
-    task, open_logs = generate({"one": log}, ahead="1h")
+    task, open_logs = generate({"one": log}, ahead="2h")
     assert find_settings(task).is_total
     train, test = open_logs()
-    assert (train.y[:, 0] == train.x[:][:, -1, 0] + 1).all()
+    assert (train.y[:, 0] == train.x[:][:, -1, 0] + 2).all()
     assert (test.y[:, 0] < test.x[:][:, -1, 0]).sum() == 1
+
+
+def test_a_meters_glitches_are_neither_examples_nor_labels_and_are_named(generate):
+    log = make_log(400).assign(kwh=np.arange(9000, 9400))
+    log.loc[[50, 150, 200, 250, 380], "kwh"] = 0
+    task, open_logs = generate({"one": log}, ahead="2h")
+    assert find_settings(task).is_total
+    source = open_logs()
+    for part in source:
+        assert (part.y[:, 0] == part.x[:][:, -1, 0] + 2).all()
+        assert part.x[:][..., 0].min() >= 9000
+    assert f"{DIPS}: 5 (one.csv, line 52, line 152, line 202, line 252, line 382)" in source.notes
+
+
+@pytest.mark.parametrize(
+    ("step", "zone", "form"),
+    [("MS", None, "%Y-%m"), ("B", None, "%Y-%m-%d"), ("h", "Asia/Tokyo", "%Y-%m-%d %H:%M:%S+09:00")],
+)
+def test_a_note_gives_the_dates_of_the_test_set(generate, step, zone, form):
+    log = make_log(step=step)
+    log["time"] = log.time.dt.tz_localize(zone)
+    source = generate({"one": log}, ahead="1row")[1]()
+    ends = log.time[list_ends([*source][1])].dt.strftime(form).tolist()
+    assert source.notes == [f"The test set has the windows that end from {ends[0]} to {ends[-1]}"]
+
+
+def test_daily_logs_record_their_zones_only_if_their_rows_are_at_midnight(generate):
+    days = pd.bdate_range("2024-03-01", periods=111, tz="Europe/Madrid")
+    for hours, zones in ((0, ("+01:00", "+02:00")), (17, ())):
+        log = make_log().assign(time=days + pd.Timedelta(hours=hours))
+        assert find_settings(generate({"one": log}, ahead="1row")[0]).zones == zones
+
+
+@pytest.mark.parametrize("given", [{}, {"time_column": "1"}])
+def test_a_clock_without_a_name_is_called_by_its_number(generate, given):
+    task, open_logs = generate({"one": make_log()[::-1].rename(columns={"time": ""})}, ahead="1h", **given)
+    assert (find_settings(task).time_column, find_settings(task).channels) == ("1", ("kwh",))
+    assert list_ends([*open_logs()][1])[-1] == 109
 
 
 def test_days_without_sales_get_a_note_until_they_have_rows_with_zero(generate):

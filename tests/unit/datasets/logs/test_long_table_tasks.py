@@ -9,6 +9,10 @@ from edgetrain.datasets.from_options import open_named_data
 from edgetrain.datasets.kinds import TaskRequest
 from edgetrain.datasets.logs.propose import propose_task
 from edgetrain.datasets.one_client import make_reader_task
+from edgetrain.inputs.tables.inputs import not_measured
+from edgetrain.inputs.tables.reading import Reading, read_table
+from edgetrain.sdk.arguments.given import Given
+from edgetrain.sdk.arguments.tables import convert_series
 from tests.helpers.meters import describe_forecaster
 
 TIMES = pd.date_range("2024-03-01", periods=120, freq="h")
@@ -62,6 +66,54 @@ def test_sensors_with_times_of_their_own_keep_their_rate(generate):
     )
     settings = generate(frame, ahead="1h", label_column="state")[0]
     assert (settings.series_columns, settings.rate, settings.zones) == (("entity_id",), 1 / 600, ("+00:00",))
+
+
+def test_a_history_of_changes_with_unavailable_states_needs_no_options(generate):
+    rng = np.random.default_rng(0)
+    times = pd.Timestamp("2024-03-01", tz="UTC") + pd.to_timedelta(rng.exponential(40, 400).cumsum(), "min").round("s")
+    states = np.sin(range(400)).round(1).astype(object)
+    states[[0, 70, 71]] = "unavailable", "unavailable", "unknown"
+    settings, read = generate(
+        pd.DataFrame({"entity_id": "sensor.hall", "state": states, "last_changed": times}), ahead="1h"
+    )
+    assert (settings.channels, settings.missing) == (("state",), ("unavailable", "unknown"))
+    assert settings.ahead / settings.rate == pytest.approx(3600)
+    assert len(read()) == 2
+
+
+def test_a_note_names_a_long_table_once_and_its_first_series(generate, tmp_path):
+    index = pd.MultiIndex.from_product([range(101, 131), TIMES], names=["store", "time"])
+    frame = index.to_frame(index=False).assign(sold=np.sin(range(len(index))))
+    settings = generate(frame[frame.time != TIMES[60]], ahead="1h")[0]
+    source = open_named_data(DataOptions(csv=tmp_path / "sales.csv", ahead="1h")).source(
+        make_reader_task(describe_forecaster(settings))
+    )
+    assert len([*source]) == 2
+    assert source.notes[0].endswith("(sales.csv, 101, 102, 103, 104, 105, 106, 107, 108, 109, 110, ...)")
+
+
+@pytest.mark.parametrize("names", [["store", "item", "time"], ["store", "item", None]])
+def test_the_levels_of_a_multiindex_are_columns(names, tmp_path):
+    frame = make_sales().set_index(["store", "item", "time"]).rename_axis(names)
+    options = DataOptions(ahead="1h")
+    folder = open_named_data(options, frames={"data": frame})
+    request = TaskRequest(file=tmp_path / "sales.py", folder=folder, options=options, say=print)
+    exec(propose_task(request).source, found := {})  # noqa: S102
+    assert (found["input_kind"].time_column, found["input_kind"].series_columns) == ("time", ("store", "item"))
+
+
+@pytest.mark.parametrize(("name", "label", "column"), [("milk", None, "milk"), (None, None, "value"), ("a", "b", "b")])
+def test_a_series_of_pandas_is_a_forecasts_table(name, label, column, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    series = pd.Series(1.0, TIMES, name=name)
+    frame = convert_series(Given(task="milk", data=series, options=DataOptions(ahead="1h", label_column=label))).data
+    assert frame.equals(series.to_frame(column))
+
+
+def test_a_long_id_is_quoted_with_all_its_digits(tmp_path):
+    text = "meter,kwh\n" + "".join(f"87168712006140245{row % 2},{row}\n" for row in range(8))
+    table = read_table(tmp_path / "meters.csv", Reading(), text.encode())
+    assert not_measured(table, 0).endswith("such as 871687120061402450")
 
 
 @pytest.mark.parametrize("length", [{"ahead": "1d"}, {"window": "8rows", "clients": 2}], ids=["forecast", "windows"])

@@ -10,9 +10,12 @@ import pytest
 from edgetrain.common.text.durations import DAY, MONTH
 from edgetrain.datasets.logs.forecasts import Series, cut_examples
 from edgetrain.datasets.logs.series_survey import is_running_total, recognise_calendar
+from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs import Windows
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.logs.encode import encode_file
+from edgetrain.inputs.logs.forecast_cutter import ABSENT_DAYS, HELD
+from edgetrain.inputs.logs.forecast_dates import DAYS_OFF
 from edgetrain.inputs.logs.reader import LogReader
 from edgetrain.inputs.logs.rows import RowParser
 from edgetrain.inputs.logs.steps import WEEKDAYS, Calendar
@@ -98,9 +101,8 @@ def test_times_labels_and_seasons_are_those_of_pandas(seed, tmp_path):
 
 def test_the_next_trading_day_follows_weekends_and_holidays(tmp_path):
     settings = make_settings(TRADING_DAYS)
-    _, (_, _, ats), notes = encode(settings, write_log(TRADING_DAYS))
+    _, (_, _, ats), _ = encode(settings, write_log(TRADING_DAYS))
     assert ats == write_iso([*TRADING_DAYS[LENGTH:], pd.Timestamp("2024-04-29")])
-    assert "add a row with 0" in notes[0]
     expected = [(row, row + 1) for row in range(LENGTH - 1, len(TRADING_DAYS) - 1)]
     assert list_labels(settings, write_log(TRADING_DAYS), tmp_path) == expected
 
@@ -120,7 +122,53 @@ def test_a_row_on_a_day_off_is_skipped_with_a_note():
     times = TRADING_DAYS.union(pd.to_datetime(["2024-04-13"]))
     _, (_, ends, _), notes = encode(make_settings(TRADING_DAYS), write_log(times))
     assert ends == write_iso(TRADING_DAYS[LENGTH - 1 :])
-    assert "Skipped rows on a weekday that is not among the task's working_days: 1" in notes
+    assert f"{DAYS_OFF}: 1" in notes
+
+
+@pytest.mark.parametrize(
+    ("readings", "days", "expected"),
+    [
+        (4000.25 + np.arange(38), TRADING_DAYS, []),
+        (4000 + np.arange(38), TRADING_DAYS, []),
+        (np.arange(38) % 5 + 1, TRADING_DAYS, [ABSENT_DAYS]),
+        (np.arange(38) / 4, pd.date_range("2024-03-04", periods=39).delete(20), [HELD]),
+    ],
+    ids=["prices", "whole prices", "counts", "temperatures"],
+)
+def test_only_counts_get_the_advice_to_add_zeros(readings, days, expected):
+    log = pd.DataFrame({"time": days, "row": readings}).to_csv(index=False).encode()
+    assert [note.rpartition(":")[0] for note in encode(make_settings(days), log)[2]] == expected
+
+
+@pytest.mark.parametrize("zone", ["UTC", "America/New_York", "Asia/Tokyo", "Unix"])
+def test_days_that_were_converted_to_another_zone_stay_the_same_days(zone):
+    days = pd.bdate_range("2024-03-04", periods=40, tz="Europe/Madrid")
+    settings = make_settings(days).model_copy(update={"zones": ("+01:00", "+02:00")})
+    expected, (_, _, expected_ats), _ = encode(settings, write_log(days))
+    converted = days.as_unit("s").astype("int64") if zone == "Unix" else days.tz_convert(zone)
+    x, (_, _, ats), notes = encode(settings, write_log(converted))
+    assert x.tolist() == expected.tolist()
+    assert ats == (tuple(pd.Timestamp(at).timestamp() for at in expected_ats) if zone == "Unix" else expected_ats)
+    assert not notes
+
+
+def test_the_midnights_of_another_place_are_its_own_days():
+    days = pd.bdate_range("2024-03-04", periods=40, tz="Asia/Tokyo")
+    settings = make_settings(days).model_copy(update={"zones": ("+01:00", "+02:00")})
+    _, (_, ends, _), notes = encode(settings, write_log(days))
+    assert ends == write_iso(days[LENGTH - 1 :])
+    assert not notes
+
+
+def test_an_impossible_month_is_quoted_as_the_file_has_it():
+    months = pd.date_range("1969-01-01", periods=30, freq="MS")
+    log = write_log(months.strftime("%Y-%m")).replace(b"1970-06", b"1970-13")
+    with pytest.raises(DataFileInvalid, match="line 19: time is '1970-13':"):
+        encode(make_settings(months), log)
+
+
+def test_weeks_are_described_as_weeks():
+    assert [Calendar(1 / (7 * DAY), "days").describe(steps) for steps in (1, 312)] == ["1 week", "312 weeks"]
 
 
 @pytest.mark.parametrize("frequency", ["B", "ME", "BMS", "QS"])

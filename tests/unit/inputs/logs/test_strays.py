@@ -1,4 +1,4 @@
-"""One wrong time stamp costs one row: the windows are those of the same log without that row."""
+"""One wrong time stamp, or one dip of a running total, costs one row: the windows are those of the same log without that row."""
 
 import io
 
@@ -8,13 +8,15 @@ import pytest
 
 from edgetrain.inputs import Windows
 from edgetrain.inputs.examples import InputOrigin
+from edgetrain.inputs.logs.dips import DIPS
 from edgetrain.inputs.logs.encode import encode_file
 from edgetrain.inputs.logs.follow import LogStream
 from edgetrain.inputs.logs.ordering import RESTARTS
-from edgetrain.inputs.logs.strays import STRAYS
+from edgetrain.inputs.logs.strays import LONE, STRAYS
 from edgetrain.inputs.tables.reading import Reading, read_table
 
 FORECAST = Windows(channels=("kwh",), rate=1 / 3600, length=60, hop=1, max_gap=30, ahead=1, has_calendar=True)
+TOTAL = FORECAST.model_copy(update={"version": 2, "is_total": True})
 WINDOWS = Windows(channels=("kwh",), rate=1 / 3600, length=16, hop=4)
 DAY = pd.Timedelta(days=1)
 WRONG = {
@@ -69,7 +71,7 @@ def test_a_wrong_time_costs_only_its_row(settings, wrong, row, tmp_path):
 def test_rows_that_arrive_one_by_one_lose_no_more(wrong, tmp_path):
     log = make_log(90, wrong)
     expected, notes = read_whole(log, FORECAST)
-    assert f"{STRAYS}: 1" in notes
+    assert f"{STRAYS}: 1 (line 92)" in notes
     found, remarks = follow(log, FORECAST, 1, tmp_path)
     if wrong == "a day later":  # it was answered before the next row came
         del found[90 - FORECAST.length + 1]
@@ -94,6 +96,37 @@ def test_a_real_jump_of_the_clock_is_followed(settings, days, tmp_path):
     found, remarks = follow(log, settings, 1, tmp_path)
     assert found == read_whole(log[:80], settings)[0] + read_whole(log[80:], settings)[0]
     assert STRAYS not in remarks
+
+
+@pytest.mark.parametrize(("row", "wrong"), [(0, "1970"), (ROWS - 1, "2099")])
+def test_a_row_in_order_beside_a_long_gap_is_named_and_not_called_wrong(row, wrong, tmp_path):
+    log = make_log(row, wrong).assign(site="Oslo")
+    settings = FORECAST.model_copy(update={"series_columns": ("site",)})
+    assert read_whole(log, settings)[1] == f"{LONE}: 1 (line {row + 2} in Oslo)"
+    remarks = follow(log, settings, 8, tmp_path)[1]
+    assert LONE in remarks
+    assert STRAYS not in remarks
+
+
+@pytest.mark.parametrize("low", [0, 80])
+@pytest.mark.parametrize("rows", [[90], [90, 91, 92], [ROWS - 1]])
+def test_a_dip_of_a_running_total_costs_only_its_rows(rows, low, tmp_path):
+    log = make_log()
+    log.loc[rows, "kwh"] = low
+    found, notes = read_whole(log, TOTAL)
+    assert found == read_whole(log.drop(rows), TOTAL)[0]
+    assert f"{DIPS}: {len(rows)} (line {rows[0] + 2}" in notes
+    streamed, remarks = follow(log, TOTAL, 1, tmp_path)
+    assert streamed == found
+    assert remarks.count(DIPS) == len(rows)
+
+
+@pytest.mark.parametrize(("after", "lost"), [(np.arange(70), 1), (np.zeros(70), 3)], ids=["rises", "stays"])
+def test_a_reset_total_is_followed_from_its_new_level(after, lost):
+    log = make_log()
+    log.loc[90:, "kwh"] = after
+    lasts = [x[-1][0] for _, x in read_whole(log, TOTAL)[0]]
+    assert lasts == log.kwh.drop(range(90, 90 + lost))[TOTAL.length - 1 :].tolist()
 
 
 def test_a_file_keeps_a_row_that_is_only_out_of_place():

@@ -1,0 +1,44 @@
+"""Find the readings at which a running total dips, as when a meter writes a zero (ADR 81).
+
+When a total falls, only later readings show whether it was reset. So the fall is skipped until they do: the total rises
+from its new level, or stays there. No later row has a part in that, so files and streams skip the same readings.
+"""
+
+import math
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+
+#: After so many low readings in a row, the total counts as reset, even if it has not risen again.
+MAX_DIP_READINGS: Final = 3
+
+DIPS: Final = (
+    "Skipped rows in which the running total falls, which give no forecast (a glitch, or the start of a reset)"
+)
+
+
+class DipFinder:
+    """Follows the readings of one running total. A reading is low if it is below this `share` of the last good one."""
+
+    def __init__(self, share: float = 1) -> None:
+        self._share = share
+        self._level = -math.inf
+        #: The low readings since the last good one.
+        self._low: list[float] = []
+
+    def mark(self, readings: Array) -> Array:
+        """Add readings, with NaN for missing ones, and return which of them are skipped."""
+        is_dip = np.zeros(len(readings), np.bool_)
+        for row, reading in enumerate(readings.tolist()):
+            if math.isnan(reading):
+                continue
+            is_reset = bool(self._low) and (reading > self._low[-1] or len(self._low) == MAX_DIP_READINGS)
+            if reading < self._share * self._level and not is_reset:
+                self._low.append(reading)
+                is_dip[row] = True
+            else:
+                self._level = reading
+                self._low = []
+        return is_dip
