@@ -13,9 +13,12 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final
 
+import numpy as np
+import pandas as pd
 from PIL import Image
-from playwright.sync_api import Page
+from playwright.sync_api import Locator, Page
 
+import edgetrain
 from edgetrain.cli import console
 from edgetrain.cli.browser import PROGRAMS, browser, find_browser
 from edgetrain.cli.demos.browsers import DRAWN, PERSON, STACKS
@@ -49,6 +52,11 @@ RUNS: Final[dict[str, dict[str, Any]]] = {
     "adaptive": {"strategy": {"name": "fedadam"}},
     "baseline": {},
 }
+#: The task whose page the README shows, and the rounds of each of its versions.
+PUMPS: Final = "pumps"
+PUMP_ROUNDS: Final = (1, 2, 4, 8)
+PUMP_DEVICES: Final = 5
+PUMP_READINGS: Final = 500
 
 
 def save_image(name: str, screenshot: bytes) -> None:
@@ -63,8 +71,12 @@ def save_image(name: str, screenshot: bytes) -> None:
 
 def capture_down_to(page: Page, heading: str) -> bytes:
     """Return a screenshot from the page's top to the end of the section with this heading."""
-    section = page.get_by_role("heading", name=heading).locator("..")
-    height = section.evaluate("section => section.getBoundingClientRect().bottom + scrollY + 12")
+    return capture_down_to_part(page, page.get_by_role("heading", name=heading).locator(".."))
+
+
+def capture_down_to_part(page: Page, part: Locator) -> bytes:
+    """Return a screenshot from the page's top to the end of one of its parts."""
+    height = part.evaluate("part => part.getBoundingClientRect().bottom + scrollY + 12")
     return page.screenshot(full_page=True, clip={"x": 0, "y": 0, "width": DESKTOP["width"], "height": height})
 
 
@@ -120,6 +132,51 @@ def capture_handwriting(page: Page, federation: Federation) -> None:
     save_image("learn.png", page.screenshot(full_page=True))
 
 
+def run_command(*words: str | Path) -> None:
+    """Run `edgetrain` with these arguments."""
+    subprocess.run([sys.executable, "-m", "edgetrain", *map(str, words)], check=True)
+
+
+def write_readings(folder: Path, seed: int) -> Path:
+    """Write made-up readings of a pump to a new folder, and return the file."""
+    random = np.random.default_rng(seed)
+    heat, vibration = random.normal(size=(2, PUMP_READINGS))
+    is_worn = heat * vibration + 0.5 * heat + random.normal(0, 0.1, PUMP_READINGS) > 0.1
+    table = {"heat": 65 + 8 * heat, "vibration": 2.5 + 0.5 * vibration, "state": np.where(is_worn, "worn", "ok")}
+    folder.mkdir(parents=True)
+    pd.DataFrame(table).round(2).to_csv(folder / "readings.csv", index=False)
+    return folder / "readings.csv"
+
+
+def capture_task(app: SeePage, data_dir: Path, folder: Path) -> None:
+    """Train versions of a task on devices, roll the last one out to some of them, and save the task's page."""
+    deployment = edgetrain.connect(data_dir=data_dir, progress=False)
+    file = folder / f"{PUMPS}.py"
+    run_command("tasks", "new", PUMPS, "--sample", write_readings(folder / "sample", 0), "--out", file)
+    deployment.build(file, folder / "built")
+    enrolment = deployment.devices.enrol(PUMPS, count=PUMP_DEVICES)
+    with ExitStack() as running:
+        devices = []
+        for number in range(1, PUMP_DEVICES + 1):
+            own = folder / f"device-{number}"
+            run_command("device", "enrol", "--api", str(enrolment.api), "--code", enrolment.code, "--folder", own)
+            readings = write_readings(folder / f"readings-{number}", number).parent
+            devices.append(running.enter_context(edgetrain.Device(PUMPS, own, train=readings, every=1)))
+        for rounds in PUMP_ROUNDS:
+            deployment.federate(PUMPS, rounds=rounds, devices=PUMP_DEVICES).wait()
+        last = len(PUMP_ROUNDS)
+        deployment.models.promote(PUMPS, last)
+        for version, percent in ((last - 1, 100), (last, 50)):
+            deployment.models.rollout(PUMPS, version, percent=percent)
+            for device in devices:
+                device.update()
+        app.page.goto(f"{app.url}#tasks/{PUMPS}")
+        fleet = app.page.get_by_role("list", name="Devices by version and health")
+        fleet.filter(has_text=f"Version {last}", has_not_text="waiting").wait_for()
+        charts = app.page.locator(".task-charts")
+        save_image("task.png", capture_down_to_part(app.page, charts))
+
+
 def main() -> None:
     """Take all screenshots."""
     program = find_browser()
@@ -139,6 +196,7 @@ def main() -> None:
         train_runs(federation)
         capture_handwriting(app.page, federation)
         capture_runs(app)
+        capture_task(app, cloud.data_dir, Path(running.enter_context(TemporaryDirectory())))
         capture_report(app.page)
 
 

@@ -26,6 +26,7 @@ const ROLLOUT: Rollout = {
 };
 const MODEL: Model = {
   summaries: [],
+  rolled_back: null,
   task: "objects",
   versions: 3,
   newest: 3,

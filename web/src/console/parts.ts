@@ -123,7 +123,11 @@ export function nameField(required: boolean): HTMLInputElement {
 
 /** Show a command, with a button that copies it. */
 export function command(text: string): HTMLElement {
-  const shown = make("pre", {}, text);
+  const shown = make(
+    "pre",
+    {},
+    ...text.split(/(--[a-z-]+)/).map((part, at) => (at % 2 === 0 ? part : make("span", {}, part))),
+  );
   const copy = make("button", { type: "button" }, "Copy");
   copy.addEventListener("click", () => {
     getSelection()?.selectAllChildren(shown);

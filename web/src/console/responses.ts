@@ -354,6 +354,7 @@ export const ModelEntry = record({
   is_detector: flag,
   endpoint: optional(ServedVersion),
   rollout: optional(RolloutDocument),
+  rolled_back: optional(number),
   summaries: orElse(listOf(VersionSummary), []),
 });
 export type ModelEntry = Read<typeof ModelEntry>;

@@ -53,6 +53,7 @@ def list_models(
             is_detector=is_detector(manifests[0]),
             endpoint=ServedVersion(version=live, is_changing=False, is_deployed=has_endpoints),
             rollout=None if rollout is None else RolloutDocument.of(rollout),
+            rolled_back=None if rollout is None else rollout.rolled_back,
             summaries=tuple(map(summarise_version, manifests)),
         )
 

@@ -40,6 +40,9 @@ class ModelEntry(Contract):
     is_detector: bool = Field(description="True if the newest version finds objects in images.")
     endpoint: ServedVersion | None
     rollout: RolloutDocument | None
+    rolled_back: int | None = optional(
+        "If the last roll-out was a rollback: the version that it took from the devices."
+    )
     summaries: tuple[VersionSummary, ...] = Field(default=(), description="Of the newest version and the live one.")
 
 

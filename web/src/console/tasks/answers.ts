@@ -5,7 +5,7 @@ import { make } from "../../page/elements";
 import { counted } from "../../page/words";
 import type { Rights } from "../../signin/rights";
 import { linkToVersion } from "../models/words";
-import { ago, moment, plain } from "../numbers";
+import { ago, moment } from "../numbers";
 import { figures, link, type Tile } from "../parts";
 import { nameRun } from "../runs/names";
 import { describeStatus } from "../runs/words";
@@ -32,15 +32,18 @@ function describeLive(state: TaskState): Tile {
     return [
       "Live",
       "No version",
-      newest ? `Version ${newest.version}: ${describeResult(newest.result)}.` : "None is published yet.",
+      newest ? `Version ${newest.version}: ${describeResult(newest.result)}.` : "The first run publishes one.",
     ];
   }
   const name = link(linkToVersion(state.task, live.version), `Version ${live.version}`);
+  const isServed = state.model?.endpoint?.is_deployed === true;
+  const age = newest && newest !== live ? `Version ${newest.version} is newer.` : `Published ${ago(live.created_at)}.`;
   const note = make(
     "span",
     {},
-    make("strong", {}, `${describeResult(live.result)}. `),
-    newest && newest !== live ? `Version ${newest.version} is newer.` : `Published ${ago(live.created_at)}.`,
+    make("strong", {}, describeResult(live.result)),
+    " ",
+    isServed ? age : "No endpoint is deployed.",
   );
   return ["Live", name, note];
 }
@@ -57,8 +60,15 @@ function describeData({ task, plan, devices }: TaskState, rights: Rights, isComp
   const clients = describeClients(plan) || "None yet";
   const examples = devices.flatMap(({ training }) => training.filter((one) => one.task === task));
   const total = examples.reduce((sum, one) => sum + one.examples, 0);
-  const held = total > 0 && examples.length === plan.devices ? ` The devices have ${plain(total)} examples.` : "";
-  return [title, rights.operates ? link(linkToTask(task, "clients"), clients) : clients, describePlaces(plan) + held];
+  const held =
+    total > 0 && examples.length === plan.devices && plan.clients + plan.sites.length === 0
+      ? counted(total, "example")
+      : null;
+  return [
+    title,
+    rights.operates ? link(linkToTask(task, "clients"), clients) : clients,
+    make("span", {}, held && make("strong", {}, held), held && " ", describePlaces(plan)),
+  ];
 }
 
 function describeWork(state: TaskState, isComplete: boolean): Tile {
@@ -79,7 +89,7 @@ function describeWork(state: TaskState, isComplete: boolean): Tile {
     : schedule?.next_at && ` Next: ${moment(schedule.next_at)}.`;
   const before = last
     ? [link(linkTo("runs", last.run_id), nameRun(last)), `: ${describeStatus(last)[0]}.`]
-    : ["There was no run yet."];
+    : ["Runs appear here as they start."];
   return [title, "No run", make("span", {}, ...before, next || null)];
 }
 

@@ -1,11 +1,12 @@
 /** A task's two charts: the quality of its versions, and its devices by version and health. */
 
 import { linkToTask } from "../../links";
-import { make } from "../../page/elements";
+import { type Child, make } from "../../page/elements";
 import { counted } from "../../page/words";
 import { type VersionPoint, versionsChart } from "../chart";
 import type { Device } from "../fleet/fleet";
 import type { Version } from "../models/models";
+import { rolloutWords } from "../models/words";
 import { measured, plain } from "../numbers";
 import { card, hint, link } from "../parts";
 import type { ShownMetric } from "../responses";
@@ -49,14 +50,12 @@ export function drawQuality({ task, model }: TaskState, versions: readonly Versi
     ({ version, value }) =>
       `Version ${version}${version === live ? ", live" : ""}: ${measured(value, metric.is_share)}.`,
   );
-  return card(
+  return drawCard(
     title,
+    link(linkToTask(task, "versions"), "All versions"),
     versionsChart(name, metric.is_share, points, live),
     make("p", { className: "spoken" }, spoken.join(" ")),
-    hint(
-      "Each version has the result of its own test, whose examples may differ. ",
-      link(linkToTask(task, "versions"), "All versions"),
-    ),
+    points.length > 1 && hint("Versions may have been tested on different examples."),
   );
 }
 
@@ -117,11 +116,23 @@ export function drawFleet({ task, devices, model }: TaskState, isSample: boolean
       ),
     );
   };
-  const sample = isSample && `This is a random sample of ${counted(devices.length, "device")}. `;
-  return card(
+  const rollout = model?.rollout ?? null;
+  const offer = rollout?.state === "ROLLING" ? `Version ${rollout.version} is ${rolloutWords(rollout)}.` : null;
+  return drawCard(
     title,
+    link(linkToTask(task, "clients"), "All devices"),
     make("ul", { className: "fleet", ariaLabel: title }, ...rows.map(drawRow)),
-    hint(sample, link(linkToTask(task, "clients"), "All devices")),
+    hint(isSample && `This is a random sample of ${counted(devices.length, "device")}. `, offer),
+  );
+}
+
+/** Create a card with a link next to its title. */
+function drawCard(title: string, more: HTMLElement, ...children: readonly Child[]): HTMLElement {
+  return make(
+    "section",
+    { className: "card" },
+    make("div", { className: "card-head" }, make("h2", {}, title), more),
+    ...children,
   );
 }
 

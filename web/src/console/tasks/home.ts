@@ -6,7 +6,7 @@ import { type Child, make, setText } from "../../page/elements";
 import { counted } from "../../page/words";
 import { tell } from "../dialog";
 import { ago } from "../numbers";
-import { badge, card, code, command, field, hint, link, type Tone, toolbar, twoLines } from "../parts";
+import { badge, card, command, field, hint, link, type Tone, toolbar, twoLines } from "../parts";
 import { nameRun } from "../runs/names";
 import { describeStatus } from "../runs/words";
 import type { Screen } from "../screen";
@@ -19,11 +19,14 @@ import { describeClients, describeResult, findTitle } from "./words";
 /** A longer list has a field that filters it. */
 const MAX_UNFILTERED = 8;
 
-/** The states of a task, in the order of the list. */
+/** The task with which a deployment comes, in addition to its detectors. */
+const DIGITS = "digits";
+
+/** The states of a task. */
 const TONES = {
   "needs attention": "bad",
   running: "busy",
-  "new version": "odd",
+  "not promoted": "odd",
   "ready to train": "plain",
   live: "good",
   "no clients": "plain",
@@ -40,7 +43,7 @@ export async function showHome(screen: Screen): Promise<void> {
   const first = card("Make your first task", ...explainNewTask());
   const table = new Table<Row>("Tasks", COLUMNS, ({ task }) => task);
   const filter = make("input", { type: "search", autocapitalize: "off", spellcheck: false });
-  const search = make("div", { className: "search", role: "search" }, field("Name or state", filter));
+  const search = make("div", { className: "search", role: "search" }, field("Find by name or state", filter));
   const count = make("p", { id: "tasks-count", className: "hint", role: "status" });
   const list = make("section", { className: "card tasks", ariaLabel: "All tasks" }, search, table.element, count);
   const add = screen.button("New task", () => tell("Make a task", explainNewTask(), [], screen.signal));
@@ -59,12 +62,14 @@ export async function showHome(screen: Screen): Promise<void> {
   await updates.follow(async () => {
     const { tasks, gaps, hasMoreDevices } = await fetchStates(screen.api, screen.rights, null);
     rows = sortTasks(tasks);
-    const isEmpty = gaps.length === 0 && tasks.every((one) => isPretrainedTask(one.task) && one.runs.length === 0);
+    const isEmpty = gaps.length === 0 && tasks.every((one) => isIncluded(one.task) && one.runs.length === 0);
     first.hidden = !isEmpty || !screen.rights.runs;
     add.hidden = isEmpty || !screen.rights.runs;
     list.hidden = rows.length === 0 && !first.hidden;
     search.hidden = rows.length <= MAX_UNFILTERED;
-    const unlisted = hasMoreDevices ? ["Only the first devices were checked here. Each task's page has its own."] : [];
+    const unlisted = hasMoreDevices
+      ? ["Only the first devices were checked here. Each task's page checks its own devices."]
+      : [];
     notes.show(make("div", {}, ...[...gaps, ...unlisted].map((gap) => hint(gap))));
     problems.show(drawProblems(tasks.flatMap(listProblems)));
     showRows();
@@ -76,16 +81,19 @@ export async function showHome(screen: Screen): Promise<void> {
 
 function explainNewTask(): readonly Child[] {
   return [
-    make("p", {}, "A task is a Python file that describes your data and a model. This writes one from a small sample:"),
-    command("edgetrain tasks new pumps --sample sample.csv"),
+    make(
+      "p",
+      {},
+      "Tasks are Python files. This writes one from a small sample of your data, such as the included readings of pumps:",
+    ),
+    command("edgetrain tasks new pumps --sample examples/pumps/sample.csv"),
     make("p", {}, "Then build it, and it appears in this list. You can add devices and train it on its page."),
     command("edgetrain tasks build pumps.py"),
-    hint("No data at hand? ", code("edgetrain data import --task digits --clients 20"), " imports handwritten digits."),
   ];
 }
 
 /** Return a task's state in a word or two. */
-export function describeCondition(state: TaskState): Condition {
+function describeCondition(state: TaskState): Condition {
   const { model, plan } = state;
   if (listProblems(state).length > 0) {
     return "needs attention";
@@ -94,7 +102,7 @@ export function describeCondition(state: TaskState): Condition {
     return "running";
   }
   if (model !== null) {
-    return model.newest === model.endpoint?.version ? "live" : "new version";
+    return findLive(state) === undefined ? "not promoted" : "live";
   }
   if (plan === null) {
     return "no model";
@@ -102,16 +110,19 @@ export function describeCondition(state: TaskState): Condition {
   return hasClients(plan) ? "ready to train" : "no clients";
 }
 
-/** Sort tasks by their state, and then by name. The included detectors follow the user's own tasks of the same state. */
+function isIncluded(task: string): boolean {
+  return isPretrainedTask(task) || task === DIGITS;
+}
+
+/** Sort tasks by name, within four groups: those that need attention, running ones, the user's others, and included ones. */
 function sortTasks(tasks: readonly TaskState[]): Row[] {
-  const order = Object.keys(TONES);
+  const findGroup = ({ task, condition }: Row) =>
+    [condition === "needs attention", condition === "running", !isIncluded(task), true].indexOf(true);
   return tasks
     .map((state) => ({ ...state, condition: describeCondition(state) }))
     .sort(
       (one, other) =>
-        order.indexOf(one.condition) - order.indexOf(other.condition) ||
-        Number(isPretrainedTask(one.task)) - Number(isPretrainedTask(other.task)) ||
-        one.task.localeCompare(other.task, undefined, { numeric: true }),
+        findGroup(one) - findGroup(other) || one.task.localeCompare(other.task, undefined, { numeric: true }),
     );
 }
 
@@ -129,7 +140,10 @@ function drawModel(state: TaskState): Child {
   if (shown === undefined) {
     return null;
   }
-  return twoLines(`Version ${shown.version}${live ? "" : ", not live"}`, shown.result && describeResult(shown.result));
+  return twoLines(
+    `Version ${shown.version}${shown === findNewest(state) ? "" : ` (newest: ${state.model?.newest})`}`,
+    shown.result && describeResult(shown.result),
+  );
 }
 
 function drawRun(state: TaskState): Child {

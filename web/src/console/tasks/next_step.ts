@@ -30,7 +30,7 @@ export interface Situation {
 }
 
 /** In this order. Each returns null if it does not apply, or if the user may not take its step. */
-const RULES = [solveProblem, followRun, promote, rollOut, addClients, train, automate];
+const RULES = [solveProblem, followRun, followStages, promote, rollOut, addClients, train, automate];
 
 export function chooseStep(situation: Situation): Step {
   for (const rule of RULES) {
@@ -59,19 +59,38 @@ function followRun({ state }: Situation): Step | null {
   return { title, why: statusWords(run, null), action: "Follow the run", to: linkTo("runs", run.run_id) };
 }
 
-/** Return whether the newest version should not replace the live one. */
-function isNewestRejected({ state, comparison }: Situation): boolean {
-  const newest = findNewest(state);
+function followStages({ state }: Situation): Step | null {
   const rollout = state.model?.rollout;
-  const wasHalted = rollout?.state === "HALTED" && rollout.version === newest?.version;
-  return Boolean(newest?.warning) || comparison?.is_worse === true || wasHalted;
+  if (rollout?.state !== "ROLLING" || rollout.stages?.is_complete !== false) {
+    return null;
+  }
+  return {
+    title: `Version ${rollout.version} is being rolled out`,
+    why: `It is ${rolloutWords(rollout)}. The stages advance automatically.`,
+    action: "Follow the roll-out",
+    to: linkToTask(state.task, "versions"),
+  };
+}
+
+/** Return why a version should not reach more users, or null if nothing speaks against it. */
+function findObjection({ state: { model }, comparison }: Situation, version: number): string | null {
+  if (model?.rolled_back === version) {
+    return "The devices were rolled back from it.";
+  }
+  if (model?.rollout?.state === "HALTED" && model.rollout.version === version) {
+    return "Its roll-out was halted.";
+  }
+  if (comparison?.version === version && comparison.is_worse) {
+    return comparison.summary;
+  }
+  return model?.summaries.find((one) => one.version === version)?.warning ?? null;
 }
 
 function promote(situation: Situation): Step | null {
   const { state, rights, comparison } = situation;
   const version = state.model?.newest;
   const live = findLive(state);
-  if (!rights.operates || version === undefined || version === live?.version || isNewestRejected(situation)) {
+  if (!rights.operates || version === undefined || version === live?.version || findObjection(situation, version)) {
     return null;
   }
   return {
@@ -82,22 +101,21 @@ function promote(situation: Situation): Step | null {
   };
 }
 
-function rollOut({ state, rights, canRollOut }: Situation): Step | null {
+function rollOut(situation: Situation): Step | null {
+  const { state, rights, canRollOut } = situation;
   const live = findLive(state);
-  if (!rights.operates || !canRollOut || live === undefined || live.warning || state.devices.length === 0) {
+  if (
+    !rights.operates ||
+    !canRollOut ||
+    live === undefined ||
+    state.devices.length === 0 ||
+    findObjection(situation, live.version)
+  ) {
     return null;
   }
   const { version } = live;
   const rollout = state.model?.rollout ?? null;
   const to = { change: "roll out", version } as const;
-  if (rollout?.state === "ROLLING" && rollout.stages?.is_complete === false) {
-    return {
-      title: `Version ${rollout.version} is being rolled out`,
-      why: `It is ${rolloutWords(rollout)}. The stages advance automatically.`,
-      action: "Follow the roll-out",
-      to: linkToTask(state.task, "versions"),
-    };
-  }
   if (rollout === null || rollout.version < version) {
     const why = "Devices download a version when it is rolled out, and then answer without a network.";
     return { title: `The devices do not have version ${version}`, why, action: `Roll out version ${version}`, to };
@@ -114,15 +132,15 @@ function addClients({ state: { task, plan }, rights }: Situation): Step | null {
     return null;
   }
   return {
-    title: "No client has data for this task",
-    why: "Get a code for your devices, and they train on the data that they keep. You can also import data, or invite sites.",
+    title: "Connect your data",
+    why: "Devices join with a code, and train on data that they keep. You can also import data, or invite sites.",
     action: "Add devices",
     to: linkToTask(task, "clients"),
   };
 }
 
 function train(situation: Situation): Step | null {
-  const { state, comparison } = situation;
+  const { state } = situation;
   const { task, plan } = state;
   if (plan === null || !hasClients(plan)) {
     return null;
@@ -130,13 +148,19 @@ function train(situation: Situation): Step | null {
   const to = linkToTask(task, "runs", "new");
   const newest = findNewest(state);
   if (newest === undefined) {
-    return { title: "There is no model yet", why: `${describeClients(plan)} can train it.`, action: "Start a run", to };
+    return {
+      title: "Train the first version",
+      why: `${describeClients(plan)} can train it.`,
+      action: "Start a run",
+      to,
+    };
   }
-  if (!isNewestRejected(situation)) {
+  const objection = findObjection(situation, newest.version);
+  if (objection === null) {
     return null;
   }
-  const why = keepNumbersWhole(newest.warning ?? comparison?.summary ?? "");
-  return { title: `Version ${newest.version} is not good enough`, why, action: "Start another run", to };
+  const title = `Version ${newest.version} is not good enough`;
+  return { title, why: keepNumbersWhole(objection), action: "Start another run", to };
 }
 
 function automate({ state, rights }: Situation): Step | null {

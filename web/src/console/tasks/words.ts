@@ -19,7 +19,7 @@ export function describeClients({ devices, sites, clients }: Task): string {
 export function describePlaces({ devices, sites, clients }: Task): string {
   const remote = [devices > 0 && "on the devices", sites.length > 0 && "at the sites"].filter(Boolean).join(" and ");
   if (remote === "") {
-    return clients > 0 ? "The data are imported into the cloud." : "No device, site or import has data.";
+    return clients > 0 ? "The data are imported into the cloud." : "Devices, sites or an import bring data.";
   }
   return clients > 0 ? `Some data are imported; the others stay ${remote}.` : `The data stay ${remote}.`;
 }

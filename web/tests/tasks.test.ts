@@ -1,0 +1,154 @@
+/** A task's next step, its problems, and the data of its charts. */
+
+import { expect, test } from "vitest";
+import * as responses from "../src/console/responses";
+import { countFleet, traceQuality } from "../src/console/tasks/charts";
+import { chooseStep, type Situation } from "../src/console/tasks/next_step";
+import { listProblems } from "../src/console/tasks/problems";
+import type { TaskState } from "../src/console/tasks/state";
+import { rightsOf } from "../src/signin/rights";
+
+const TIME = "2026-03-01T00:00:00Z";
+const ACCURACY = { name: "accuracy", title: "Accuracy", is_share: true, is_error: false };
+const SIGNAL = { causes: null, task: "pumps", since: TIME, summary: "Why." };
+
+function makePlan(devices: number, clients = 0): responses.StartableTask {
+  const defaults = { rounds: 1, seed: 0, client: {} };
+  const plan = { task: "pumps", title: "", clients, devices, has_trainer: false, sites: [], defaults };
+  return responses.StartableTask(plan, "plan");
+}
+
+function makeModel(newest: number, live: number | null, more: object = {}, warning?: string): responses.ModelEntry {
+  const summaries = [
+    { version: newest, created_at: TIME, warning },
+    { version: live ?? newest, created_at: TIME },
+  ];
+  const endpoint = { version: live, is_changing: false, is_deployed: true };
+  const model = { task: "pumps", versions: newest, newest, is_detector: false, endpoint, summaries, ...more };
+  return responses.ModelEntry(model, "model");
+}
+
+function offer(version: number, more: object = {}): object {
+  return {
+    rollout: { task: "pumps", sequence: 1, version, percent: 100, state: "ROLLING", chosen: 3, halts_at: 1, ...more },
+  };
+}
+
+function makeRun(status: string): responses.RunEntry {
+  return responses.RunEntry({ run_id: "r", task: "pumps", status, rounds_done: 1, rounds: 2, started_at: TIME }, "run");
+}
+
+function makeDevice(version: number | null, health: string, task = "pumps"): responses.DeviceEntry {
+  const models = [{ task, version, health, pictures: 0, errors: 0, queued: 0, reported_at: TIME }];
+  return responses.DeviceEntry(
+    { device: "d", name: "north", state: "enrolled", enrolled_at: TIME, models, training: [] },
+    "device",
+  );
+}
+
+function makeSchedule(isPaused: boolean): responses.ScheduleEntry {
+  const schedule = {
+    task: "pumps",
+    purpose: "retrain",
+    architecture: "federated",
+    input: {},
+    set_at: TIME,
+    is_paused: isPaused,
+  };
+  return responses.ScheduleEntry({ schedule, month_dollars: 0, epsilon: 0, attempts: [] }, "schedule");
+}
+
+const FLEET: TaskState = {
+  task: "pumps",
+  model: null,
+  plan: makePlan(3),
+  runs: [],
+  signals: [],
+  schedules: [],
+  devices: [makeDevice(1, "healthy")],
+};
+const SETTLED = makeModel(2, 2, offer(2));
+const STAGES = { plan: { percents: [10, 100], wait_seconds: 60 }, index: 0, began_at: TIME };
+
+function findAction(state: Partial<TaskState>, more: Partial<Situation> = {}): string {
+  const situation = { rights: rightsOf(["operators"]), canRollOut: true, comparison: null, ...more };
+  return chooseStep({ ...situation, state: { ...FLEET, ...state } }).action;
+}
+
+test.each<[string, Partial<TaskState>]>([
+  ["Add devices", { plan: makePlan(0), devices: [] }],
+  ["Start a run", {}],
+  ["Follow the run", { runs: [makeRun("RUNNING")], model: makeModel(1, null) }],
+  ["Look at the problem", { runs: [makeRun("FAILED")] }],
+  ["Promote version 1", { runs: [makeRun("SUCCEEDED"), makeRun("FAILED")], model: makeModel(1, null) }],
+  ["Start another run", { model: makeModel(1, null, {}, "It is poor.") }],
+  ["Roll out version 2", { model: makeModel(2, 2, offer(1)) }],
+  ["Extend the roll-out", { model: makeModel(2, 2, offer(2, { percent: 10 })) }],
+  ["Follow the roll-out", { model: makeModel(2, 1, offer(2, { percent: 10, stages: STAGES })) }],
+  ["Look at the problem", { model: makeModel(2, 2, offer(2, { state: "HALTED" })) }],
+  ["Promote version 3", { model: makeModel(3, 2, offer(2, { state: "HALTED" })) }],
+  ["Start another run", { model: makeModel(2, 2, { ...offer(1), rolled_back: 2 }) }],
+  ["Set a schedule", { model: SETTLED }],
+  ["Show the schedule", { model: SETTLED, schedules: [makeSchedule(true)] }],
+  ["Try the model", { model: SETTLED, schedules: [makeSchedule(false)] }],
+  ["Try the model", { model: makeModel(1, 1), plan: makePlan(0, 20), devices: [] }],
+])("the next step is '%s' (%#)", (action, state) => {
+  expect(findAction(state)).toBe(action);
+});
+
+test("a worse version is not proposed", () => {
+  const worse = responses.Comparison({ version: 2, other_version: 1, is_worse: true, summary: "Worse." }, "comparison");
+  const model = makeModel(2, 1, offer(1));
+  expect(findAction({ model })).toBe("Promote version 2");
+  expect(findAction({ model }, { comparison: worse })).toBe("Start another run");
+});
+
+test("nobody is offered a step that the service would refuse", () => {
+  const model = makeModel(2, 1);
+  expect(findAction({ model }, { rights: rightsOf(["admins"]) })).toBe("Try the model");
+  expect(findAction({ plan: null }, { rights: rightsOf([]) })).toBe("Show the runs");
+  expect(findAction({ model: makeModel(1, 1) }, { canRollOut: false })).toBe("Set a schedule");
+});
+
+test("lists alarms first, each with the page that explains it", () => {
+  const problems = listProblems({
+    ...FLEET,
+    devices: [makeDevice(1, "unhealthy"), makeDevice(1, "unhealthy", "other")],
+    signals: [
+      { ...SIGNAL, kind: "schedule", version: 0, is_alarming: false },
+      { ...SIGNAL, kind: "endpoint", version: 3, is_alarming: true },
+    ],
+  });
+  expect(problems.map(({ href, name, words }) => [href, name, words])).toEqual([
+    [expect.stringMatching(/pumps.*v\.3$/), "pumps version 3", expect.stringMatching(/^Alarm since .* Why\.$/)],
+    ["#tasks/pumps/versions", "Schedule of pumps", expect.stringMatching(/^Since /)],
+    ["#devices/d", "Device north", expect.stringContaining("runs version 1")],
+  ]);
+});
+
+test("counts the devices by version and health", () => {
+  const devices = [
+    makeDevice(1, "silent"),
+    makeDevice(2, "healthy"),
+    makeDevice(1, "healthy"),
+    makeDevice(7, "healthy", "other"),
+  ];
+  expect(countFleet("pumps", devices).map(({ version, parts }) => `${version}: ${parts.join(" ")}`)).toEqual([
+    "2: healthy,1",
+    "1: healthy,1 silent,1",
+    "null: only trains,1",
+  ]);
+});
+
+test("the chart of quality has one metric, from the oldest version to the newest", () => {
+  const makeVersion = (version: number, metrics: object, shown: object | null) =>
+    responses.Version({ version, created_at: TIME, files: [], metrics, lineage: {}, shown }, "version");
+  const quality = traceQuality([
+    makeVersion(4, {}, null),
+    makeVersion(3, { accuracy: 0.9, loss: 2 }, ACCURACY),
+    makeVersion(2, { loss: 3 }, { ...ACCURACY, name: "loss" }),
+    makeVersion(1, { accuracy: 0.7 }, ACCURACY),
+  ]);
+  expect(quality?.points.map(({ version, value }) => `${version}: ${value}`)).toEqual(["1: 0.7", "3: 0.9"]);
+  expect(traceQuality([])).toBeNull();
+});
