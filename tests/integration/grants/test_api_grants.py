@@ -85,6 +85,7 @@ class Callers:
             self._ask_as_site(number)
             self._watch_the_fleet()
             self._ask_about_the_fleet(number)
+            self._ask_about_schedules()
         except Refused as refused:
             self._stop_runs()
             return str(refused)
@@ -181,11 +182,24 @@ class Callers:
             path, confirmation = f"/fleets/{name}-fleet/{change}", {"confirm": f"{name}-fleet"}
             changed = self._ask("ChangeFleet", "POST", path, json=confirmation if change == "revoke" else None, **how)
             assert changed.json()["devices"] == 1
-        for query in (f"fleet={name}-fleet", f"task={TASK}"):
+        for query in (f"fleet={name}-fleet", f"task={TASK}", f"id={device['device']}"):
             self._ask("ListFleet", "GET", f"/devices?{query}", **how)
         self._ask("ChangeFleet", "POST", f"/devices/{device['device']}/revoke", json={"confirm": name}, **how)
         (change,) = self._ask("ListChanges", "GET", "/changes?limit=1", **how).json()["changes"]
         assert (change["action"], change["details"]["name"], change["result"]) == ("RevokeDevice", name, "done")
+
+    def _ask_about_schedules(self) -> None:
+        store, path = self.api.cloud.federation.devices.schedules, f"/schedules/{DIGITS}"
+        weekly = {"every": "7d", "monthly_dollars": 1, "input": {"cohort": {"lambda": 1, "device": 2}}}
+        stages = {"stages": {"percents": [100], "wait_seconds": 60}}
+        try:
+            self._ask("PlanRun", "POST", path, json=weekly, headers=self.operator)
+            self._ask("RollOutModel", "POST", f"{path}/stages", json=stages, headers=self.operator)
+            for change in ("pause", "resume"):
+                self._ask("PlanRun", "POST", f"{path}/{change}", json={}, headers=self.operator)
+        finally:
+            for schedule in store.schedules(DIGITS):
+                store.delete(schedule)
 
     def _ask_as_device(self, number: int) -> DeviceApi:
         standing = connect_publisher(self.api.cloud.connection)[1].rollout(TASK)
@@ -366,6 +380,8 @@ def of_the_api(statement: Statement) -> bool:
         and function_of(statement) == "GetRun"
         and row_keys.DYNAMO_RUNS in statement.text
     )
+    # Only two finished evaluations give a comparison to store (tests/e2e/test_fleet_loop.py).
+    is_used &= not ("PlanRun" in statement.role and statement.actions == ("s3:PutObject",))
     # Only the download of a federated version reads its run (tests/integration/serving/test_main_path.py).
     is_used &= not ("DownloadModel" in statement.role and "run.json" in statement.text)
     return statement.role.startswith("EdgetrainEdge") and of_a_route and is_used

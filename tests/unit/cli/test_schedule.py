@@ -160,3 +160,14 @@ def test_removing_it_during_stages_leaves_the_promotion_to_the_user(schedule, cl
     cloud.tick()
     cloud.finish()
     assert "models promote toy --version 2" in schedule("toy --remove").stderr
+
+
+def test_a_schedule_is_paused_and_resumed(schedule, cloud):
+    schedule(WEEKLY)
+    before = cloud.row
+    assert "paused by an operator" in schedule("toy --pause").stdout
+    assert cloud.row.is_paused
+    assert "--pause and --resume" in schedule("toy --pause --resume").sentence
+    assert "only measures" in schedule("toy --resume --rounds 0").sentence
+    schedule("toy --resume")
+    assert cloud.row == before

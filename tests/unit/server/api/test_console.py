@@ -27,6 +27,8 @@ CALLERS = {
     "scope admin": ({"scope": "edgetrain/admin"}, {"runs", "release", "fleet"}),
 }
 FOR_ALL = {"GetRunDetails", "ListModels"}
+#: A schedule both starts runs and releases versions.
+OF_SCHEDULES = {"SetSchedule", "SetScheduleStages", "PauseSchedule", "ResumeSchedule"}
 
 
 def event_of(name: str) -> dict:
@@ -48,10 +50,12 @@ def test_a_route_needs_its_own_scope_or_group(caller: str) -> None:
         event["requestContext"]["authorizer"]["jwt"]["claims"] = claims
         before = str(console.cloud.table.rows), len(console.executions.known)
         answer = console.play(event)
-        if own in scopes:
+        lacking = [one for one in (("release", "runs") if name in OF_SCHEDULES else (own,)) if one not in scopes]
+        if not lacking:
             assert answer.status != 403, name
         else:
-            assert (answer.status, answer.error) == (403, "not_an_admin" if own == "runs" else "not_an_operator"), name
+            code = "not_an_admin" if lacking[0] == "runs" else "not_an_operator"
+            assert (answer.status, answer.error) == (403, code), name
             assert (str(console.cloud.table.rows), len(console.executions.known)) == before
 
 

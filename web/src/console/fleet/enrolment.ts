@@ -27,7 +27,7 @@ export async function enrolDevices(screen: Screen, devices: Devices, task: strin
     field(
       "Devices of a fleet",
       count,
-      "So many may use the code; empty for a single one. Each gets the name and the beginning of its id, until you rename it.",
+      "How many may use the code. Leave it empty for a single one. Each gets the name and the beginning of its id, until you rename it.",
     ),
     tasks.length > 0 && field("Task", choice, "You also get the line that starts a device with this task."),
   ];
