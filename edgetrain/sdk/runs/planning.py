@@ -117,5 +117,6 @@ def settle_masks(federation: Federation, run_input: dict[str, Any], say: Callabl
 
 def make_run_checker(federation: Federation) -> RunChecker:
     """Return what checks runs with the caller's rights."""
-    check = partial(check_as_caller, check_run, StoredContext(federation, federation.outputs.memory))
-    return RunChecker(federation, check, federation.enrolled)
+    context = StoredContext(federation, federation.outputs.memory)
+    check = partial(check_as_caller, check_run, context)
+    return RunChecker(federation, check, federation.enrolled, context.site)

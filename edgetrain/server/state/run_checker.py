@@ -3,24 +3,34 @@
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
-from typing import Any
+from typing import Any, Protocol
 
 from edgetrain.contracts import MIN_MASKED
 from edgetrain.server.state.current_task import find_current_spec
+from edgetrain.server.state.fleet import default_devices
 from edgetrain.server.state.fleet.reachable import Enrolled, lack_of_devices
-from edgetrain.server.state.run_context import RunStores
+from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.server.validation.default_masks import warn_of_plain_sums
 from edgetrain.server.validation.inputs import parse_input
+from edgetrain.server.validation.places import FindSite
 from edgetrain.server.validation.run import CheckedRun
+
+
+class Stores(default_devices.Stores, Protocol):
+    """Where a task's data, program and devices are recorded, and who asks for its work."""
+
+    @property
+    def tickets(self) -> TicketStore: ...
 
 
 @dataclass(frozen=True)
 class RunChecker:
     """A deployment as a command or a route sees it. `check` is `check_run` with that caller's rights."""
 
-    stores: RunStores
+    stores: Stores
     check: Callable[[Mapping[str, Any]], CheckedRun]
     enrolled: Enrolled
+    find_site: FindSite
 
 
 def settle_default_masks(checker: RunChecker, run_input: dict[str, Any], say: Callable[[str], None]) -> dict[str, Any]:

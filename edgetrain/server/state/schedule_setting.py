@@ -17,8 +17,7 @@ from edgetrain.server.state.current_task import find_current_spec
 from edgetrain.server.state.fleet.default_devices import falls_to_devices
 from edgetrain.server.state.fleet.monitoring import MonitoringStore
 from edgetrain.server.state.live_version import choose_base, find_live_version
-from edgetrain.server.state.run_checker import RunChecker, settle_default_masks
-from edgetrain.server.state.run_context import RunStores, site_store
+from edgetrain.server.state.run_checker import RunChecker, Stores, settle_default_masks
 from edgetrain.server.state.schedule_attention import update_attention
 from edgetrain.server.state.schedules import ScheduleStore, get_epsilon
 from edgetrain.server.validation import places
@@ -134,7 +133,11 @@ def check_attempts(
         stored["secure_aggregation"] = False
     checked = checker.check(first)
     _check_epsilon(checked, total_epsilon)
-    return stored, [*notes, *notes_on_unused(Draft(wanted, "deployment")), *_describe_attempts(stores, checked)]
+    return stored, [
+        *notes,
+        *notes_on_unused(Draft(wanted, "deployment")),
+        *_describe_attempts(checked, checker.find_site),
+    ]
 
 
 def _check_epsilon(checked: CheckedRun, total: float | None) -> None:
@@ -155,20 +158,20 @@ def _check_epsilon(checked: CheckedRun, total: float | None) -> None:
         raise UsageError(f"each attempt spends epsilon {epsilon:g}: expected a --total-epsilon of at least that")
 
 
-def _describe_attempts(stores: RunStores, checked: CheckedRun) -> list[str]:
+def _describe_attempts(checked: CheckedRun, find_site: places.FindSite) -> list[str]:
     """Return what is known now about the attempts' results. Raises `UsageError` if a private version must not be measured."""
-    run, spec, sites = checked.input, checked.spec, site_store(stores)
+    run, spec = checked.input, checked.spec
     said = [*checked.notes, *checked.carried, *(checked.site_needs.sentences() if checked.site_needs else ())]
     if checked.site_needs is not None and checked.site_needs.noisy:
         said.append("Each attempt measures the live version with noise, which takes from the sites' own budgets.")
     if run.is_evaluation:
         base = checked.base
-        if base and is_private(base) and (why := places.explain_unmeasurable(base, run, checked.index, sites.site)):
+        if base and is_private(base) and (why := places.explain_unmeasurable(base, run, checked.index, find_site)):
             raise UsageError(why)
         return said
     if spec.learner is not None and run.base_version is None:
         said.append(f"The learner {spec.learner.name} starts anew in each attempt, on all data.")
-    if (place := places.choose_place(run, checked.index, spec, sites.site)) is None:
+    if (place := places.choose_place(run, checked.index, spec, find_site)) is None:
         said.append(f"Only you can replace the live version, because {places.explain_missing_place(run)}.")
     else:
         said.append(f"Each version is compared with the live one {places.WORDS[place]}.")
@@ -178,7 +181,7 @@ def _describe_attempts(stores: RunStores, checked: CheckedRun) -> list[str]:
 
 
 def make_schedule(
-    stores: RunStores,
+    stores: Stores,
     terms: ScheduleTerms,
     given: dict[str, Any],
     rollout: StagePlan | None,

@@ -26,13 +26,13 @@ PLATFORM = Platform(
     reads_examples=False,
     concurrency_quota=STORES.concurrency_quota,
 )
-CHECKER = RunChecker(STORES, partial(check_run, CONTEXT), FLEET.devices.enrolled)
+CHECKER = RunChecker(STORES, partial(check_run, CONTEXT), FLEET.devices.enrolled, CONTEXT.site)
 NOW = partial(datetime.now, UTC)
 handler = serve_routes(
     SetSchedule=partial(set_schedule, CHECKER, FLEET.schedules, NOW),
     PauseSchedule=partial(pause_schedule, FLEET.schedules, NOW),
     ResumeSchedule=partial(resume_schedule, FLEET.schedules, NOW),
-    CompareVersions=partial(compare_versions, STORES, FLEET.catalogue),
+    CompareVersions=partial(compare_versions, STORES, FLEET.catalogue, CONTEXT.site),
     PlanRun=partial(
         plan_run,
         CONTEXT,

@@ -88,7 +88,7 @@ class Console:
         context = StoredContext(stores, stores.memory, describe=self.executions.describe, asks_keeper=False)
         runs = Runs(stores.state_table, self.executions)
         schedules = ScheduleStore(TableRows(cloud.table, "table"))
-        checker = RunChecker(stores, partial(check_run, context), cloud.devices.devices)
+        checker = RunChecker(stores, partial(check_run, context), cloud.devices.devices, context.site)
         lack = partial(lack_of_devices, cloud.devices.devices, self.tickets)
         return {
             "GetRunDetails": partial(get_run_details, stores, stores.runs, self.costs, self.world.clock),
@@ -120,7 +120,7 @@ class Console:
             "SetScheduleStages": partial(set_schedule_stages, schedules, stores.models, can_roll_out=self.signs),
             "PauseSchedule": partial(pause_schedule, schedules, cloud.clock),
             "ResumeSchedule": partial(resume_schedule, schedules, cloud.clock),
-            "CompareVersions": partial(compare_versions, stores, catalogue),
+            "CompareVersions": partial(compare_versions, stores, catalogue, context.site),
             "ListChanges": partial(list_changes, self.changes),
             "ListDevices": partial(list_devices, fleet),
             "ListSites": partial(list_sites, fleet),

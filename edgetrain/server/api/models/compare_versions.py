@@ -10,6 +10,7 @@ from edgetrain.server.api.callers import check_admin
 from edgetrain.server.api.http import Request, Response, fresh, parameters, read_body
 from edgetrain.server.api.models.catalogue import Catalogue
 from edgetrain.server.api.models.messages import ComparisonRequest, ComparisonStep
+from edgetrain.server.comparison.evidence import Stores
 from edgetrain.server.comparison.judging import compare_results
 from edgetrain.server.comparison.measuring import (
     Evaluation,
@@ -19,13 +20,12 @@ from edgetrain.server.comparison.measuring import (
     pair_versions,
 )
 from edgetrain.server.state.current_task import find_index, read_program
-from edgetrain.server.state.run_context import RunStores, site_store
 from edgetrain.server.validation import places
 from edgetrain.server.validation.inputs import parse_input
 from edgetrain.storage.base import find_record
 
 
-def compare_versions(stores: RunStores, catalogue: Catalogue, request: Request) -> Response:
+def compare_versions(stores: Stores, catalogue: Catalogue, find_site: places.FindSite, request: Request) -> Response:
     """Return the evaluation that has to run next. After the last one, store and return the comparison.
 
     Raises:
@@ -39,7 +39,7 @@ def compare_versions(stores: RunStores, catalogue: Catalogue, request: Request) 
     known = catalogue.compare(new, old)
     if known.is_same_data:
         return fresh(ComparisonStep(comparison=known))
-    if isinstance(pair := _make_pair(stores, new, old), str):
+    if isinstance(pair := _make_pair(stores, new, old, find_site), str):
         return fresh(ComparisonStep(comparison=known, obstacle=pair))
     results = measure_pair(stores, pair, lambda evaluation: _find_result(stores, evaluation))
     if isinstance(results, str):
@@ -51,14 +51,13 @@ def compare_versions(stores: RunStores, catalogue: Catalogue, request: Request) 
     return fresh(ComparisonStep(comparison=measured, obstacle=None if measured.is_same_data else decision.why))
 
 
-def _make_pair(stores: RunStores, new: Manifest, old: Manifest) -> VersionPair | str:
+def _make_pair(stores: Stores, new: Manifest, old: Manifest, find_site: places.FindSite) -> VersionPair | str:
     """Return the versions with the place in which they can be measured, or why there is none."""
     run_id = new.lineage.get("run_id")
     run = None if run_id is None else find_record(stores.runs, keys.run_record(run_id), RunRecord)
     if run is None:
         return f"version {new.version} has no federated run whose clients could measure it"
     index = find_index(stores.data, new.task) or DataIndex.without_data(new.task)
-    find_site = site_store(stores).site
     # Devices that were not asked for metrics have trained on their test examples, too.
     asked = run.input.model_copy(update={"device_metrics": run.devices_report})
     place = places.choose_place(asked, index, read_program(stores.models, index)[1], find_site)
@@ -70,7 +69,7 @@ def _make_pair(stores: RunStores, new: Manifest, old: Manifest) -> VersionPair |
     return pair_versions(run, new, old.version, place)
 
 
-def _find_result(stores: RunStores, evaluation: Evaluation) -> ReportedRound | str | None:
+def _find_result(stores: Stores, evaluation: Evaluation) -> ReportedRound | str | None:
     """Return an evaluation's result. Anybody who starts runs could have given its id to another one."""
     run = find_record(stores.runs, keys.run_record(evaluation.run_id), RunRecord)
     if run is None:

@@ -29,13 +29,13 @@ class ScheduledConsole(Console):
     def named(self):
         cloud = self.cloud
         context = StoredContext(cloud.stores, cloud.stores.memory, asks_keeper=False)
-        checker = RunChecker(cloud.stores, partial(check_run, context), cloud.devices.devices)
+        checker = RunChecker(cloud.stores, partial(check_run, context), cloud.devices.devices, context.site)
         return {
             "SetSchedule": partial(set_schedule, checker, cloud.schedules, lambda: cloud.now),
             "SetScheduleStages": partial(set_schedule_stages, cloud.schedules, cloud.models, can_roll_out=self.signs),
             "PauseSchedule": partial(pause_schedule, cloud.schedules, lambda: cloud.now),
             "ResumeSchedule": partial(resume_schedule, cloud.schedules, lambda: cloud.now),
-            "CompareVersions": partial(compare_versions, cloud.stores, Catalogue(cloud.models)),
+            "CompareVersions": partial(compare_versions, cloud.stores, Catalogue(cloud.models), context.site),
         }
 
 
