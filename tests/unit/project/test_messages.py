@@ -139,7 +139,7 @@ OWNERS = {"edgetrain": edgetrain, "deployment": DEPLOYMENT, "site": object.__new
 PACKAGES = ("sdk", "datasets", "inputs", "tasks", "models", "server", "federated", "contracts")
 #: The values in lower case that follow options in sentences. Any other word there has to be in `PROSE`.
 VALUES = {
-    *("aws", "classes", "detection", "fedmuon", "images", "keep", "local", "numbers"),
+    *("aws", "classes", "detection", "ditto", "fedmuon", "images", "keep", "local", "numbers"),
     *("outcome", "point", "skip", "tables", "trees"),
 }
 #: The options in these packages that no function has: of devices, policies, `feedback retrain` and curl.
