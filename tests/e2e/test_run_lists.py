@@ -20,7 +20,7 @@ def number(player: Player) -> int:
     """Run a generated id and its comparison, as a schedule does, and return the number that the run should have."""
     assert player.play("earlier", rounds=1, clients_per_round=2).status == "SUCCEEDED"
     table = player.federation.state_table
-    before = sum(row.task == TASK for row in table.runs())
+    before = sum(row.task == TASK and not row.run_id.endswith(("-new", "-live")) for row in table.runs())
     assert player.play(RUN, rounds=2, clients_per_round=2).status == "SUCCEEDED"
     for side, run_id in (("new", RUN), ("live", "earlier")):
         version = table.run(run_id).model_version

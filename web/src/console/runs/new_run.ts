@@ -137,11 +137,11 @@ function refusalOf({ refusal, is_name_taken: isTaken, too_few_devices: lack }: P
 
 function described(plan: Plan): readonly Child[] {
   const [shown, { estimate, no_estimate: why }] = [planFigures(plan), plan];
-  const notes = (plan.notes ?? []).filter((note) => !estimate?.warnings.includes(note));
+  const sentences = [...(plan.notes ?? []), ...(plan.carried ?? []), ...plan.site_needs];
+  const notes = sentences.filter((note) => !estimate?.warnings.includes(note));
   return [
     shown.length > 0 && figures(shown),
-    ...[...notes, ...(plan.carried ?? [])].map((sentence) => hint(sentence)),
-    ...plan.site_needs.map((sentence) => hint(sentence)),
+    ...notes.map((sentence) => hint(sentence)),
     why !== null && hint(`No estimate: ${why}.`),
     estimate?.is_rough === true && hint("This is rough, because the task has no finished rounds to go by."),
     ...(estimate?.warnings ?? []).map((warning) => make("p", { className: "warning" }, warning)),
