@@ -1,6 +1,7 @@
 """The list of tasks, and a task's first screen from its first device to a roll-out."""
 
 import re
+import shlex
 import uuid
 from contextlib import ExitStack
 from pathlib import Path
@@ -52,14 +53,17 @@ def test_the_next_step_leads_from_a_new_task_to_a_roll_out(site: Site, see: Open
     tab.get_by_role("link", name=task).click()
     expect(find_step(tab)).to_have_text("Add devices")
     look_at("task-new", tab)
+    take_step(tab, "Add devices")
+    lines = tab.get_by_role("dialog").locator("pre").first.inner_text()
+    enrolment = shlex.split(lines.splitlines()[0])[1:]
+    tab.keyboard.press("Escape")
 
     deployment = edgetrain.connect(data_dir=site.api.cloud.data_dir, progress=False)
     with ExitStack() as running:
         devices = []
         for name in ("north", "south"):
-            enrolment = deployment.devices.enrol(f"{task}-{name}")
             folder = tmp_path / name
-            shell.run("device", "enrol", "--api", site.api.url, "--code", enrolment.code, "--folder", str(folder))
+            shell.run(*enrolment, "--folder", str(folder))
             devices.append(running.enter_context(edgetrain.Device(task, folder, train=PUMPS / name, every=1)))
         expect(find_answer(tab, "Data and clients")).to_contain_text("2 devices300 examples The data stay on the devices.")
         expect(find_step(tab)).to_have_attribute("href", f"#tasks/{task}/runs/new")
@@ -79,6 +83,10 @@ def test_the_next_step_leads_from_a_new_task_to_a_roll_out(site: Site, see: Open
     expect(find_answer(tab, "Needs a person")).to_contain_text("Nothing")
     expect(tab.get_by_role("figure", name="Accuracy")).to_contain_text(f"{100 * accuracy:.1f} %")
     look_at("task", tab)
+    take_step(tab, "Set a schedule")
+    expect(find_step(tab)).to_have_text("Try the model")
+    expect(find_answer(tab, "Running")).to_contain_text("Next:")
+    shell.run("schedule", task, "--remove")
 
     tab.reload()
     for screen in (PHONE, DESKTOP):
@@ -111,6 +119,7 @@ def make_responses(count: int) -> dict[str, Any]:
         "/models": {"models": models, "can_roll_out": True},
         "/plans/options": {"tasks": plans, "strategies": []},
         "/runs": {"runs": runs},
+        "/trainings": {"trainings": []},
         "/monitoring": {"attention": [], "schedules": []},
         "/devices": {"devices": [], "is_complete": True},
     }
@@ -137,12 +146,12 @@ def test_without_a_task_the_list_gives_the_command_that_makes_one(site: Site, se
     look_at("tasks-none", tab)
 
 
-def test_fifty_tasks_take_six_requests_and_the_troubled_one_comes_first(site: Site, see: Open) -> None:
+def test_fifty_tasks_take_seven_requests_and_the_troubled_one_comes_first(site: Site, see: Open) -> None:
     tab = see(person=site.operator).page
     requests = open_home(site, tab, make_responses(50))
     rows = tab.get_by_role("table", name="Tasks").locator("tbody tr")
     expect(rows).to_have_count(50)
-    assert len(requests) == 6
+    assert len(requests) == 7
     expect(rows.first).to_contain_text(re.compile(r"line-47.*needs attentionVersion 2Accuracy 76\.5.%47 devices"))
     expect(rows.nth(1)).to_contain_text(re.compile("line-48.*running"))
     look_at("tasks-fifty", tab)

@@ -63,11 +63,21 @@ const FLEET: TaskState = {
   model: null,
   plan: makePlan(3),
   runs: [],
+  training: null,
   signals: [],
   schedules: [],
   devices: [makeDevice(1, "healthy")],
 };
 const SETTLED = makeModel(2, 2, offer(2));
+const TRAINING = {
+  training_id: "t",
+  task: "pumps",
+  number: 1,
+  status: "RUNNING",
+  started_at: TIME,
+  input: {},
+  history: [],
+};
 const STAGES = { plan: { percents: [10, 100], wait_seconds: 60 }, index: 0, began_at: TIME };
 
 function findAction(state: Partial<TaskState>, more: Partial<Situation> = {}): string {
@@ -79,6 +89,7 @@ test.each<[string, Partial<TaskState>]>([
   ["Add devices", { plan: makePlan(0), devices: [] }],
   ["Start a run", {}],
   ["Follow the run", { runs: [makeRun("RUNNING")], model: makeModel(1, null) }],
+  ["Follow the training", { training: responses.TrainingEntry(TRAINING, "training") }],
   ["Look at the problem", { runs: [makeRun("FAILED")] }],
   ["Promote version 1", { runs: [makeRun("SUCCEEDED"), makeRun("FAILED")], model: makeModel(1, null) }],
   ["Start another run", { model: makeModel(1, null, {}, "It is poor.") }],

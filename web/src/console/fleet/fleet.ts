@@ -66,11 +66,6 @@ export class Devices extends Members<Device> {
     super(api, "devices", responses.DeviceEntry, pageOfDevices, ({ device }) => device);
   }
 
-  /** Find the first unhealthy devices. `next` is set if the search has not covered the whole fleet. */
-  findUnhealthy(): Promise<Page<Device>> {
-    return request(this.api, `/devices?health=unhealthy&limit=${LIMIT}`, pageOfDevices);
-  }
-
   /** Fetch a page of a task's devices, by id. */
   pageOfTask(task: string, next: string | null): Promise<Page<Device>> {
     const query = new URLSearchParams({ limit: String(LIMIT), task, ...(next !== null && { next }) });

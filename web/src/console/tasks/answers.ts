@@ -7,7 +7,7 @@ import type { Rights } from "../../signin/rights";
 import { linkToVersion } from "../models/words";
 import { ago, moment } from "../numbers";
 import { figures, link, type Tile } from "../parts";
-import { nameRun } from "../runs/names";
+import { linkToRun, nameRun, nameTraining } from "../runs/names";
 import { describeStatus } from "../runs/words";
 import { listProblems } from "./problems";
 import { findLastTraining, findLive, findNewest, findRunning, type TaskState } from "./state";
@@ -79,6 +79,11 @@ function describeWork(state: TaskState, isComplete: boolean): Tile {
     const text = rounds === 0 ? "A measurement" : `Round ${Math.min(done + 1, rounds)} of ${rounds}`;
     return [title, link(linkTo("runs", id), text), `${nameRun(running)}, started ${ago(running.started_at)}.`];
   }
+  if (state.training !== null) {
+    const { training } = state;
+    const note = `${nameTraining(training)}, started ${ago(training.started_at)}.`;
+    return [title, link(linkTo("trainings", training.training_id), "Central training"), note];
+  }
   const last = findLastTraining(state);
   if (last === undefined && !isComplete) {
     return [title, "Unknown", ""];
@@ -87,9 +92,7 @@ function describeWork(state: TaskState, isComplete: boolean): Tile {
   const next = schedule?.is_paused
     ? " The schedule is paused."
     : schedule?.next_at && ` Next: ${moment(schedule.next_at)}.`;
-  const before = last
-    ? [link(linkTo("runs", last.run_id), nameRun(last)), `: ${describeStatus(last)[0]}.`]
-    : ["Runs appear here as they start."];
+  const before = last ? [linkToRun(last), `: ${describeStatus(last)[0]}.`] : ["Runs appear here as they start."];
   return [title, "No run", make("span", {}, ...before, next || null)];
 }
 

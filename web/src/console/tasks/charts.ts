@@ -87,12 +87,11 @@ export function drawFleet({ task, devices, model }: TaskState, isSample: boolean
   if (rows.length === 0) {
     return drawEmpty(title, "Devices appear here when they train this task or run its model.");
   }
-  const largest = Math.max(...rows.map(({ total }) => total));
   const assigned = model?.rollout?.state === "ROLLING" ? model.rollout.version : null;
   const drawRow = ({ version, total, parts }: FleetRow) => {
     const pieces = parts.map(([health, count]) => {
       const piece = make("span", { className: lookOf(health) });
-      piece.style.setProperty("--share", String(count / largest));
+      piece.style.setProperty("--share", String(count / devices.length));
       return piece;
     });
     const name = version === null ? "No version" : `Version ${version}`;

@@ -1,18 +1,27 @@
 /** The list of tasks with their state, below what needs a person. It is an operator's first screen. */
 
 import { isPretrainedTask } from "../../detectors";
-import { linkTo, linkToTask } from "../../links";
+import { linkToTask } from "../../links";
 import { type Child, make, setText } from "../../page/elements";
 import { counted } from "../../page/words";
 import { tell } from "../dialog";
 import { ago } from "../numbers";
 import { badge, card, command, field, hint, link, type Tone, toolbar, twoLines } from "../parts";
-import { nameRun } from "../runs/names";
+import { linkToRun } from "../runs/names";
 import { describeStatus } from "../runs/words";
 import type { Screen } from "../screen";
 import { type Column, Table } from "../table";
 import { drawProblems, listProblems } from "./problems";
-import { fetchStates, findLastTraining, findLive, findNewest, findRunning, hasClients, type TaskState } from "./state";
+import {
+  fetchStates,
+  findLastTraining,
+  findLive,
+  findNewest,
+  findRunning,
+  hasClients,
+  isBusy,
+  type TaskState,
+} from "./state";
 import { Slot, Updates } from "./updating";
 import { describeClients, describeResult, findTitle } from "./words";
 
@@ -73,7 +82,7 @@ export async function showHome(screen: Screen): Promise<void> {
     notes.show(make("div", {}, ...[...gaps, ...unlisted].map((gap) => hint(gap))));
     problems.show(drawProblems(tasks.flatMap(listProblems)));
     showRows();
-    return isEmpty || tasks.some(findRunning);
+    return isEmpty || tasks.some(isBusy);
   });
   const about = make("p", { className: "lead" }, "A task is one model, with its data, its runs and its versions.");
   screen.show(toolbar(about, add), updates.status, notes.element, problems.element, first, list);
@@ -98,7 +107,7 @@ function describeCondition(state: TaskState): Condition {
   if (listProblems(state).length > 0) {
     return "needs attention";
   }
-  if (findRunning(state) !== undefined) {
+  if (isBusy(state)) {
     return "running";
   }
   if (model !== null) {
@@ -127,7 +136,11 @@ function sortTasks(tasks: readonly TaskState[]): Row[] {
 }
 
 const COLUMNS: readonly Column<Row>[] = [
-  { title: "Task", cell: ({ task, plan }) => twoLines(link(linkToTask(task), task), findTitle(plan)) },
+  {
+    title: "Task",
+    cell: ({ task, plan }) =>
+      twoLines(link(linkToTask(task), task), isPretrainedTask(task) ? "Pretrained detector" : findTitle(plan)),
+  },
   { title: "State", cell: ({ condition }) => badge(condition, TONES[condition]) },
   { title: "Model", cell: drawModel },
   { title: "Clients", cell: ({ plan }) => (plan && describeClients(plan)) || null },
@@ -153,8 +166,5 @@ function drawRun(state: TaskState): Child {
   }
   const [status] = describeStatus(run);
   const when = ago(run.stopped_at ?? run.started_at);
-  return twoLines(
-    link(linkTo("runs", run.run_id), nameRun(run)),
-    run.status === "RUNNING" ? status : `${status} ${when}`,
-  );
+  return twoLines(linkToRun(run), run.status === "RUNNING" ? status : `${status} ${when}`);
 }

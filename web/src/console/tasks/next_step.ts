@@ -5,7 +5,7 @@ import type { Rights } from "../../signin/rights";
 import { linkToVersion, rolloutWords } from "../models/words";
 import { keepNumbersWhole } from "../numbers";
 import type { Comparison } from "../responses";
-import { nameRun } from "../runs/names";
+import { nameRun, nameTraining } from "../runs/names";
 import { statusWords } from "../runs/words";
 import { listProblems } from "./problems";
 import { findLive, findNewest, findRunning, hasClients, type TaskState } from "./state";
@@ -18,8 +18,12 @@ export interface Step {
   /** The text of the button. */
   readonly action: string;
   /** The page that the button opens, or the change that it offers. */
-  readonly to: string | { readonly change: "promote" | "roll out"; readonly version: number };
+  readonly to: string | Change;
 }
+
+export type Change =
+  | { readonly change: "promote" | "roll out"; readonly version: number }
+  | { readonly change: "add devices" | "set a schedule" };
 
 export interface Situation {
   readonly state: TaskState;
@@ -30,7 +34,7 @@ export interface Situation {
 }
 
 /** In this order. Each returns null if it does not apply, or if the user may not take its step. */
-const RULES = [solveProblem, followRun, followStages, promote, rollOut, addClients, train, automate];
+const RULES = [solveProblem, followRun, followTraining, followStages, promote, rollOut, addClients, train, automate];
 
 export function chooseStep(situation: Situation): Step {
   for (const rule of RULES) {
@@ -57,6 +61,18 @@ function followRun({ state }: Situation): Step | null {
   }
   const title = `${nameRun(run)} is in progress`;
   return { title, why: statusWords(run, null), action: "Follow the run", to: linkTo("runs", run.run_id) };
+}
+
+function followTraining({ state: { training } }: Situation): Step | null {
+  if (training === null) {
+    return null;
+  }
+  return {
+    title: `${nameTraining(training)} is in progress`,
+    why: "It trains centrally, on the imported data.",
+    action: "Follow the training",
+    to: linkTo("trainings", training.training_id),
+  };
 }
 
 function followStages({ state }: Situation): Step | null {
@@ -121,13 +137,13 @@ function rollOut(situation: Situation): Step | null {
     return { title: `The devices do not have version ${version}`, why, action: `Roll out version ${version}`, to };
   }
   if (rollout.state === "ROLLING" && rollout.version === version && rollout.percent < 100) {
-    const why = `It is ${rolloutWords(rollout)}.`;
+    const why = `It is offered to ${rollout.percent}\u00a0% of them. If they stay healthy, offer it to more.`;
     return { title: `Only some devices get version ${version}`, why, action: "Extend the roll-out", to };
   }
   return null;
 }
 
-function addClients({ state: { task, plan }, rights }: Situation): Step | null {
+function addClients({ state: { plan }, rights }: Situation): Step | null {
   if (!rights.operates || plan === null || hasClients(plan)) {
     return null;
   }
@@ -135,7 +151,7 @@ function addClients({ state: { task, plan }, rights }: Situation): Step | null {
     title: "Connect your data",
     why: "Devices join with a code, and train on data that they keep. You can also import data, or invite sites.",
     action: "Add devices",
-    to: linkToTask(task, "clients"),
+    to: { change: "add devices" },
   };
 }
 
@@ -168,18 +184,17 @@ function automate({ state, rights }: Situation): Step | null {
   if (!rights.operates || plan === null) {
     return null;
   }
-  const to = linkToTask(task, "versions");
   const retraining = schedules.find(({ schedule }) => schedule.purpose === "retrain")?.schedule;
   if (retraining?.is_paused) {
     const why = retraining.pause_reason ?? "The task is not retrained until you resume it.";
-    return { title: "The schedule is paused", why, action: "Show the schedule", to };
+    return { title: "The schedule is paused", why, action: "Show the schedule", to: linkToTask(task, "versions") };
   }
   // Imported data do not change by themselves, so retraining on them would bring nothing new.
   if (retraining !== undefined || plan.devices + plan.sites.length === 0) {
     return null;
   }
   const why = "A schedule retrains it on new data within a budget, and promotes a version unless it is worse.";
-  return { title: "Keep the model up to date", why, action: "Set a schedule", to };
+  return { title: "Keep the model up to date", why, action: "Set a schedule", to: { change: "set a schedule" } };
 }
 
 function use({ state }: Situation): Step {

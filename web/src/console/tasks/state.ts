@@ -6,7 +6,15 @@ import type { Rights } from "../../signin/rights";
 import type { Device } from "../fleet/fleet";
 import { type Model, Models } from "../models/models";
 import { path, request } from "../readers";
-import { type Attention, DeviceList, PlanOptions, type ScheduleEntry, type VersionSummary } from "../responses";
+import {
+  type Attention,
+  DeviceList,
+  PlanOptions,
+  type ScheduleEntry,
+  type TrainingEntry,
+  TrainingList,
+  type VersionSummary,
+} from "../responses";
 import { type Run, Runs, type Task } from "../runs/runs";
 
 /** The most devices that the API lists in one response (`FLEET_PAGE` in `edgetrain/limits.py`). */
@@ -20,6 +28,8 @@ export interface TaskState {
   readonly plan: Task | null;
   /** The newest first. */
   readonly runs: readonly Run[];
+  /** A central training that is in progress. */
+  readonly training: TrainingEntry | null;
   readonly signals: readonly Attention[];
   readonly schedules: readonly ScheduleEntry[];
   /** On a task's page its devices, or a sample of them. In the list of tasks only the unhealthy ones. */
@@ -44,9 +54,10 @@ export async function fetchStates(api: Api, rights: Rights, only: string | null)
     });
   const models = new Models(api);
   const ofTask = only === null ? "" : path`task=${only}`;
-  const [catalogue, runs, options, monitoring, fleet] = await Promise.all([
+  const [catalogue, runs, central, options, monitoring, fleet] = await Promise.all([
     models.catalogue(`?view=overview${ofTask && `&${ofTask}`}`),
     orNull("Runs", fetchRuns(new Runs(api), ofTask)),
+    orNull("Central trainings", rights.runs && request(api, `/trainings${ofTask && `?${ofTask}`}`, TrainingList)),
     orNull("Clients", rights.runs && request(api, `/plans/options${ofTask && `?${ofTask}`}`, PlanOptions)),
     orNull("Drift and schedules", rights.operates && models.fetchOverview()),
     orNull(
@@ -61,6 +72,7 @@ export async function fetchStates(api: Api, rights: Rights, only: string | null)
       model: catalogue.models.find((one) => one.task === task) ?? null,
       plan: options?.tasks.find((one) => one.task === task) ?? null,
       runs: runs?.filter((run) => run.task === task && isKept(run)) ?? [],
+      training: central?.trainings.find((one) => one.task === task && one.status === "RUNNING") ?? null,
       signals: monitoring?.attention.filter((one) => one.task === task) ?? [],
       schedules: monitoring?.schedules.filter(({ schedule }) => schedule.task === task && !schedule.is_removed) ?? [],
       devices: fleet?.devices.filter((device) => only !== null || findReport(device, task) !== undefined) ?? [],
@@ -95,6 +107,10 @@ export function findNewest({ model }: TaskState): VersionSummary | undefined {
 
 export function findRunning({ runs }: TaskState): Run | undefined {
   return runs.find(({ status }) => status === "RUNNING");
+}
+
+export function isBusy(state: TaskState): boolean {
+  return findRunning(state) !== undefined || state.training !== null;
 }
 
 /** Return the newest run that trains. Those without rounds only measure a version. */

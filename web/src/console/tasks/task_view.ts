@@ -3,7 +3,10 @@
 import { linkTo } from "../../links";
 import { make, setText } from "../../page/elements";
 import { disconnectedWords } from "../../retrying";
+import { enrolDevices } from "../fleet/enrolment";
+import { Devices } from "../fleet/fleet";
 import { type Model, Models, type Version } from "../models/models";
+import { askSchedule } from "../models/schedule_form";
 import { askPromotion, askRollout } from "../models/version_dialogs";
 import { describeNewRollout, withWarning } from "../models/words";
 import { card, hint, link, statusLine } from "../parts";
@@ -11,9 +14,9 @@ import type { Comparison } from "../responses";
 import type { Screen } from "../screen";
 import { drawAnswers } from "./answers";
 import { drawFleet, drawQuality } from "./charts";
-import { chooseStep, type Step } from "./next_step";
+import { type Change, chooseStep, type Step } from "./next_step";
 import { drawProblems, listProblems } from "./problems";
-import { fetchStates, findLive, findRunning, hasClients, type TaskState } from "./state";
+import { fetchStates, findLive, hasClients, isBusy, type TaskState } from "./state";
 import { Slot, Updates } from "./updating";
 import { findTitle } from "./words";
 
@@ -32,6 +35,7 @@ class TaskView {
     charts: new Slot(),
   };
   #model: Model | null = null;
+  #canRollOut = false;
 
   constructor(
     private readonly screen: Screen,
@@ -60,6 +64,7 @@ class TaskView {
     }
     const [versions, comparison] = await Promise.all([this.#fetchVersions(state), this.#compareNewest(state)]);
     this.#model = state.model;
+    this.#canRollOut = canRollOut;
     const step = chooseStep({ state, rights, canRollOut, comparison });
     this.#slots.step.show(this.#drawStep(step));
     this.#slots.answers.show(drawAnswers(state, rights, gaps.length === 0));
@@ -67,7 +72,7 @@ class TaskView {
     const fleet = rights.operates && drawFleet(state, hasMoreDevices);
     this.#slots.charts.show(make("div", { className: "task-charts" }, drawQuality(state, versions), fleet));
     const awaitsDevices = state.devices.some(({ models }) => models.some(({ health }) => health === "waiting"));
-    return findRunning(state) !== undefined || awaitsDevices || (state.plan !== null && !hasClients(state.plan));
+    return isBusy(state) || awaitsDevices || (state.plan !== null && !hasClients(state.plan));
   }
 
   /** Fetch the newest page of versions. */
@@ -87,18 +92,32 @@ class TaskView {
     const control =
       typeof to === "string"
         ? link(to, action, "button primary")
-        : this.screen.button(action, () => this.#change(to.change, to.version), { look: "primary" });
+        : this.screen.button(action, () => this.#change(to), { look: "primary" });
     const words = make("div", {}, make("small", {}, "Next step"), make("h2", {}, title), make("p", {}, why));
     return make("section", { className: "next-step", ariaLabel: "Next step" }, words, control);
   }
 
-  async #change(change: "promote" | "roll out", number: number): Promise<void> {
-    const version = await this.#models.version(this.task, number);
-    const model = this.#model;
-    if (model !== null && version !== null) {
-      await (change === "promote" ? this.#promote(model, version) : this.#rollOut(model, version));
+  /** Open the dialog of a change, and then show the state that it has led to. */
+  async #change(to: Change): Promise<void> {
+    if ("version" in to) {
+      const version = await this.#models.version(this.task, to.version);
+      const model = this.#model;
+      if (model !== null && version !== null) {
+        await (to.change === "promote" ? this.#promote(model, version) : this.#rollOut(model, version));
+      }
+    } else if (to.change === "add devices") {
+      await enrolDevices(this.screen, new Devices(this.screen.api), this.task);
+    } else {
+      await this.#setSchedule();
     }
     await this.#refresh();
+  }
+
+  async #setSchedule(): Promise<void> {
+    const stored = await askSchedule(this.#models, this.task, null, this.#canRollOut, this.screen.signal);
+    if (stored !== null) {
+      setText(this.#status, ["The schedule is set.", ...stored.notes].join(" "));
+    }
   }
 
   async #promote(model: Model, version: Version): Promise<void> {
