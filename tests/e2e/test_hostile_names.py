@@ -191,7 +191,7 @@ def test_names_stay_text_in_every_view(site: Site, see: Open) -> None:
     stays_text(tab, ".own-id")
     for link, part in {
         f"compare/{PART},other": "#differences td",
-        "data": "#at-task:has(table[aria-label='Devices of the task']) table[aria-label=Clients] tbody",
+        "data": "#at-task:has(table[aria-label=Devices]) table[aria-label=Clients] tbody",
         "new-run": "#estimate",
         f"new-run/{PART}": "fieldset.fields > .tick:has-text(': ')",
         "trainings": "table[aria-label='Central trainings'] tbody",
