@@ -80,7 +80,8 @@ class ModelView {
       this.#connection,
       card(
         `Versions of ${model.task}`,
-        toolbar(this.#status, linkToTraining(screen, model.task), this.#rollBack),
+        toolbar(hint("Newest first."), linkToTraining(screen, model.task), this.#rollBack),
+        this.#status,
         this.#table.element,
         this.#older,
         unsigned &&

@@ -5,7 +5,7 @@ import { ask } from "../dialog";
 import { field, hint, tick } from "../parts";
 import type { StoredSchedule, TaskSchedule } from "../responses";
 import type { Models } from "./models";
-import { createDurationFields, createStageFields } from "./stages";
+import { createDurationFields, createStageFields, USUAL_STAGES } from "./stages";
 
 const WEEK_SECONDS = 7 * 86_400;
 const USUAL_DOLLARS = 5;
@@ -43,7 +43,11 @@ export function askSchedule(
   const input = before?.input ?? {};
   const retrains = before?.purpose !== "evaluate";
   const epsilonOf = (name: string) => (input[name] as { epsilon?: number } | undefined)?.epsilon;
-  const every = createDurationFields("Time between attempts", "In", before?.every_seconds ?? WEEK_SECONDS);
+  const every = createDurationFields(
+    "Time between attempts",
+    "Unit of that time",
+    before?.every_seconds ?? WEEK_SECONDS,
+  );
   const budget = Object.assign(amountField(before?.monthly_dollars ?? USUAL_DOLLARS), { required: true });
   const rounds = Object.assign(amountField(input["rounds"]), {
     min: "1",
@@ -57,7 +61,8 @@ export function askSchedule(
   const exampleEpsilon = amountField(epsilonOf("example_privacy"));
   const total = amountField(before?.total_epsilon);
   const isStaged = make("input", { checked: Boolean(before?.rollout) });
-  const stages = createStageFields(isStaged, before?.rollout ?? null);
+  // Devices share counts only if their owners choose to. Without any, every unattended roll-out would wait and halt.
+  const stages = createStageFields(isStaged, before?.rollout ?? { ...USUAL_STAGES, needs_counts: false });
   const more = make(
     "details",
     { open: total.value !== "" || sites.value !== "" },
@@ -78,7 +83,7 @@ export function askSchedule(
   more.addEventListener("invalid", () => more.toggleAttribute("open", true), { capture: true });
   const hasStages = retrains && canRollOut;
   const content = [
-    retrains && hint("Each attempt trains from the live version if there are new data, and promotes what is no worse."),
+    retrains && hint("Each attempt trains if there are new data, and promotes the result if it is no worse."),
     make(
       "div",
       { className: "fields" },

@@ -17,7 +17,7 @@ import {
   type Tone,
   toolbar,
 } from "../parts";
-import type { Attempt, ScheduleEntry, TaskSchedule } from "../responses";
+import type { Attempt, ScheduleEntry, StoredSchedule, TaskSchedule } from "../responses";
 import type { Screen } from "../screen";
 import { type Column, Table } from "../table";
 import type { Models } from "./models";
@@ -91,13 +91,13 @@ export class ScheduleCards {
   }
 
   async #set(before: TaskSchedule | null): Promise<void> {
-    let words = "";
+    let stored: StoredSchedule | null = null;
     try {
-      const stored = await askSchedule(this.models, this.task, before, this.canRollOut, this.screen.signal);
-      words = stored === null ? "" : ["The schedule is set.", ...stored.notes].join(" ");
+      stored = await askSchedule(this.models, this.task, before, this.canRollOut, this.screen.signal);
     } finally {
       // Also after a cancellation: the schedule may be stored, and only its stages refused.
-      await this.#showChange(`set-${before?.purpose ?? "retrain"}`, words);
+      await this.#showChange(`set-${before?.purpose ?? "retrain"}`, stored === null ? "" : "The schedule is set.");
+      this.element.append(...(stored?.notes ?? []).map((note) => paragraph(note, "hint")));
     }
   }
 

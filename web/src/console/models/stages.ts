@@ -14,6 +14,7 @@ export function parsePercents(text: string): readonly number[] | null {
   return percents.length > 0 && increase ? percents : null;
 }
 
+export const USUAL_STAGES: StagePlan = { percents: [10, 50, 100], wait_seconds: 86_400, needs_counts: true };
 const UNITS = [
   ["86400", "days"],
   ["3600", "hours"],
@@ -37,11 +38,11 @@ export function createDurationFields(
 /** Create the fields of a plan of stages, which count only while the box `isStaged` is ticked. */
 export function createStageFields(
   isStaged: HTMLInputElement,
-  plan: StagePlan | null,
+  plan: StagePlan,
 ): { readonly part: HTMLElement; readonly read: () => StagePlan | null } {
-  const percents = make("input", { type: "text", value: (plan?.percents ?? [10, 50, 100]).join(", ") });
-  const wait = createDurationFields("Shortest time of a stage", "Unit", plan?.wait_seconds ?? 86_400);
-  const needsCounts = make("input", { checked: plan?.needs_counts ?? true });
+  const percents = make("input", { type: "text", value: plan.percents.join(", ") });
+  const wait = createDurationFields("Shortest time of a stage", "Unit", plan.wait_seconds);
+  const needsCounts = make("input", { checked: plan.needs_counts });
   const part = make(
     "fieldset",
     { className: "fields stages" },
@@ -70,7 +71,7 @@ export function createExtentFields(percent: number): { readonly parts: readonly 
   const isStaged = make("input");
   const share = wholeNumber(percent, 1, 100);
   const single = field("Per cent of the devices", share, "A larger share includes the devices of a smaller one.");
-  const staged = createStageFields(isStaged, null);
+  const staged = createStageFields(isStaged, USUAL_STAGES);
   isStaged.addEventListener("input", () => {
     single.hidden = share.disabled = isStaged.checked;
   });
