@@ -6,6 +6,7 @@ from typing import Final
 
 from edgetrain import limits
 from edgetrain.common.text.durations import DAY, WEEK, describe_duration
+from edgetrain.datasets.logs.survey import Clock
 from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
 from edgetrain.inputs.logs.steps import Calendar
@@ -81,12 +82,21 @@ def fit_horizon(given: object, calendar: Calendar) -> tuple[int, Calendar]:
     return ahead, Calendar(exact)
 
 
-def choose_event_rate(given: object, rate: float) -> float:
-    """Return the rate nearest to that of irregular rows at which `--ahead` is a whole number of steps."""
+def choose_forecast_rate(given: object, clock: Clock) -> float:
+    """Return a forecast's rate for this `--ahead`: that of the log's archive if it fits, so that all of its time is learned.
+
+    Irregular rows get the nearest rate at which the horizon is a whole number of steps.
+    """
     seconds = parse_length(given, "ahead").seconds
-    if not seconds or 1 / rate >= DAY:
-        return rate
-    return min(max(1, round(seconds * rate)), limits.MAX_WINDOW_SAMPLES) / seconds
+    if not seconds or 1 / clock.rate >= DAY:
+        return clock.rate
+    if clock.archive_rate is not None:
+        steps = seconds * clock.archive_rate
+        if abs(round(steps) / steps - 1) <= TOLERANCE:
+            return clock.archive_rate
+    if not clock.is_irregular:
+        return clock.rate
+    return min(max(1, round(seconds * clock.rate)), limits.MAX_WINDOW_SAMPLES) / seconds
 
 
 def choose_lengths(options: DataOptions, rate: float, *, may_be_private: bool = False) -> tuple[int, int]:

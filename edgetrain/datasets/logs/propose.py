@@ -16,8 +16,8 @@ from edgetrain.datasets.from_options import parse_learned
 from edgetrain.datasets.kinds import Proposal, TaskRequest
 from edgetrain.datasets.logs.files import Logs
 from edgetrain.datasets.logs.lengths import (
-    choose_event_rate,
     choose_forecast_hop,
+    choose_forecast_rate,
     choose_forecast_window,
     choose_lengths,
     count_hop,
@@ -79,8 +79,8 @@ def propose_task(request: TaskRequest) -> Proposal:
     clock = _find_clock(tables, options, is_public=public is not None)
     calendar = Calendar(clock.rate)
     if options.ahead is not None:
-        if clock.is_irregular and options.rate is None:
-            clock = replace(clock, rate=choose_event_rate(options.ahead, clock.rate))
+        if options.rate is None:
+            clock = replace(clock, rate=choose_forecast_rate(options.ahead, clock))
         calendar = fit_horizon(options.ahead, _find_calendar(tables if public is None else None, clock, options))[1]
         clock = replace(clock, rate=calendar.rate)
     elif options.window is not None:

@@ -54,6 +54,9 @@ REGULAR, NEAR = 0.85, 0.02
 SERIES_TOLERANCES: Final = (0.1, 1 / 3)
 #: A rate is rounded to a whole number, or to that of a whole number of seconds, if that changes it by at most this fraction.
 ROUNDING: Final = 0.005
+#: Rows at a lower rate than the others are an archive if they make so many steps, and cover this share of a log's time.
+MIN_ARCHIVE_STEPS: Final = 100
+MIN_ARCHIVE_SHARE: Final = 0.4
 
 
 @dataclass(frozen=True)
@@ -72,6 +75,8 @@ class Clock:
     has_short_dates: bool = False
     #: Whether a forecast's rows keep no usual step, as when a sensor reports only its changes.
     is_irregular: bool = False
+    #: A lower rate that a forecast's log keeps for much of its time, as when only hourly values of its older rows are kept.
+    archive_rate: float | None = None
 
 
 def survey_clock(tables: Logs, window: float, rate: float | None, column: str | None) -> Clock:
@@ -213,6 +218,20 @@ def _find_usual_period(times: Array) -> float | None:
     return None
 
 
+def _find_archive_rate(seconds: Array, period: float) -> float | None:
+    """Return the rate of even rows that are further apart than the usual `period`, if they cover much of a log's time.
+
+    A step counts only if the next one is as long, so that the nights between dense days are no rate.
+    """
+    steps = np.diff(seconds)
+    even = np.sort(steps[:-1][(np.abs(np.diff(steps)) < NEAR * steps[:-1]) & (steps[:-1] > UNUSUAL * period)])
+    if len(even) < MIN_ARCHIVE_STEPS:
+        return None
+    usual = even[len(even) // 2]
+    near = even[np.abs(even / usual - 1) < NEAR]
+    return _round_rate(1 / float(near.mean())) if near.sum() > MIN_ARCHIVE_SHARE * np.abs(steps).sum() else None
+
+
 def _read_logs(tables: Logs, fewest: int = limits.MIN_WINDOW_SAMPLES) -> Iterator[Table]:
     for _, table in tables.read(tables.options.reading, Remarks()):
         place = tables.places(table)[0]
@@ -261,7 +280,10 @@ def _measure_clock(
         _refuse_bursts(log, found, ticks * SECONDS[unit or "s"], LONG_STEP * max(tick, period), window)
         if tick <= max(MAX_TICK, UNUSUAL * MAX_COPIES * period, window):
             clock = Clock(name, _round_rate(1 / period), unit, day_first, is_dated, found.names, found.has_short_dates)
-            return replace(clock, is_irregular=is_series and _find_usual_period(times) is None)
+            if not is_series:
+                return clock
+            archive_rate = _find_archive_rate(times * SECONDS[unit or "s"], period)
+            return replace(clock, is_irregular=_find_usual_period(times) is None, archive_rate=archive_rate)
     first_cell = written.cell(0, place) if len(found.places) == 1 else log.cell(0, place)
     raise DataFileInvalid(
         f"{first_cell}, and its {len(log):,} rows have too few different times to show the rate and the gaps: expected "

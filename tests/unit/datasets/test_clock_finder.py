@@ -172,11 +172,11 @@ def test_times_that_cannot_be_read_are_refused_by_name_until_they_are_ignored(tm
     assert generate(path, ignore_column=header, **given).time_column is None
 
 
-def test_dates_without_a_name_are_refused_and_times_of_day_do_not_replace_unread_dates(tmp_path):
+def test_dates_without_a_name_are_the_clock_and_times_of_day_do_not_replace_unread_dates(tmp_path):
     path = tmp_path / "log.csv"
     write_clock(path, "", "D", "%Y-%m-%d")
-    with pytest.raises(DataFileInvalid, match=r"column 1 \(without a name\) is '1949-04-30'.*a name for this column"):
-        generate(path, ahead="1row", label_column="heat")
+    assert generate(path, ahead="1row", label_column="heat").time_column == "1"
+    assert generate(path, ahead="1row", label_column="heat", rate="1/d").time_column is None
     write_clock(path, "Date,Time", "h", "%d %b,%H:%M")
     with pytest.raises(DataFileInvalid, match="Date is '05 Jan', which looks like a time"):
         generate(path, ahead="1h", label_column="heat")
@@ -225,7 +225,7 @@ def test_an_impossible_date_in_digits_is_named_by_its_line(tmp_path):
     path = tmp_path / "log.csv"
     write_clock(path, "date", "D", "%Y%m%d")
     path.write_text(path.read_text().replace("19490228", "19490230"))
-    with pytest.raises(DataFileInvalid, match="line 63: date is '1949-02-30"):
+    with pytest.raises(DataFileInvalid, match="line 63: date is '19490230'"):
         generate(path, ahead="1d", label_column="heat")
 
 

@@ -143,7 +143,8 @@ def test_a_grown_log_with_equal_windows_is_tested_on_its_latest_period(tmp_path,
     grown = import_meters(federation, tmp_path, {"a": readings[:1268]}, test_share=share)
     tested = decode(federation.data.get(grown.client_tests[0].key))["y"]
     assert tested.ravel().tolist() == readings[1268 - round(1100 * share) : 1268].tolist()
-    assert (first.caveats, grown.caveats, grown.notes, grown.earlier_caveats) == ((), (), (), caveats)
+    assert (first.caveats, grown.caveats, grown.earlier_caveats) == ((), (), caveats)
+    assert [note.partition(" from ")[0] for note in grown.notes] == ["The test set has the windows that end"]
 
 
 def test_the_interval_is_that_of_ten_periods_which_the_clients_share():

@@ -81,6 +81,21 @@ def test_a_history_of_changes_with_unavailable_states_needs_no_options(generate)
     assert len(read()) == 2
 
 
+@pytest.mark.parametrize(("ahead", "step"), [("1h", 3600), ("1min", 10)])
+def test_hourly_statistics_before_dense_rows_give_the_step_if_the_horizon_allows_it(generate, ahead, step):
+    times = pd.date_range("2024-03-01", periods=500, freq="h")
+    times = times.union(pd.date_range(times[-1], periods=2000, freq="10s"))
+    frame = pd.DataFrame({"time": times, "kw": np.sin(range(len(times)))})
+    assert generate(frame, ahead=ahead)[0].rate == pytest.approx(1 / step)
+
+
+def test_the_nights_between_dense_days_are_no_step(generate):
+    times = pd.date_range("2024-03-01", periods=24 * 120, freq="h")
+    times = times[times.hour < 6]
+    frame = pd.DataFrame({"time": times, "kw": np.sin(range(len(times)))})
+    assert generate(frame, ahead="19h")[0].rate == pytest.approx(1 / 3600)
+
+
 def test_a_note_names_a_long_table_once_and_its_first_series(generate, tmp_path):
     index = pd.MultiIndex.from_product([range(101, 131), TIMES], names=["store", "time"])
     frame = index.to_frame(index=False).assign(sold=np.sin(range(len(index))))
