@@ -119,7 +119,9 @@ def test_a_layer_keeps_its_rescaling_and_its_single_logit():
         assert make_personal_model(one, shared, own, held).choice != "shared"
 
 
-def test_a_forecast_is_refitted_in_units_of_its_usual_change():
+def test_a_forecast_is_refitted_in_units_of_its_usual_change(monkeypatch):
+    monkeypatch.setattr(training, "MAX_SHARED_SHARE", -1)  # so that training alone cannot win
+
     class Forecast(linear.Program):
         def infer(self, weights, x):
             return compute_forecast(super().infer(weights, x[:, :10]), *np.hsplit(x[:, 10:], 3))
