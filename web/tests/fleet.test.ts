@@ -4,7 +4,14 @@ import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
 import { type Device, Devices, type Page, Sites } from "../src/console/fleet/fleet";
 import { Pager } from "../src/console/fleet/pager";
-import { changesIn, commandLine, deviceState, listDeviceCommands, listProblems } from "../src/console/fleet/words";
+import {
+  changesIn,
+  commandLine,
+  describeHealth,
+  deviceState,
+  listDeviceCommands,
+  listProblems,
+} from "../src/console/fleet/words";
 import { fakeService } from "./service";
 
 const DEVICE: Device = {
@@ -177,5 +184,7 @@ test("calls a device absent that has missed a round, and still offers to suspend
   };
   const absent = { ...DEVICE, training: [{ ...training, is_absent: true }] };
   expect([deviceState(absent)[0], changesIn(deviceState(absent))]).toEqual(["absent", ["suspend", "revoke"]]);
+  const healthIn = (task: string) => describeHealth(absent, { task, health: "healthy" } as Device["models"][number])[0];
+  expect(["pumps", "fans"].map(healthIn)).toEqual(["absent", "healthy"]);
   expect(listProblems(absent)).toEqual(["pumps: it has missed a round, and has not returned since"]);
 });

@@ -13,7 +13,7 @@ import { type Column, Table } from "../table";
 import { renameDevice } from "./device_dialogs";
 import { type Device, Devices } from "./fleet";
 import { lines } from "./roster";
-import { deviceState, HEALTH_TONES, listProblems } from "./words";
+import { describeHealth, deviceState, HEALTH_TONES, listProblems } from "./words";
 
 const TASK_COLUMN: Column<{ readonly task: string }> = {
   title: "Task",
@@ -75,7 +75,11 @@ function listFigures(device: Device): readonly Figure[] {
   return [
     ["state", deviceState(device)[0], `last seen ${ago(seen ?? device.enrolled_at)}`],
     ...models.map(
-      ({ task, version, health }): Figure => [task, version === null ? "no version" : `version ${version}`, health],
+      (model): Figure => [
+        model.task,
+        model.version === null ? "no version" : `version ${model.version}`,
+        describeHealth(device, model)[0],
+      ],
     ),
     ...training.map(
       ({ task, counted, examples }): Figure => [
@@ -94,6 +98,11 @@ function drawHistory<Row>(title: string, columns: readonly Column<Row>[], rows: 
   return card(title, table.element, rows.length === 0 && hint(none));
 }
 
+/** Return a change without the device's id, which its page shows once. */
+function withoutId(change: Change): Change {
+  return { ...change, details: new Map([...change.details].filter(([name]) => name !== "device")) };
+}
+
 /** Return the card with the changes of a device and of its fleet. Each request searches only a part of the record. */
 async function drawChanges(screen: Screen, devices: Devices, device: Device): Promise<HTMLElement> {
   const table = new Table("Changes", CHANGE_COLUMNS, ({ id }) => id);
@@ -102,7 +111,7 @@ async function drawChanges(screen: Screen, devices: Devices, device: Device): Pr
   let next: string | null = null;
   const search = async () => {
     const page = await devices.changes(device, next);
-    found.push(...page.changes);
+    found.push(...page.changes.map(withoutId));
     next = page.next;
     table.show(found);
     earlier.hidden = next === null;

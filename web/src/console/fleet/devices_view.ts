@@ -9,7 +9,7 @@ import { changeFleet, renameDevice } from "./device_dialogs";
 import { enrolDevices } from "./enrolment";
 import { type Device, Devices } from "./fleet";
 import { type Kind, lines, Roster, type Tool, timeAgo } from "./roster";
-import { changesIn, describeVersions, deviceState, HEALTH_TONES, listProblems } from "./words";
+import { changesIn, describeHealth, describeVersions, deviceState, listProblems } from "./words";
 
 export function showDevices(screen: Screen): Promise<void> {
   const devices = new Devices(screen.api);
@@ -26,10 +26,10 @@ export function describeDevices(screen: Screen, devices: Devices): Kind<Device> 
       {
         title: "Model",
         look: "text",
-        cell: ({ models }) =>
+        cell: (device) =>
           lines(
-            models.map((model) =>
-              make("span", {}, badge(model.health, HEALTH_TONES[model.health]), ` ${describeVersions(model)}`),
+            device.models.map((model) =>
+              make("span", {}, badge(...describeHealth(device, model)), ` ${describeVersions(model)}`),
             ),
           ),
       },

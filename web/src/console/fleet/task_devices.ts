@@ -10,18 +10,21 @@ import { describeDevices } from "./devices_view";
 import { enrolDevices } from "./enrolment";
 import { type Device, Devices } from "./fleet";
 import { lines, Roster } from "./roster";
-import { HEALTH_TONES, listProblems } from "./words";
+import { describeHealth, listProblems } from "./words";
 
 const COLUMNS: readonly Column<Device>[] = [
   {
     title: "Model",
-    cell: ({ models: [model] }) =>
-      model !== undefined &&
-      make(
-        "span",
-        { className: "badges" },
-        model.version === null ? "none yet" : `Version ${model.version}`,
-        badge(model.health, HEALTH_TONES[model.health]),
+    cell: (device) =>
+      lines(
+        device.models.map((model) =>
+          make(
+            "span",
+            { className: "badges" },
+            model.version === null ? "none yet" : `Version ${model.version}`,
+            badge(...describeHealth(device, model)),
+          ),
+        ),
       ),
   },
   { title: "Examples", cell: ({ training: [own] }) => (own === undefined ? "none offered" : plain(own.examples)) },

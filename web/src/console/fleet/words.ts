@@ -35,6 +35,15 @@ export const HEALTH_TONES = {
   revoked: "bad",
 } as const;
 
+/** Return a device's health in a task. Its last report does not make it healthy if it has missed a round since. */
+export function describeHealth(
+  { training }: Device,
+  { task, health }: Device["models"][number],
+): readonly [string, Tone] {
+  const isAbsent = training.some((one) => one.task === task && one.is_absent);
+  return isAbsent && health === "healthy" ? ["absent", "odd"] : [health, HEALTH_TONES[health]];
+}
+
 /** Name the running version of a task, and the assigned one. */
 export function describeVersions({ task, version, assigned_version: assigned }: Device["models"][number]): string {
   return `${task}: runs ${version === null ? "none" : `version ${version}`}, assigned ${assigned ?? "none"}`;
