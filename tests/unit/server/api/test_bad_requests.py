@@ -53,6 +53,7 @@ def test_every_code_of_a_callers_mistake_is_in_the_table() -> None:
         *("signing_disabled", "nothing_to_roll_back", "rollout_changed"),
         *("device_not_found", "site_not_found", "name_taken", "not_confirmed", "revoked"),
     }
+    operators |= {"schedule_invalid", "schedule_not_found"}  # test_schedules.py
     assert {row.code for row in ROWS} - {None} == expected - made_by_two - devices - rounds - sites - operators
 
 
