@@ -198,7 +198,7 @@ def test_names_stay_text_in_every_view(site: Site, see: Open) -> None:
         f"trainings/{PART}": "#training-status",
         "sites": "#at-sites td[data-title=Software]",
         "changes": "#at-changes td[data-title=Details]",
-        "models": "#at-task tbody",
+        "models": "#at-task .card:has(td[data-title=Result])",
     }.items():
         tab.goto(f"{site.url}/#{link}")
         stays_text(tab, part)
@@ -213,7 +213,10 @@ def test_names_stay_text_in_every_view(site: Site, see: Open) -> None:
     stays_text(tab, "td[data-title=Finding]")
     tab.goto(f"{site.url}/#overview")
     stays_text(tab, ".attention small:has-text('Alarm since')")
-    stays_text(tab, "#home-state:has(.card)")
+    stays_text(tab, "#home-state table[aria-label=Tasks] tbody")
+    tab.get_by_role("table", name="Tasks").get_by_role("link").first.click()
+    stays_text(tab, ".next-step")
+    stays_text(tab, ".task-charts figcaption")
 
     tab.goto(f"{site.url}/#devices")
     tab.get_by_role("button", name="Next", exact=True).click()

@@ -12,7 +12,7 @@ interface Tab {
 
 /** The entries of the navigation. Five fit into one row of a phone. An entry with several places shows them as tabs. */
 const ENTRIES: readonly (readonly [text: string, ...tabs: Tab[]])[] = [
-  ["Tasks", { place: "home", text: "Tasks", href: linkTo("overview") }],
+  ["Tasks", { place: "task", text: "Tasks", href: linkTo("overview") }],
   ["Runs", { place: "watch", text: "Runs", href: linkTo("runs") }],
   [
     "Clients",
@@ -44,7 +44,7 @@ export function showNavigation(open: readonly PlaceName[], shown: PlaceName): vo
     const [first] = tabs;
     return first === undefined ? [] : [{ text: tabs.length === 1 ? first.text : text, href: first.href, tabs }];
   });
-  const current = entries.find(({ tabs }) => tabs.some(({ place }) => place === (shown === "task" ? "home" : shown)));
+  const current = entries.find(({ tabs }) => tabs.some(({ place }) => place === (shown === "home" ? "task" : shown)));
   showLinks(
     "entries",
     entries.map((entry) => [entry.href, entry.text, entry === current]),

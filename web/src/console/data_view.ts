@@ -27,7 +27,7 @@ export async function showData(screen: Screen, name: string): Promise<void> {
   }
   const sites = task.sites.length > 0 && sitesCard(task);
   if (data === null) {
-    screen.show(devices, sites || (task.devices === 0 && otherClientsCard(task)));
+    screen.show(devices, sites, task.devices === 0 && otherClientsCard(task));
     return;
   }
   const { counts } = data;
@@ -52,7 +52,7 @@ function sitesCard({ sites }: StartableTask): HTMLElement {
 }
 
 /** Explain how a task without an import gets other clients than devices. */
-function otherClientsCard({ task }: StartableTask): HTMLElement {
+function otherClientsCard({ task, sites }: StartableTask): HTMLElement {
   const how = hint(
     "If the data may leave their owners, import them with ",
     code(`edgetrain data import --task ${task}`),
@@ -63,7 +63,7 @@ function otherClientsCard({ task }: StartableTask): HTMLElement {
     link(linkTo("sites"), "site"),
     ".",
   );
-  return card("No data were imported", how, invitation);
+  return card("No data were imported", how, sites.length === 0 && invitation);
 }
 
 function dataFigures(task: StartableTask, { counts, stored_at: time, is_changed: isChanged }: TaskData): HTMLElement {
