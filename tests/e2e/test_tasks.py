@@ -65,7 +65,9 @@ def test_the_next_step_leads_from_a_new_task_to_a_roll_out(site: Site, see: Open
             folder = tmp_path / name
             shell.run(*enrolment, "--folder", str(folder))
             devices.append(running.enter_context(edgetrain.Device(task, folder, train=PUMPS / name, every=1)))
-        expect(find_answer(tab, "Data and clients")).to_contain_text("2 devices300 examples The data stay on the devices.")
+        expect(find_answer(tab, "Data and clients")).to_contain_text(
+            "2 devices300 examples The data stay on the devices."
+        )
         expect(find_step(tab)).to_have_attribute("href", f"#tasks/{task}/runs/new")
 
         deployment.federate(task, rounds=2).wait()

@@ -91,7 +91,7 @@ function describeWork(state: TaskState, isComplete: boolean): Tile {
   const schedule = state.schedules.find((one) => one.schedule.purpose === "retrain")?.schedule;
   const next = schedule?.is_paused
     ? " The schedule is paused."
-    : schedule?.next_at && ` Next: ${moment(schedule.next_at)}.`;
+    : schedule?.next_at && ` The next attempt is on ${moment(schedule.next_at)}.`;
   const before = last ? [linkToRun(last), `: ${describeStatus(last)[0]}.`] : ["Runs appear here as they start."];
   return [title, "No run", make("span", {}, ...before, next || null)];
 }
