@@ -244,6 +244,7 @@ WITHOUT_ROW = {
 NOT_WRITTEN = {
     *(
         "--data",
+        "--examples",
         "--leaf",
         "--npz",
         "--csv",

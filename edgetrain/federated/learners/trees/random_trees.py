@@ -87,4 +87,5 @@ def _append_heaps(forest: Forest, feature: Array, threshold: Float32) -> Forest:
     added["threshold"] = threshold[exists]
     added["left"] = places[tree, np.where(is_split[exists], 2 * node, node)]
     tensors = {name: np.concatenate([getattr(forest, name), added[name]]) for name in BY_NODE}
-    return replace(forest, roots=np.concatenate([forest.roots, places[:, 1]]), **tensors)
+    roots = np.concatenate([forest.roots, places[:, 1]])
+    return replace(forest, roots=roots, linear=forest.linear, **tensors)

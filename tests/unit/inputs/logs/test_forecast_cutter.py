@@ -108,7 +108,7 @@ def test_times_with_a_zone_lose_nothing_when_the_clocks_change_and_keep_their_lo
     x, notes = encode(log)
     np.testing.assert_array_equal(x[..., 0], sliding_window_view(log.kwh, 12))
     local = log.time.dt
-    assert x[:, -1, 1].tolist() == (24 * local.weekday + local.hour + local.minute / 60)[11:].tolist()
+    assert x[:, -1, 1].tolist() == (24 * local.day_of_week + local.hour + local.minute / 60)[11:].tolist()
     assert not notes
 
 
