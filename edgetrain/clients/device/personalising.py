@@ -207,6 +207,8 @@ class Personaliser:
             )
             if pacer.has_given_up:
                 return
+            if made.copies:
+                about += f", of which {made.copies:,} {'is a copy' if made.copies == 1 else 'are copies'}"
             summary = f"{about}: {_describe_choice(made, shared)}"
         own = None if made.choice == "shared" else weights.encode(made.weights)
         if own is None or can_take_weights(self._models.releases.path(release), spec, shared):

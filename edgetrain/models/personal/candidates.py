@@ -18,10 +18,14 @@ REFITTED_SHARES: Final = np.array(
 
 @dataclass(frozen=True)
 class Candidates:
-    """The first of the `models` answers as the shared one does. Each row of `shares` mixes them, and the first has only that model."""
+    """The first of the `models` answers as the shared one does. Each row of `shares` mixes them, and the first has only that model.
+
+    `difference` is the result of `measure_difference`, if the models were fitted by regressions.
+    """
 
     models: Sequence[Tensors]
     shares: Float64
+    difference: float | None = None
 
     def mix(self, shares: Float64) -> Tensors:
         """Return the weighted mean of the models. A tensor that is the same object in all of them is kept."""

@@ -1,5 +1,6 @@
 """Choose among candidates by their losses on the same examples."""
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
@@ -7,10 +8,22 @@ import numpy as np
 
 from edgetrain.common.array_types import Float64
 
-#: A gain is clear from this many standard errors on. A client has few examples to judge by, and a wrong choice costs little.
-MIN_GAIN: Final = 0.75
+#: A client leaves the shared model if its judging examples and its training examples gain this many standard errors together.
+MIN_EVIDENCE: Final = 2.0
+#: Whatever the training examples show, the judging ones have to gain this many.
+MIN_GAIN: Final = 0.5
+#: A cross-validation judges by the training examples themselves, so they add nothing, and it has to gain this many.
+MIN_CROSS_VALIDATED_GAIN: Final = 1.5
 #: The spread of the differences to the best candidate counts only up to this share of its own squared losses.
 MAX_SPREAD: Final = 0.3
+
+
+def is_clear_gain(gain: float, measure_difference: Callable[[], float]) -> bool:
+    """Return whether this gain on the judging examples is clear, given that on the training examples. Both are in standard errors.
+
+    The shared model has trained on the latter, which favours it, so a loss on them does not count.
+    """
+    return gain > MIN_EVIDENCE or (gain > MIN_GAIN and gain + measure_difference() > MIN_EVIDENCE)
 
 
 @dataclass(frozen=True)
@@ -20,19 +33,17 @@ class Judge:
     repeats: float = 1.0
     min_spread: float = 0.0
 
-    def is_clearly_better(self, losses: Float64, other: Float64) -> bool:
-        """Return whether a model with these losses is clearly better than one with the `other` ones."""
+    def measure_gain(self, losses: Float64, other: Float64) -> float:
+        """Return by how many standard errors a model with these losses is better than one with the `other` ones."""
         gains = other - losses
-        return bool(gains.sum() > MIN_GAIN * self._compute_error(gains.var() * len(gains)))
+        return float(gains.sum() / self._compute_error(gains.var() * len(gains)))
 
-    def weigh_candidates(self, losses: Float64) -> Float64 | None:
-        """Return a weight for each candidate, given the losses [candidates, examples]; None if none clearly beats the first.
+    def weigh_candidates(self, losses: Float64) -> Float64:
+        """Return a weight for each candidate, given the losses [candidates, examples].
 
         All that may be the best get a weight, because their mean is better than the one that happens to lead.
         """
         best = losses[losses.sum(1).argmin()]
-        if not self.is_clearly_better(best, losses[0]):
-            return None
         excess = losses - best
         # A single huge loss is only one standard error, so the best candidate's losses limit the spread.
         squares = np.minimum(excess.var(1) * len(best), MAX_SPREAD * np.square(best).sum())

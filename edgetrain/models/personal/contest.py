@@ -1,20 +1,24 @@
 """Compare the candidates on examples that none of them has trained on, and build the winner."""
 
-from collections.abc import Sequence
+import math
+from collections.abc import Callable, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
 import numpy as np
 
 from edgetrain.common.array_types import Array, Float64
+from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.personal_choice import Choice
 from edgetrain.federated.auxiliary_tensors import Tensors
 from edgetrain.inputs.declarations import find_encoding_settings
 from edgetrain.models.personal.candidates import Candidates
-from edgetrain.models.personal.choosing import Judge
+from edgetrain.models.personal.choosing import MIN_GAIN, Judge
 from edgetrain.models.personal.examples import Examples
+from edgetrain.models.personal.folds import split_examples
 from edgetrain.models.personal.losses import find_min_spread, measure_candidates, measure_models, weigh_classes
-from edgetrain.models.personal.training import LocalTrainer
+from edgetrain.models.personal.ridge import MAX_SAMPLE
+from edgetrain.models.personal.training import FURTHER_ROUNDS, LocalTrainer
 
 
 class Decision(NamedTuple):
@@ -36,6 +40,21 @@ class Entrants:
     def continued(self) -> Candidates | None:
         """Return the result of `LocalTrainer.continue_shared`."""
         return self.trainer.continue_shared(self.examples)
+
+    @cached_property
+    def difference(self) -> float:
+        """Return by how many standard errors training examples gain if the shared model is continued on the others."""
+        if self.continued is not None and self.continued.difference is not None:
+            return self.continued.difference
+        program = self.trainer.program
+        if not (splits := split_examples(program.spec, self.examples)):
+            return 0.0
+        trained, tested = splits[-1]
+        tested = tested[:: math.ceil(len(tested) / MAX_SAMPLE)]
+        probe = self.trainer.continue_network(self.examples.select(trained), FURTHER_ROUNDS[:1])
+        costs = weigh_classes(program.spec, self.examples)
+        losses = measure_candidates(program, probe, self.examples.select(tested), costs)
+        return _make_judge(program.spec, costs).measure_gain(losses[losses.sum(1).argmin()], losses[0])
 
     def train_alone(self) -> Tensors | None:
         """Return the result of `LocalTrainer.train_alone`."""
@@ -63,12 +82,15 @@ class Trial(NamedTuple):
 class Contest:
     """Decides by any of the tested examples, which are numbered through all `trials`. `training` are all of the client's."""
 
-    def __init__(self, trainer: LocalTrainer, trials: Sequence[Trial], training: Examples) -> None:
-        """Measure the continued models, which every trial has to have."""
+    def __init__(
+        self, trainer: LocalTrainer, trials: Sequence[Trial], training: Examples, is_clear: Callable[[float], bool]
+    ) -> None:
+        """Measure the continued models, which every trial has to have. `is_clear` judges a gain in standard errors."""
+        self._is_clear = is_clear
         self._trainer, self._trials, self._examples = trainer, trials, training.size
         spec = trainer.program.spec
         self._costs = weigh_classes(spec, training)
-        self._judge = Judge(find_encoding_settings(spec).count_repeats(), find_min_spread(spec, self._costs))
+        self._judge = _make_judge(spec, self._costs)
         found = [(candidates, one.tested) for one in trials if (candidates := one.entrants.continued) is not None]
         self._losses = np.hstack([measure_candidates(trainer.program, *one, self._costs) for one in found])
         self._shares = found[0][0].shares
@@ -76,8 +98,12 @@ class Contest:
     def decide(self, rows: Array | slice) -> Decision:
         """Return the winner on these examples."""
         losses = self._losses[:, rows]
-        if not losses.size or (weights := self._judge.weigh_candidates(losses)) is None:
+        if not losses.size:
             return Decision("shared")
+        gain = self._judge.measure_gain(losses[losses.sum(1).argmin()], losses[0])
+        if not self._is_clear(gain):
+            return Decision("shared")
+        weights = self._judge.weigh_candidates(losses)
         shares = weights @ self._shares
         best = losses[weights.argmax()]
         may_win = self._trainer.may_be_better_alone(shares, best.sum() / losses[0].sum(), self._examples)
@@ -87,7 +113,7 @@ class Contest:
         if self._trainer.program.spec.learner is None:
             wins = alone[rows].sum() < best.sum()
         else:  # the mixture already has a model of the client's labels, and is usually the better one
-            wins = self._judge.is_clearly_better(alone[rows], best)
+            wins = self._judge.measure_gain(alone[rows], best) > MIN_GAIN
         return Decision("alone" if wins else "continued", shares)
 
     @cached_property
@@ -98,3 +124,7 @@ class Contest:
                 return None
             losses.append(measure_models(self._trainer.program, [model], tested, self._costs)[0])
         return np.concatenate(losses)
+
+
+def _make_judge(spec: TaskSpec, costs: Float64) -> Judge:
+    return Judge(find_encoding_settings(spec).count_repeats(), find_min_spread(spec, costs))

@@ -22,7 +22,7 @@ from edgetrain.federated.learners.trees.linear_part import (
 )
 from edgetrain.federated.learners.trees.random_trees import add_random_trees
 from edgetrain.models.personal.candidates import REFITTED_SHARES, Candidates
-from edgetrain.models.personal.refitting import Affine, Labelled, refit
+from edgetrain.models.personal.refitting import Affine, Labelled, measure_difference, refit
 
 #: The most examples on which the further trees grow, and the most further terms.
 MAX_GROWING_EXAMPLES: Final = 1000
@@ -88,6 +88,9 @@ def continue_forest(
     scales = np.sqrt(np.repeat([(1 - OWN_TREES) / old, OWN_TREES / max(new, 1)], [old, new]))
     design = _LeafDesign(terms.compute_terms(values).T * factors, reached, scales, len(grown.left))
     correction, own = refit(spec, design, examples, scores, len(forest.bias))
+    # The further trees and terms have seen the labels, so they would find a difference at every client.
+    of_shared = replace(design, terms=design.terms[:, :1], reached=reached[:old], scales=scales[:old])
+    difference = measure_difference(spec, of_shared, examples, scores)
     by_node = scales.repeat(grown.count_nodes())[:, None]
     if forest.linear is not None:
         joined = {name: np.concatenate([getattr(forest.linear, name), getattr(terms, name)[1:]]) for name in LAYOUT}
@@ -104,7 +107,7 @@ def continue_forest(
             linear = replace(linear, weight=to_float32(np.concatenate([kept * forest.linear.weight, of_terms[1:]])))
         return replace(grown, value=value, bias=bias, linear=linear).to_tensors()
 
-    return Candidates([grown.to_tensors(), make_model(correction, 1), make_model(own, 0)], REFITTED_SHARES)
+    return Candidates([grown.to_tensors(), make_model(correction, 1), make_model(own, 0)], REFITTED_SHARES, difference)
 
 
 def _choose_terms(

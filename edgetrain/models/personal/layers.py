@@ -10,7 +10,7 @@ from edgetrain.federated.auxiliary_tensors import Tensors
 from edgetrain.federated.learners.linear.relative import REFERENCES, compute_targets
 from edgetrain.federated.learners.trees.arithmetic import to_float32
 from edgetrain.models.personal.candidates import REFITTED_SHARES, Candidates
-from edgetrain.models.personal.refitting import Affine, Labelled, refit
+from edgetrain.models.personal.refitting import Affine, Labelled, measure_difference, refit
 from edgetrain.models.personal.ridge import DenseDesign
 
 #: This share of the mean variance is added to each feature's, so that one which hardly varies at the client is not inflated.
@@ -43,4 +43,5 @@ def continue_layer(spec: TaskSpec, settings: RescaledLinear, shared: Tensors, ex
         layer = kept * kernel + slopes / settings.scale, kept * bias + offset / settings.scale
         return {one.name: to_float32(new) for one, new in zip(spec.weights, layer, strict=True)}
 
-    return Candidates([shared, make_model(correction, 1), make_model(own, 0)], REFITTED_SHARES)
+    models = [shared, make_model(correction, 1), make_model(own, 0)]
+    return Candidates(models, REFITTED_SHARES, measure_difference(spec, design, examples, scores))

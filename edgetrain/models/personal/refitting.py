@@ -7,6 +7,7 @@ import numpy as np
 
 from edgetrain.common.array_types import Array, Float64
 from edgetrain.contracts import TaskSpec
+from edgetrain.models.personal.choosing import Judge
 from edgetrain.models.personal.examples import Examples, count_repeats
 from edgetrain.models.personal.ridge import Design, Ridge
 from edgetrain.models.runtime.metrics.task_metrics import complete_logits
@@ -56,6 +57,25 @@ def compute_probabilities(spec: TaskSpec, logits: Array) -> Float64:
     return (1 + np.tanh(logits.astype(np.float64) / 2)) / 2
 
 
+def measure_difference(spec: TaskSpec, design: Design, examples: Labelled, shared_scores: Array) -> float:
+    """Return by how many standard errors a correction lowers the shared model's errors on examples that it leaves out.
+
+    It is about 0 or less at a client that is like the others. The design must not depend on the client's labels.
+    """
+    ridge = Ridge(design, examples.weights, math.ceil(count_repeats(spec)))
+    residuals = _compute_residuals(spec, examples, shared_scores)
+    before = residuals[ridge.sample]
+    after = before - ridge.leave_out(residuals, is_joint=spec.kind == "classification")
+    return Judge().measure_gain(np.square(after).sum(1), np.square(before).sum(1))
+
+
+def _compute_residuals(spec: TaskSpec, examples: Labelled, shared_scores: Array) -> Float64:
+    """Return the change of the shared model's scores that each example asks for."""
+    if spec.kind == "regression":
+        return np.asarray(examples.targets - shared_scores)
+    return LOGIT_STEP * (examples.targets - compute_probabilities(spec, shared_scores))
+
+
 def refit(
     spec: TaskSpec, design: Design, examples: Labelled, shared_scores: Array, outputs: int
 ) -> tuple[Affine, Affine]:
@@ -65,12 +85,12 @@ def refit(
     mean = np.average(targets, 0, examples.weights)
     fit = ridge.fit(targets - mean, is_joint=has_classes)
     if spec.kind == "regression":
-        residuals, own = targets - shared_scores, Affine(fit.weights, mean)
+        own = Affine(fit.weights, mean)
     else:
-        residuals = LOGIT_STEP * (targets - compute_probabilities(spec, shared_scores))
         calibrate = _calibrate_classes if has_classes else _calibrate_labels
         sharpness, offset = calibrate(fit.left_out, targets[ridge.sample], examples.weights[ridge.sample])
         own = Affine(sharpness * fit.weights, offset)
+    residuals = _compute_residuals(spec, examples, shared_scores)
     correction = Affine(ridge.fit(residuals, is_joint=has_classes).weights, np.zeros_like(mean))
     if outputs < len(mean):  # one logit for two classes
         return Affine(*map(np.diff, correction)), Affine(*map(np.diff, own))

@@ -28,8 +28,10 @@ class PersonalModel:
     weights: Tensors
     choice: Choice
     reason: KeptReason | None
-    #: The model that was trained alone on all training examples, if there is one. A baseline can reuse it.
+    #: The model that was trained alone on all training examples, if the step has needed one.
     alone: Tensors | None
+    #: How many of the given examples repeat another one, and so have neither trained nor judged.
+    copies: int
     #: The examples of the figures, as `program` takes them. Each is in at most one of the `folds`.
     program: TrainingProgram = field(repr=False)
     tested: Examples = field(repr=False)

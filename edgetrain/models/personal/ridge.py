@@ -77,15 +77,25 @@ class Ridge:
 
     def fit(self, targets: Float64, *, is_joint: bool) -> Fit:
         """Return the regression of `targets` [examples, n]. If it `is_joint`, they share a penalty."""
-        weighted, columns = self._roots * targets, np.arange(targets.shape[1])
-        duals = self._vectors @ (self._inverses[:, :, None] * (self._vectors.T @ weighted[self.sample]))
+        penalties, duals, left_out = self._solve_sample(targets, is_joint=is_joint)
+        if len(self.sample) == len(targets):
+            return Fit(self._design.project(self._roots * duals), left_out)
+        return Fit(self._iterate(self._roots * targets, self._repeats * penalties), left_out)
+
+    def leave_out(self, targets: Float64, *, is_joint: bool) -> Float64:
+        """Return only the `left_out` scores of `fit`, which is quicker."""
+        return self._solve_sample(targets, is_joint=is_joint)[2]
+
+    def _solve_sample(self, targets: Float64, *, is_joint: bool) -> tuple[Float64, Float64, Float64]:
+        """Return each target's best penalty, and with it the sample's dual weights and its scores when left out."""
+        columns = np.arange(targets.shape[1])
+        weighted = (self._roots * targets)[self.sample]
+        duals = self._vectors @ (self._inverses[:, :, None] * (self._vectors.T @ weighted))
         residuals = duals / self._diagonals[:, :, None]
         errors = np.square(residuals).sum(1)
         best = np.full(len(columns), errors.sum(1).argmin()) if is_joint else errors.argmin(0)
         left_out = targets[self.sample] - residuals[best, :, columns].T / self._roots[self.sample]
-        if len(self.sample) == len(targets):
-            return Fit(self._design.project(self._roots * duals[best, :, columns].T), left_out)
-        return Fit(self._iterate(weighted, self._repeats * PENALTIES[best]), left_out)
+        return PENALTIES[best], duals[best, :, columns].T, left_out
 
     def _iterate(self, weighted: Float64, penalties: Float64) -> Float64:
         """Return the weights for all examples, by conjugate gradients on the normal equations."""

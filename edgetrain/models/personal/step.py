@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Final
 
 import numpy as np
@@ -11,7 +12,9 @@ from edgetrain.contracts import ClientSettings
 from edgetrain.contracts.personal_choice import KeptReason, find_personal_obstacle
 from edgetrain.errors import UsageError
 from edgetrain.federated.auxiliary_tensors import Tensors, drop_auxiliary_tensors
+from edgetrain.models.personal.choosing import MIN_CROSS_VALIDATED_GAIN, is_clear_gain
 from edgetrain.models.personal.contest import Contest, Decision, Entrants, Trial
+from edgetrain.models.personal.copies import drop_copies
 from edgetrain.models.personal.examples import Examples
 from edgetrain.models.personal.folds import deal_folds, split_examples
 from edgetrain.models.personal.result import Fold, PersonalModel
@@ -49,6 +52,7 @@ def make_personal_model(
     If the client `has_taken_part` in training the shared model, its `held_out` examples choose, on which nothing trains. Otherwise
     a cross-validation on the training examples does. A network trains with the `settings`, by default its task's, and alone only if its
     `first` weights are given. A model that was trained `alone` on the same examples saves that training.
+    Copies of an example count once.
     If the time is past `until` before the continued models are finished, the client keeps the shared one.
 
     Raises:
@@ -60,12 +64,19 @@ def make_personal_model(
         raise UsageError(obstacle)
     assert isinstance(program, TrainingProgram), "only a trainer has another kind"  # noqa: S101
     shared = drop_auxiliary_tensors(shared)
-    own = Examples(as_array(training[0]), training[1])
-    held = own.select(slice(0)) if held_out is None else Examples(as_array(held_out[0]), held_out[1])
-    tested = held if held.size or has_taken_part else own
+    given = Examples(as_array(training[0]), training[1])
+    tested = given.select(slice(0)) if held_out is None else Examples(as_array(held_out[0]), held_out[1])
+    for part in (given, tested):
+        if part.size:
+            program.weigh_labels(*part)  # it checks them
+    own, held, places = drop_copies(spec, given, tested)
+    copies = given.size + tested.size - own.size - held.size
+    if not has_taken_part:
+        tested = held if held.size else own
 
     def keep_shared(reason: KeptReason) -> PersonalModel:
-        return PersonalModel(shared, "shared", reason, alone, program, tested, (Fold(np.arange(tested.size), shared),))
+        whole = Fold(np.arange(tested.size), shared)
+        return PersonalModel(shared, "shared", reason, alone, copies, program, tested, (whole,))
 
     if has_taken_part and not held.size:
         return keep_shared("no_held_out_examples")
@@ -77,8 +88,8 @@ def make_personal_model(
     entrants = Entrants(trainer, _compute_features(program, own) if skips else own, alone)
     try:
         if has_taken_part:
-            program.weigh_labels(*held)  # it checks them
             decision, folds = _judge_by_held_out(entrants, _compute_features(program, held) if skips else held)
+            folds = _add_copies(folds, places, shared)
         else:
             decision, folds = _cross_validate(entrants)
         choice, weights = entrants.build(decision)
@@ -89,12 +100,11 @@ def make_personal_model(
     if held.size and not has_taken_part:  # they have chosen nothing
         folds = [Fold(np.arange(held.size), weights)]
     reason: KeptReason | None = "no_clear_gain" if choice == "shared" else None
-    return PersonalModel(weights, choice, reason, entrants.alone, program, tested, tuple(folds))
+    return PersonalModel(weights, choice, reason, entrants.alone, copies, program, tested, tuple(folds))
 
 
 def _compute_features(program: TrainingProgram, examples: Examples) -> Examples:
     """Return the examples with the output of the frozen layers as their inputs."""
-    program.weigh_labels(*examples)  # it checks them
     features = program.features_of(examples.x)(np.arange(examples.size))
     return Examples(features.astype(np.float32, copy=False), examples.y)
 
@@ -103,10 +113,22 @@ def _judge_by_held_out(entrants: Entrants, held: Examples) -> tuple[Decision, li
     """Return the winner on the held-out examples, and for each fold of them the winner on the others."""
     if entrants.continued is None:
         raise _TooFewExamples
-    contest = Contest(entrants.trainer, [Trial(entrants, held)], entrants.examples)
+    is_clear = partial(is_clear_gain, measure_difference=lambda: entrants.difference)
+    contest = Contest(entrants.trainer, [Trial(entrants, held)], entrants.examples, is_clear)
     fold = deal_folds(entrants.trainer.program.spec, held)
     folds = [Fold(np.flatnonzero(fold == at), entrants.build(contest.decide(fold != at))[1]) for at in np.unique(fold)]
     return contest.decide(slice(None)), folds
+
+
+def _add_copies(folds: list[Fold], places: Array, shared: Tensors) -> list[Fold]:
+    """Return the folds for all given held-out examples, on which other models are measured, too. For `places` see `Distinct`.
+
+    A copy is in the fold of its original. The shared model answers copies of training examples, so they show no gain.
+    """
+    found = [Fold(np.flatnonzero(np.isin(places, rows)), weights) for rows, weights in folds]
+    if (places < 0).any():
+        found.append(Fold(np.flatnonzero(places < 0), shared))
+    return found
 
 
 def _cross_validate(entrants: Entrants) -> tuple[Decision, list[Fold]]:
@@ -120,7 +142,7 @@ def _cross_validate(entrants: Entrants) -> tuple[Decision, list[Fold]]:
             tested.append(split.tested)
     if sum(map(len, tested)) < MIN_JUDGING_EXAMPLES:
         raise _TooFewExamples
-    contest = Contest(trainer, trials, examples)
+    contest = Contest(trainer, trials, examples, lambda gain: gain > MIN_CROSS_VALIDATED_GAIN)
     fold = np.arange(len(trials)).repeat([len(rows) for rows in tested])
     folds = [Fold(tested[at], one.entrants.build(contest.decide(fold != at))[1]) for at, one in enumerate(trials)]
     return contest.decide(slice(None)), folds

@@ -1,6 +1,6 @@
 """Train a client's candidates, whichever kind of model its task has."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -28,6 +28,7 @@ FURTHER_ROUNDS: Final = (1, 3)
 ROUNDS_ALONE: Final = 10
 TABLE_ROUNDS_ALONE: Final = 30
 #: A network trains alone if continuing leaves at most this share of the shared model's loss: the client is unlike the others.
+#: One for tables takes so little time that any clear gain is enough.
 MAX_REMAINING_LOSS: Final = 0.5
 #: A learner trains alone if the unchanged shared model has at most this share in the continued one.
 MAX_SHARED_SHARE: Final = 0.5
@@ -62,7 +63,7 @@ class LocalTrainer:
         if self.until is not None and self.clock() > self.until:
             raise OutOfTime
         if spec.learner is None:
-            return self._continue_network(examples)
+            return self.continue_network(examples, FURTHER_ROUNDS)
         labelled = weigh_examples(program, examples)
         if not len(labelled.x):
             return None
@@ -75,7 +76,7 @@ class LocalTrainer:
         """Return whether to train alone, if the continued model has these shares, and this part of the shared one's loss."""
         spec = self.program.spec
         if spec.learner is None:
-            return self.first is not None and remaining_loss <= MAX_REMAINING_LOSS
+            return self.first is not None and (spec.has_table_defaults or remaining_loss <= MAX_REMAINING_LOSS)
         return shares[0] <= MAX_SHARED_SHARE and (spec.is_solved or examples >= MIN_EXAMPLES_FOR_TREES)
 
     def train_alone(self, examples: Examples) -> Tensors | None:
@@ -90,10 +91,14 @@ class LocalTrainer:
         except OutOfTime:
             return None
 
-    def _continue_network(self, examples: Examples) -> Candidates:
-        """Return the network after some further rounds, and each of these half way back to the shared one."""
+    def continue_network(self, examples: Examples, stages: Sequence[int]) -> Candidates:
+        """Return the network after each of these numbers of further rounds, and each of those half way back to the shared one.
+
+        Raises:
+            OutOfTime: the deadline has passed.
+        """
         models = [self.shared]
-        for stage, rounds in enumerate(FURTHER_ROUNDS, 1):
+        for stage, rounds in enumerate(stages, 1):
             models.append(self._train(models[-1], examples, rounds, self.seed + stage) or models[-1])
         whole = np.eye(len(models))
         return Candidates(models, np.concatenate([whole, (whole[0] + whole[1:]) / 2]))

@@ -191,6 +191,18 @@ def test_it_is_made_anew_only_after_clear_changes_also_without_a_network(pump, s
         assert pump.answer() == (1, SHARED)
 
 
+def test_overlapping_exports_give_the_same_model_and_figures(pump):
+    with pump.start():
+        pump.look()
+        once = pump.said[-1]
+        (file,) = pump.data.iterdir()
+        head, *rows = file.read_text().splitlines(keepends=True)
+        (pump.data / f"z{file.name}").write_text("".join([head, *rows[40:] * 3]))
+        pump.look()
+    assert "personal model: the shared model, continued on them. Its" in once
+    assert pump.said[-1] == once.replace("120 labelled examples", "360 labelled examples, of which 240 are copies")
+
+
 def test_changes_count_copies_and_replacements():
     assert count_changes(np.uint64([1, 1, 2]), np.uint64([2, 1, 1])) == 0
     assert count_changes(np.uint64([1, 2]), np.uint64([1, 1, 1, 2])) == 2

@@ -6,7 +6,7 @@ from scipy.stats import ttest_rel
 from sklearn import linear_model
 
 from edgetrain.models.personal import ridge
-from edgetrain.models.personal.choosing import MIN_GAIN, Judge
+from edgetrain.models.personal.choosing import Judge, is_clear_gain
 from edgetrain.models.personal.ridge import PENALTIES, DenseDesign, Ridge
 
 
@@ -42,17 +42,24 @@ def test_many_examples_all_count_and_copies_count_once(monkeypatch, repeats):
     np.testing.assert_allclose(solver.fit(y.repeat(repeats, 0), is_joint=True).weights, wanted, atol=1e-7)
 
 
-def test_a_gain_is_clear_as_in_a_paired_t_test():
+def test_a_gain_is_measured_as_in_a_paired_t_test():
     pairs = np.random.default_rng(0).random((200, 2, 12))
-    wanted = ttest_rel(pairs[:, 1], pairs[:, 0], axis=1).statistic * np.sqrt(12 / 11) > MIN_GAIN
-    assert [Judge().is_clearly_better(*pair) for pair in pairs] == wanted.tolist()
-    assert [Judge(repeats=3).is_clearly_better(*pair.repeat(3, 1)) for pair in pairs] == wanted.tolist()
+    wanted = ttest_rel(pairs[:, 1], pairs[:, 0], axis=1).statistic * np.sqrt(12 / 11)
+    assert [Judge().measure_gain(*pair) for pair in pairs] == pytest.approx(wanted)
+    assert [Judge(repeats=3).measure_gain(*pair.repeat(3, 1)) for pair in pairs] == pytest.approx(wanted)
+
+
+@pytest.mark.parametrize(
+    ("gain", "difference", "is_clear"), [(1.5, 0, False), (1.5, 1, True), (2.5, -9, True), (0.4, 9, False)]
+)
+def test_training_examples_can_support_a_gain_but_neither_replace_nor_refute_it(gain, difference, is_clear):
+    assert is_clear_gain(gain, lambda: difference) == is_clear
 
 
 def test_being_surer_of_easy_examples_is_no_clear_gain():
-    losses = np.array([[0.002] * 20, [0.001] * 20])
-    assert Judge().weigh_candidates(losses) is not None
-    assert Judge(min_spread=0.15).weigh_candidates(losses) is None
+    losses = np.array([[0.001] * 20, [0.002] * 20])
+    assert is_clear_gain(Judge().measure_gain(*losses), lambda: 9)
+    assert not is_clear_gain(Judge(min_spread=0.15).measure_gain(*losses), lambda: 9)
 
 
 def test_equal_candidates_share_the_weight_and_one_huge_loss_gets_none():

@@ -14,6 +14,7 @@ from edgetrain.inputs.audio.spec import Sound
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.models.inference.onnx_model import load_onnx_runtime
 from edgetrain.models.personal import training
+from edgetrain.models.personal.copies import drop_copies
 from edgetrain.models.personal.examples import Examples
 from edgetrain.models.personal.folds import split_examples
 from edgetrain.models.personal.step import make_personal_model
@@ -168,6 +169,90 @@ def test_the_shared_model_is_kept_with_a_reason(trees, own, held, options, reaso
     assert boosting.join_bytes(made.weights) == boosting.join_bytes(shared)
 
 
+def draw_noisy(program, count, seed):
+    x, y = draw(program, count, seed)
+    return Examples(x, {"y": y["y"] + np.float32(np.random.default_rng(seed + 1).normal(0, 0.3, y["y"].shape))})
+
+
+@pytest.mark.parametrize("make", [make_trees, make_layer])
+def test_clients_that_do_not_differ_keep_the_shared_model(make):
+    program = make()
+    whole = draw_noisy(program, 60 * 72, 0)
+    rows = np.arange(whole.size).reshape(60, 72)
+    shared = train(program, whole.select(rows[:, :60].ravel()))
+    made = [make_personal_model(program, shared, whole.select(one[:60]), whole.select(one[60:])) for one in rows]
+    assert sum(one.choice != "shared" for one in made) <= 5
+
+
+def test_trees_that_have_seen_the_labels_show_no_difference():
+    program = make_trees()
+    whole = draw_noisy(program, 20 * 100, 0)
+    trainer = training.LocalTrainer(program, train(program, whole), None, program.spec.client, 0, "", None, float)
+    alike = [trainer.continue_shared(whole.select(slice(at, None, 20))).difference for at in range(20)]
+    assert np.mean(alike) < 0.5
+    assert trainer.continue_shared(draw(program, 100, 1, is_odd=True)).difference > 4
+
+
+@pytest.mark.parametrize("make", [make_trees, make_layer])
+@pytest.mark.parametrize("has_taken_part", [True, False])
+@pytest.mark.parametrize("is_odd", [True, False])
+@pytest.mark.parametrize("rows", [[*range(60)] * 5, [*range(40), *range(20, 60)], np.arange(60).repeat(30)])
+def test_copies_change_neither_the_model_nor_its_figure(make, has_taken_part, is_odd, rows):
+    program = make()
+    shared = train(program, draw(program, 400, 0))
+    whole = draw(program, 80, 1, is_odd=True) if is_odd else draw_noisy(program, 80, 1)
+    held = whole.select(slice(60, None)) if has_taken_part else None
+    once, repeated = (
+        make_personal_model(program, shared, whole.select(own), held, has_taken_part=has_taken_part)
+        for own in (slice(60), np.array(rows))
+    )
+    assert (once.choice != "shared", once.copies, repeated.copies) == (is_odd, 0, len(rows) - 60)
+    assert boosting.join_bytes(repeated.weights) == boosting.join_bytes(once.weights)
+    assert repeated.measure() == once.measure()
+
+
+def test_held_out_copies_are_no_evidence(trees):
+    program, shared = trees
+    whole = draw(program, 120, 1, is_odd=True)
+    own = whole.select(slice(100))
+    assert make_personal_model(program, shared, own, own).reason == "no_held_out_examples"
+    four = whole.select(np.arange(100, 104).repeat(9))
+    assert make_personal_model(program, shared, own, four).reason == "too_few_examples"
+    held, seen = whole.select(slice(100, None)), whole.select(slice(10))
+    once = make_personal_model(program, shared, own, held)
+    overlapping = whole.select(np.r_[0:10, 100:120, 100:120])
+    made = make_personal_model(program, shared, own, overlapping)
+    assert boosting.join_bytes(made.weights) == boosting.join_bytes(once.weights)
+    errors = 40 * once.measure()["mean_absolute_error"] + 10 * measure_error(program, shared, seen)
+    assert made.measure()["mean_absolute_error"] == pytest.approx(errors / 50, rel=1e-4)
+    new = make_personal_model(program, shared, own, overlapping, has_taken_part=False)
+    assert examples_of(new.tally()) == 20
+
+
+def test_examples_that_are_equal_by_chance_all_count(trees):
+    program, rng = trees[0], np.random.default_rng(0)
+    categories = Examples(np.float32(rng.integers(2, size=(200, 3)) + 2), {"y": np.zeros((200, 1), np.float32)})
+    idle = draw(program, 200, 0)
+    idle.x[::2] = 0
+    idle.y["y"][::2] = rng.integers(2, size=(100, 1))
+    for examples in (categories, idle):
+        found = drop_copies(program.spec, examples.select(slice(150)), examples.select(slice(150, None)))
+        assert (found.training.size, found.held_out.size) == (150, 50)
+
+
+def test_a_copy_with_a_weight_replaces_one_without(trees):
+    x, y = draw(trees[0], 20, 0).select(np.tile(np.arange(20), 3))
+    examples = Examples(x, {**y, SAMPLE_WEIGHT: np.float32(np.arange(60) // 20)})
+    assert drop_copies(trees[0].spec, examples, examples.select(slice(0))).training.y[SAMPLE_WEIGHT].sum() == 20
+
+
+def test_a_repeated_sound_goes_with_its_noisy_versions(trees):
+    spec = trees[0].spec.model_copy(update={"preprocessing": {INPUT_KIND: Sound(copies=2).to_json()}})
+    sounds = draw(trees[0], 60, 0).select(np.r_[0:3, 0, 4:60])
+    found = drop_copies(spec, sounds, sounds.select(slice(0))).training
+    assert np.array_equal(found.x, sounds.x[np.r_[0:3, 6:60]])
+
+
 def test_only_held_out_examples_judge(trees):
     program, shared = trees
     own, held = draw(program, 100, 1, is_odd=True), draw(program, 30, 2)
@@ -232,7 +317,7 @@ def test_constant_examples_and_those_without_weight_do_no_harm(make):
     program = make(weighted=True)
     shared = train(program, draw(program, 400, 0))
     x, y = draw(program, 1, 1).select(np.zeros(30, int))
-    same = Examples(x, {"y": y["y"] + 5})
+    same = Examples(x, {"y": y["y"] + np.linspace(5, 5.001, 30, dtype=np.float32)[:, None]})
     made = make_personal_model(program, shared, same, same)
     assert measure_error(program, made.weights, same) < 0.01
     weightless = Examples(x, {**same.y, SAMPLE_WEIGHT: np.zeros(30, np.float32)})

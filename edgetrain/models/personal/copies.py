@@ -1,0 +1,75 @@
+"""Find a client's repeated examples, such as those of overlapping exports. Each counts once, so none tests a model of its copy."""
+
+from typing import NamedTuple
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec
+from edgetrain.inputs.declarations import find_encoding_settings
+from edgetrain.models.personal.examples import Examples
+from edgetrain.tasks.example_identity import (
+    MIN_COMMON_COUNT,
+    MIN_COMMON_SHARE,
+    Keys,
+    Mask,
+    has_few_combinations,
+    hash_rows,
+)
+
+
+class Distinct(NamedTuple):
+    """The examples without copies. No `held_out` one is among the `training` ones."""
+
+    training: Examples
+    held_out: Examples
+    #: For each given held-out example, its row in `held_out`, or -1 if it is a copy of a training example.
+    places: Array
+
+
+def drop_copies(spec: TaskSpec, training: Examples, held_out: Examples) -> Distinct:
+    """Return the examples without those that repeat an earlier one's input and label. The order stays."""
+    originals = _find_originals(spec, training, held_out)
+    is_first = originals == np.arange(len(originals))
+    group = 1 + find_encoding_settings(spec).count_copies()
+    # A sound's noisy versions follow it, and go with it.
+    trains = is_first[np.arange(training.size) // group * group]
+    tests = is_first[training.size :]
+    places = np.full(len(originals), -1)
+    places[training.size :][tests] = np.arange(np.count_nonzero(tests))
+    return Distinct(_keep(training, trains), _keep(held_out, tests), places[originals[training.size :]])
+
+
+def _keep(examples: Examples, is_kept: Mask) -> Examples:
+    """Return these examples. If they are all, they take no further memory."""
+    return examples if is_kept.all() else examples.select(is_kept)
+
+
+def _find_originals(spec: TaskSpec, *parts: Examples) -> Array:
+    """Return the row of each example's first occurrence, counted through all parts."""
+    rows = np.arange(sum(one.size for one in parts))
+    if not len(rows):
+        return rows
+    parts = tuple(one for one in parts if one.size)
+    inputs = np.concatenate([hash_rows(one.x) for one in parts])
+    keys = inputs + np.concatenate([_hash_labels(spec, one) for one in parts]) * np.uint64(3)
+    _, firsts, kinds = np.unique(keys, return_index=True, return_inverse=True)
+    if len(firsts) == len(rows):
+        return rows
+    # In a table of a few categories, separate examples are equal by chance, and so will be the future ones.
+    _, distinct, by_input, counts = np.unique(inputs, return_index=True, return_inverse=True, return_counts=True)
+    is_distinct = np.split(np.isin(rows, distinct), np.cumsum([one.size for one in parts])[:-1])
+    x = np.concatenate([one.x[kept] for one, kept in zip(parts, is_distinct, strict=True)])
+    if has_few_combinations(x, len(distinct)):
+        return rows
+    # So are those of a common input with several labels, such as that of an idle machine.
+    has_several_labels = np.bincount(by_input[firsts]) > 1
+    is_common = has_several_labels & (counts >= max(MIN_COMMON_COUNT, MIN_COMMON_SHARE * len(rows)))
+    return np.where(is_common[by_input], rows, firsts[kinds])
+
+
+def _hash_labels(spec: TaskSpec, examples: Examples) -> Keys:
+    """Return a hash of each example's labels. One without a weight trains nothing, so it differs from its weighted copy."""
+    weights = examples.y.get(SAMPLE_WEIGHT, np.ones(examples.size))
+    columns = [examples.y[one.name].reshape(examples.size, -1) for one in spec.y if one.name != SAMPLE_WEIGHT]
+    return hash_rows(np.column_stack([*columns, weights.reshape(examples.size, -1).any(1)]))
