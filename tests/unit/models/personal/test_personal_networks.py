@@ -1,10 +1,13 @@
-"""The local step for networks with frozen layers, and with several heads."""
+"""The local step for networks with frozen layers, with several heads, and with a label for each step."""
 
 import numpy as np
 import pytest
 
 from edgetrain import keys
 from edgetrain.federated.weights import decode
+from edgetrain.models.personal import training
+from edgetrain.models.personal.contest import Entrants
+from edgetrain.models.personal.examples import Examples
 from edgetrain.models.personal.step import make_personal_model
 from edgetrain.models.runtime.alone import train_alone
 from edgetrain.models.runtime.metrics.evaluation import evaluate
@@ -14,13 +17,19 @@ from edgetrain.models.runtime.training_program import TrainingProgram
 pytestmark = pytest.mark.tensorflow
 
 
+def build(model, shape):
+    """Return a Keras model's program and first weights."""
+    from edgetrain.tasks.compiler.building import build_program
+    from edgetrain.tasks.files.loading import task_of_model
+
+    built = build_program(task_of_model(model, "mine", shape))
+    return TrainingProgram(built.files[keys.PROGRAM_FILE], built.spec), decode(built.files[keys.WEIGHTS_FILE])
+
+
 @pytest.fixture(scope="module", params=["frozen", "heads"])
 def network(request):
     """Return a program, its first and its shared weights, and a function that draws examples with the usual or the opposite rule."""
     import keras
-
-    from edgetrain.tasks.compiler.building import build_program
-    from edgetrain.tasks.files.loading import task_of_model
 
     keras.utils.set_random_seed(0)
     has_heads, row = request.param == "heads", keras.Input((12,))
@@ -31,9 +40,8 @@ def network(request):
     model.compile(
         keras.optimizers.Adam(0.05), losses if has_heads else losses[0], metrics=None if has_heads else ["accuracy"]
     )
-    built = build_program(task_of_model(model, "mine", (12,)))
-    program, first = TrainingProgram(built.files[keys.PROGRAM_FILE], built.spec), decode(built.files[keys.WEIGHTS_FILE])
-    assert (bool(built.spec.heads), built.spec.features is None) == (has_heads, has_heads)
+    program, first = build(model, (12,))
+    assert (bool(program.spec.heads), program.spec.features is None) == (has_heads, has_heads)
 
     def draw(count, sign):
         x = np.random.default_rng(count).normal(size=(count, 12)).astype(np.float32)
@@ -41,7 +49,7 @@ def network(request):
         team = sign * x[:, 0] > 0
         return x, {"y": np.float32(np.column_stack([~team, team, sign * x[:, 1]]) if has_heads else team)}
 
-    shared, _ = train_alone(program, first, *draw(500, 1), built.spec.client, 5, seed=0, client="all")
+    shared, _ = train_alone(program, first, *draw(500, 1), program.spec.client, 5, seed=0, client="all")
     return program, first, shared, draw
 
 
@@ -63,7 +71,72 @@ def test_a_network_that_gets_worse_or_diverges_is_not_kept(network):
     assert make_personal_model(program, shared, draw(200, 1), draw(30, 1), settings=wild).reason == "no_clear_gain"
 
 
+def test_training_examples_show_whether_a_client_differs(network):
+    program, _, shared, draw = network
+    trainer = training.LocalTrainer(program, shared, None, program.spec.client, 0, "", None, float)
+    alike, odd = (Entrants(trainer, Examples(*draw(500, sign))).difference for sign in (1, -1))
+    assert alike < 2 < 4 < odd
+
+
 def test_a_deadline_in_the_training_keeps_the_shared_network(network):
     program, _, shared, draw = network
     made = make_personal_model(program, shared, draw(200, -1), draw(30, -1), until=3, clock=iter(range(999)).__next__)
     assert (made.choice, made.reason) == ("shared", "out_of_time")
+
+
+@pytest.fixture(scope="module", params=["classes", "masked classes", "numbers", "masked numbers"])
+def tagger(request):
+    """Return a program with a label for each word, its shared weights, and a function that draws sentences with shifted labels."""
+    import keras
+
+    keras.utils.set_random_seed(0)
+    is_masked, has_classes = "masked" in request.param, "classes" in request.param
+    words = keras.layers.Embedding(9, 4, mask_zero=is_masked)
+    model = keras.Sequential([keras.Input((6,)), words, keras.layers.Dense(3 if has_classes else 1)])
+    loss = keras.losses.SparseCategoricalCrossentropy(from_logits=True) if has_classes else "mse"
+    model.compile(keras.optimizers.Adam(0.05), loss, metrics=["accuracy" if has_classes else "mae"])
+    program, first = build(model, (6,))
+    assert (program.spec.masked, program.spec.steps) == (is_masked, (6,))
+
+    def draw(count, shift):
+        rng = np.random.default_rng(count)
+        x = rng.integers(1, 9, (count, 6)) * (np.arange(6) < rng.integers(4, 7, (count, 1)))
+        labels = (x + shift) % 3
+        return np.float32(x), {"y": np.float32(labels if has_classes else labels[..., None])}
+
+    shared, _ = train_alone(program, first, *draw(300, 0), program.spec.client, 5, seed=0, client="all")
+    return program, shared, draw
+
+
+@pytest.mark.parametrize("has_taken_part", [True, False])
+def test_a_client_with_other_labels_for_each_step_gets_a_better_network(tagger, has_taken_part):
+    program, shared, draw = tagger
+    held = draw(20, 1) if has_taken_part else None
+    made = make_personal_model(program, shared, draw(200, 1), held, has_taken_part=has_taken_part)
+    personal, before = (evaluate(program, one, *draw(100, 1))["loss"] for one in (made.weights, shared))
+    assert personal < before / 5
+    assert made.measure(instead=shared) == pytest.approx(evaluate(program, shared, *made.tested), rel=1e-3)
+
+
+def test_labels_of_padding_count_only_without_a_mask(tagger):
+    program, shared, draw = tagger
+    own, held = draw(200, 0), draw(20, 0)
+    for x, y in (own, held):
+        y["y"][x == 0] = 2
+    made = make_personal_model(program, shared, own, held)
+    if program.spec.masked:  # further training may still gain on the words
+        for x, y in (own, held):
+            y["y"][x == 0] = 1
+        other = make_personal_model(program, shared, own, held)
+        assert all(np.array_equal(made.weights[name], other.weights[name]) for name in shared)
+    else:
+        assert made.choice == "continued"
+
+
+def test_a_network_for_tables_trains_alone_after_any_clear_gain(network, monkeypatch):
+    program, first, shared, draw = network
+    monkeypatch.setattr(training, "MAX_REMAINING_LOSS", 0)
+    examples = draw(200, -1), draw(30, -1)
+    assert make_personal_model(program, shared, *examples, first=first).alone is None
+    monkeypatch.setattr(type(program.spec), "has_table_defaults", True)
+    assert make_personal_model(program, shared, *examples, first=first).alone is not None
