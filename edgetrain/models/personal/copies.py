@@ -1,12 +1,14 @@
 """Find a client's repeated examples, such as those of overlapping exports. Each counts once, so none tests a model of its copy."""
 
-from typing import NamedTuple
+import math
+from typing import Final, NamedTuple
 
 import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec
 from edgetrain.inputs.declarations import find_encoding_settings
+from edgetrain.inputs.logs.spec import Windows
 from edgetrain.models.personal.examples import Examples
 from edgetrain.tasks.example_identity import (
     MIN_COMMON_COUNT,
@@ -16,6 +18,9 @@ from edgetrain.tasks.example_identity import (
     has_few_combinations,
     hash_rows,
 )
+
+#: Half a window identifies a stretch of a log if it has this many different readings.
+MIN_READINGS: Final = 8
 
 
 class Distinct(NamedTuple):
@@ -30,8 +35,12 @@ class Distinct(NamedTuple):
 def drop_copies(spec: TaskSpec, training: Examples, held_out: Examples) -> Distinct:
     """Return the examples without those that repeat an earlier one's input and label. The order stays."""
     originals = _find_originals(spec, training, held_out)
+    settings = find_encoding_settings(spec)
+    # The logs of a forecast are joined by their dates, and features no longer show their readings.
+    if isinstance(settings, Windows) and not settings.is_forecast and training.x.shape[1:] == settings.shape:
+        originals = np.minimum(originals, _find_shifted_windows(settings, training, held_out))
     is_first = originals == np.arange(len(originals))
-    group = 1 + find_encoding_settings(spec).count_copies()
+    group = 1 + settings.count_copies()
     # A sound's noisy versions follow it, and go with it.
     trains = is_first[np.arange(training.size) // group * group]
     tests = is_first[training.size :]
@@ -66,6 +75,29 @@ def _find_originals(spec: TaskSpec, *parts: Examples) -> Array:
     has_several_labels = np.bincount(by_input[firsts]) > 1
     is_common = has_several_labels & (counts >= max(MIN_COMMON_COUNT, MIN_COMMON_SHARE * len(rows)))
     return np.where(is_common[by_input], rows, firsts[kinds])
+
+
+def _find_shifted_windows(settings: Windows, *parts: Examples) -> Array:
+    """Return for each window the first one that has half of its readings and is not its neighbour, or else its own row.
+
+    Overlapping exports of a log are cut at different places, so none of their windows need be equal.
+    """
+    readings = np.concatenate([hash_rows(one.x.reshape(-1, len(settings.channels))) for one in parts])
+    readings = readings.reshape(-1, settings.length)
+    readings *= readings >> np.uint64(29) | np.uint64(1)  # otherwise readings with the same sum would have the same one
+    rows, half = np.arange(len(readings)), settings.length // 2
+    if half < MIN_READINGS or not len(rows):
+        return rows
+    sums = np.pad(readings.cumsum(1), ((0, 0), (1, 0)))
+    stretches = sums[:, half:] - sums[:, :-half]
+    keys, firsts = np.unique(stretches, return_index=True)
+    originals = rows
+    for own, key in ((readings[:, :half], stretches[:, 0]), (readings[:, -half:], stretches[:, -1])):
+        first = firsts[keys.searchsorted(key)] // stretches.shape[1]
+        different = 1 + np.count_nonzero(np.diff(np.sort(own)), axis=1)
+        is_copy = (different >= MIN_READINGS) & (rows - first > math.ceil(settings.length / settings.hop))
+        originals = np.where(is_copy, np.minimum(originals, first), originals)
+    return originals
 
 
 def _hash_labels(spec: TaskSpec, examples: Examples) -> Keys:

@@ -1,5 +1,7 @@
 """The local step for trees and solved layers."""
 
+from collections import Counter
+
 import numpy as np
 import pytest
 from sklearn.metrics import balanced_accuracy_score, mean_absolute_error
@@ -7,6 +9,7 @@ from sklearn.metrics import balanced_accuracy_score, mean_absolute_error
 from edgetrain.contracts import SAMPLE_WEIGHT, TensorSpec
 from edgetrain.contracts.learners import RescaledLinear, Trees
 from edgetrain.contracts.tasks import INPUT_KIND
+from edgetrain.datasets.logs.labelled import cut_labelled
 from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.federated.learners.linear.relative import compute_forecast
 from edgetrain.federated.learners.registry import add_learner
@@ -244,6 +247,28 @@ def test_a_copy_with_a_weight_replaces_one_without(trees):
     x, y = draw(trees[0], 20, 0).select(np.tile(np.arange(20), 3))
     examples = Examples(x, {**y, SAMPLE_WEIGHT: np.float32(np.arange(60) // 20)})
     assert drop_copies(trees[0].spec, examples, examples.select(slice(0))).training.y[SAMPLE_WEIGHT].sum() == 20
+
+
+@pytest.mark.parametrize(("hop", "shift"), [(16, 0), (16, 5), (32, 16), (32, 27), (8, 3)])
+def test_windows_of_overlapping_exports_count_once(trees, hop, shift):
+    kind = Windows(channels=("a", "b"), rate=50, length=32, hop=hop)
+    spec = trees[0].spec.model_copy(update={"preprocessing": {INPUT_KIND: kind.to_json()}})
+    log = np.random.default_rng(0).normal(size=(3200, 2)).round(2)
+    log[400:440] = log[2800:2840] = 0  # an idle machine repeats itself
+
+    def cut(*stretches):
+        pieces = ([(rows / 50, log[rows], np.zeros((len(rows), 1)))] for rows in stretches)
+        x = np.concatenate(
+            [one.x for piece in pieces for one in cut_labelled(kind, piece, Counter(), are_classes=True)]
+        )
+        examples = Examples(x, {"y": np.float32(np.arange(len(x)))[:, None]})
+        return len(x), drop_copies(spec, examples, examples.select(slice(0))).training.size
+
+    whole, kept = cut(np.arange(3200))
+    assert kept == whole
+    given, kept = cut(np.arange(2400), np.arange(800 + shift, 3200))
+    assert given > 1.4 * whole
+    assert abs(kept - whole) <= 32 / hop + 1
 
 
 def test_a_repeated_sound_goes_with_its_noisy_versions(trees):
