@@ -22,6 +22,7 @@ from edgetrain.inputs.tables.cells import (
     distinct,
     find_too_large,
     is_number,
+    read_cell_text,
     spell_number,
 )
 from edgetrain.inputs.tables.clocks import IS_CLOCK, is_clock, is_in_order, measure_duration
@@ -73,6 +74,11 @@ MOSTLY_DIFFERENT: Final = "most of its values in the sample differ, as ids do"
 IS_EMPTY: Final = "it is empty"
 HAS_NO_NAME: Final = "it has no name"
 TOO_MANY_VALUES: Final = f"it has more than {REMEMBERED:,} different values"
+
+
+def _has_too_many_words(cells: Cells) -> bool:
+    """Return whether the cells have more different words than a survey remembers. Spellings of one word count once."""
+    return len({plain(read_cell_text(cell)) for cell in distinct(cells)[0]}) > REMEMBERED
 
 
 def describe_wide_column(max_categories: int = MAX_CATEGORIES) -> str:
@@ -212,14 +218,16 @@ class ColumnSurvey:
             self.reasons += [not_measured(table, place)] if len(texts) and len(table) >= COUNTED else []
         else:
             head = table.rows(slice(FIRST_ROWS))
-            if len(table) <= FIRST_ROWS or len(distinct(head.columns[place][words[:FIRST_ROWS]])[0]) <= REMEMBERED:
+            if len(table) <= FIRST_ROWS or not _has_too_many_words(head.columns[place][words[:FIRST_ROWS]]):
                 head = table  # otherwise further texts would not be remembered anyway
             every, codes = index_words(head, place)
             texts = [every[code] for code in np.unique(codes[~numbers.gaps[: len(head)]])]
             self.word = self.word or table.cell(int(words.argmax()), place)
             self._add_words(table, place, [every[code] for code in np.unique(codes[words[: len(head)]])], clients)
         self.different += len(texts)
-        for text in texts[: REMEMBERED + 1] if len(self.texts) <= REMEMBERED else ():
+        for text in texts:
+            if len(self.texts) > REMEMBERED:  # spellings of one word count once, so no fixed number of texts is enough
+                break
             self.texts.setdefault(plain(text), " ".join(text.split()))
 
     def proposal(self, buckets: int = BUCKETS, max_categories: int = MAX_CATEGORIES) -> Column | str:

@@ -48,3 +48,13 @@ def test_trees_take_hundreds_of_categories_if_they_fit_into_memory(room, names, 
 def test_a_kept_column_with_too_many_categories_is_refused_with_the_limit():
     with pytest.raises(DataFileInvalid, match="--keep-column town has too many categories: expected at most 1,000"):
         generate({"town": list_towns(1_001, 1_002), "label": [0, 1] * 501}, keep_column="town")
+
+
+@pytest.mark.parametrize("first_rows", [4_000, 12_000])
+def test_spellings_do_not_hide_that_a_column_has_too_many_categories(first_rows):
+    """Otherwise the task would know only the first ones, and call the others of its own table new."""
+    spellings = [f"{word}{at}" for at in range(600) for word in ("job", "Job")]
+    jobs = [spellings[at % len(spellings)] for at in range(first_rows)] + [f"other{at}" for at in range(600)]
+    sizes = [at * 7 % 13 + 0.5 for at in range(len(jobs))]
+    task = generate({"job": jobs, "size": sizes, "label": [int(size > 6) for size in sizes]})
+    assert [*columns_of(task).names] == ["size"]
