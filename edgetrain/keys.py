@@ -89,6 +89,11 @@ def own_model(client: str, run_id: str) -> str:
     return f"{client_states(client, run_id)}own/{WEIGHTS_FILE}"
 
 
+def own_model_spec(site: str, run_id: str) -> str:
+    """Return the key under which a site keeps the `task.json` of its own model."""
+    return f"{client_states(site, run_id)}own/{SPEC_FILE}"
+
+
 #: The camera name of images from feedback, in the COCO file that is used for training.
 FEEDBACK_CAMERA: Final = "feedback"
 
@@ -164,6 +169,8 @@ STATE_DICT_FILE: Final = "state_dict.safetensors"
 #: What a trainer's `export` writes in place of `MODEL_FILE`, and the record that attaches it to a published version.
 ACCESS_FILE: Final = "access.json"
 #: In a saved folder: how to use the model without Edgetrain, for people and for their programs.
+#: In the folder of a client's model: whose it is, and whether it differs from the shared one.
+CLIENT_FILE: Final = "client_model.json"
 USAGE_FILE: Final = "USAGE.md"
 USAGE_FACTS_FILE: Final = "usage.json"
 ONNX_FILE: Final = "model.onnx"

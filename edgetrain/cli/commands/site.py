@@ -287,12 +287,26 @@ def model(
     out: Annotated[
         Path | None, typer.Option(metavar="FILE", help="The file to write.", show_default="RUN.safetensors")
     ] = None,
+    save: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="DIR", help="Write the whole model into this folder, for `edgetrain predict`.", show_default=False
+        ),
+    ] = None,
+    shared: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="DIR",
+            help="For --save: the downloaded folder of the run's shared model. Trees do not need it.",
+            show_default=False,
+        ),
+    ] = None,
     policy: Policy = POLICY,
     site_stack: SiteStackOption = None,
     data_dir: Path | None,
 ) -> None:
-    """Save the weights of this site's own model. They have never left the site."""
-    file = _site(policy, data_dir, site_stack).model(run, out)
+    """Save this site's own model: its weights, or with --save all of it. It has never left the site."""
+    file = _site(policy, data_dir, site_stack).model(run, out, save=save, shared=shared)
     if not is_stream(file):  # which may be standard output
         console.result(f"Wrote {file}.")
 

@@ -15,6 +15,7 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext, supp
 from pathlib import Path
 from typing import Final
 
+from edgetrain import keys
 from edgetrain.clients.shared import layout, rules
 from edgetrain.clients.shared.data import read_by_trainer, read_examples
 from edgetrain.clients.shared.handing_over import hash_program, open_output, read_order, write_output
@@ -144,6 +145,8 @@ class Worker:
                 has_local_step = order.terms.alone is not None and order.terms.alone.personal is not None
                 if personal is not None or has_local_step:
                     own.save(personal or drop_auxiliary_tensors(shared))  # it stays if the time runs out
+                    spec_key = keys.own_model_spec(order.site, order.terms.run_id)
+                    self._store.put(spec_key, program.spec.model_dump_json().encode())  # the courier's copy expires
                     notes.append(f"`edgetrain site model {order.terms.run_id}` saves this site's own model")
                 try:
                     with self._limit_features(program, order.site, until + MEASURING_SECONDS):

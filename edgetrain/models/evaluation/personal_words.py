@@ -1,29 +1,35 @@
 """Say which models the clients have kept in the local step."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Final
 
+from edgetrain.common.text.figures import counted
+from edgetrain.common.text.names import listed
 from edgetrain.contracts.personal_choice import KEPT_REASONS, Choice, KeptReason
 
+#: What an owner has after each choice, as the rest of a sentence about it.
 KEPT_MODELS: Final[Mapping[Choice, str]] = {
-    "continued": "the shared model with further training",
-    "alone": "a model trained alone",
-    "shared": "the shared model",
+    "continued": "has a personal model, made from the shared one and its own examples",
+    "alone": "has a personal model, trained only on its own examples",
+    "shared": "keeps the shared model",
 }
 
 
 def describe_personal_model(owner: str, choice: Choice, reason: KeptReason | None) -> str:
-    """Return a sentence on what one owner keeps."""
+    """Return a sentence on which model one owner has."""
     why = "" if reason is None else f", because {KEPT_REASONS[reason]}"
-    return f"{owner} keeps {KEPT_MODELS[choice]}{why}."
+    return f"{owner} {KEPT_MODELS[choice]}{why}."
 
 
-def describe_choices(counts: Mapping[Choice, int]) -> str:
-    """Return how many clients keep each kind of model, such as "3 keep a model trained alone, and 1 the shared model"."""
-    kept = [(counts[choice], words) for choice, words in KEPT_MODELS.items() if counts.get(choice)]
-    (count, words), *others = kept
-    parts = [
-        f"{count:,} {'keeps' if count == 1 else 'keep'} {words}",
-        *(f"{count:,} {words}" for count, words in others),
-    ]
-    return f"{', '.join(parts[:-1])}, and {parts[-1]}" if others else parts[0]
+def describe_choices(counts: Mapping[Choice, int], names: Sequence[str] = (), noun: str = "client") -> str:
+    """Return how many clients have a personal model, with their `names` if given, and how many keep the shared one."""
+    keeping = counts.get("shared", 0)
+    personal = sum(counts.values()) - keeping
+    if not personal:
+        return f"{counted(keeping, noun)} {'keeps' if keeping == 1 else 'keep'} the shared model"
+    words = f"{counted(personal, noun)} {'has' if personal == 1 else 'have'} a personal model"
+    if names:
+        words += f" ({listed(names)})"
+    if keeping:
+        words += f", and {keeping:,} {'keeps' if keeping == 1 else 'keep'} the shared one"
+    return words

@@ -39,7 +39,7 @@ def export(
         UsageError: The folder has no model, the model has no such format, or a file of yours is in the way.
     """
     wanted = Format(format or "files", columns, None if images is None else from_home(images))
-    session, saved = Session(_refuse_cloud, choose_reporter(progress)), from_home(model)
+    session, saved = open_offline_session(choose_reporter(progress)), from_home(model)
     source = open_saved_folder(session, saved, None if task is None else format_task_argument(task))
     if folder is not None:
         place = from_home(folder)
@@ -57,6 +57,11 @@ def export(
         files=done.files,
         int8=done.int8,
     )
+
+
+def open_offline_session(reporter: Reporter) -> Session:
+    """Return a session for saved folders, which finds tasks but has no cloud."""
+    return Session(_refuse_cloud, reporter)
 
 
 def _refuse_cloud() -> NoReturn:

@@ -6,11 +6,21 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from edgetrain.contracts import Manifest, TaskSpec
+from edgetrain.contracts.base import Document
+from edgetrain.contracts.personal_choice import Choice
 from edgetrain.tasks.base import Task
 
 if TYPE_CHECKING:
     from edgetrain.sdk.models.exports import Exporter
     from edgetrain.sdk.models.int8_images import Images
+
+
+class ClientModel(Document):
+    """`client_model.json`: whose model a folder has. `choice` is the result of the local step, if that is known."""
+
+    client: str
+    choice: Choice | None = None
+    description: str
 
 
 @dataclass(frozen=True)

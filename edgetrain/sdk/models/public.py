@@ -90,6 +90,7 @@ class Models:
         The format `int8` writes a detector whose `model.tflite` computes only with integers, by default into `models/TASK/VERSION-int8`.
         It is calibrated on the task's training images, or on the folder `pictures`. The result's `int8` has its AP next to float's.
         """
+        from edgetrain.datasets.owners import client_id
         from edgetrain.models.inference.versions import add_attached_onnx
         from edgetrain.sdk.models.documents import DownloadDocument
         from edgetrain.sdk.models.saving import Format, save_model
@@ -101,6 +102,7 @@ class Models:
         federation, manifest = self._session.federation, self._find(task, version)
         source = open_version(self._session, manifest, format_task_argument(task))
         if client is not None:
+            client = client_id(str(client))
             source = open_own_model(federation, manifest, source, client)
         name = "-".join(filter(None, [str(manifest.version), client, "int8" if format == "int8" else None]))
         place = Path("models", manifest.task, name) if folder is None else from_home(folder)

@@ -23,6 +23,8 @@ from edgetrain.storage.base import Record
 RECORD_FILE: Final = ".edgetrain-saved.json"
 REPORT_FILE: Final = "report.html"
 HISTORY_FILE: Final = "history.csv"
+#: It says which model each client has in the subfolder `clients`.
+CHOICES_FILE: Final = "personal_models.csv"
 #: The subfolder of a saved simulation that has objects of the bucket for models, by their keys.
 BUCKET: Final = "models"
 #: The subfolder for what a trainer's `export` writes.

@@ -7,6 +7,8 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+import numpy as np
+
 from edgetrain import keys
 from edgetrain.common.delivery import Delivery
 from edgetrain.common.pieces import sha256_of_file, verified
@@ -19,7 +21,7 @@ from edgetrain.federated.templates import replace_weights
 from edgetrain.federated.weights import encode
 from edgetrain.sdk.models.exports import Weights, open_exporter, open_saved_exporter
 from edgetrain.sdk.models.folder_checks import make_changed_error
-from edgetrain.sdk.models.model_source import ModelSource
+from edgetrain.sdk.models.model_source import ClientModel, ModelSource
 from edgetrain.sdk.models.registry import find_model, stage_version  # noqa: F401 (for `edgetrain.client.models`)
 from edgetrain.sdk.models.saved_files import (
     BUCKET,
@@ -89,18 +91,32 @@ def remake_model_file(shared: bytes, spec: TaskSpec, weights: Weights) -> bytes:
     return replace_weights(shared, spec, weights)
 
 
+def are_equal(weights: Weights, others: Weights) -> bool:
+    """Return whether two models have the same weights."""
+    return weights.keys() == others.keys() and all(np.array_equal(weights[name], others[name]) for name in weights)
+
+
 def personalize(
-    shared: ModelSource, client: str, weights: Callable[[StagedModel], Weights], without: Collection[str] = ()
+    shared: ModelSource,
+    client: str,
+    weights: Callable[[StagedModel], Weights],
+    describe: Callable[[], ClientModel],
+    without: Collection[str] = (),
 ) -> ModelSource:
-    """Return a client's own model: the files of the `shared` one, `without` some, with the result of `weights`."""
+    """Return a client's own model: the files of the `shared` one, `without` some, with the result of `weights`.
+
+    `describe` is called after `weights`, and returns what the folder says about itself.
+    """
 
     def stage(folder: Path) -> None:
         shared.stage(folder)
         model = StagedModel(folder, None, shared.note)
         own = weights(model)
-        files = {keys.WEIGHTS_FILE: encode(own)}
-        if model.frozen is not None:
-            files[keys.MODEL_FILE] = remake_model_file(model.frozen, model.spec, own)
+        files = {keys.CLIENT_FILE: f"{describe().model_dump_json(indent=2)}\n".encode()}
+        if not are_equal(own, model.weights):  # exporting trees takes longer than making them personal
+            files[keys.WEIGHTS_FILE] = encode(own)
+            if model.frozen is not None:
+                files[keys.MODEL_FILE] = remake_model_file(model.frozen, model.spec, own)
         for name in (*OF_SHARED_WEIGHTS, *without):
             (folder / name).unlink(missing_ok=True)
         write_files(folder, files)
@@ -164,6 +180,8 @@ def _list_saved_files(folder: Path, version: Path) -> dict[str, tuple[Path, str 
     checksums |= {name: sha256 for name, sha256 in (read_checksums(folder) or {}).items() if name in PARTS}
     files = {name: (folder / name, sha256) for name, sha256 in checksums.items()}
     shared = folder.resolve().parent.parent if folder.resolve().parent.name == "clients" else None
+    if shared is not None and (folder / keys.CLIENT_FILE).is_file():  # only the simulation's folder has a record of it
+        files.setdefault(keys.CLIENT_FILE, (folder / keys.CLIENT_FILE, None))
     architectures = [] if shared is None else [shared / keys.ARCHITECTURE_FILE]
     if (version / keys.MANIFEST_FILE).is_file():
         manifest = parse_record((version / keys.MANIFEST_FILE).read_bytes(), keys.MANIFEST_FILE, Manifest)

@@ -1,6 +1,9 @@
 """The own models of the clients that functions train in a personalised run. Devices and sites keep theirs."""
 
+import csv
+import io
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING
 
 from edgetrain.contracts import ClientSettings, CountedUpdate, Manifest, TaskSpec
@@ -9,7 +12,7 @@ from edgetrain.federated.strategies.client import Tensors
 from edgetrain.federated.strategies.client_sides import create_client_side
 from edgetrain.models.runtime.client_side import own_weights
 from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.sdk.models.model_source import ModelSource
+from edgetrain.sdk.models.model_source import ClientModel, ModelSource
 from edgetrain.sdk.models.sources import personalize
 from edgetrain.sdk.models.staged_models import StagedModel
 from edgetrain.server.state.run_history import last_updates, read_index_of, read_run_record
@@ -45,6 +48,25 @@ class PersonalModels:
         """
         own = self.apply_strategy(client, spec, shared)
         return own if self.step is None else self.step.read_weights(client, own)
+
+    def describe(self, client: str) -> ClientModel:
+        """Return which model a client has. `weights` has to be called first."""
+        of_strategy = f"Client {client} has the personal model that the run's strategy has trained for it."
+        if self.step is None:
+            return ClientModel(client=client, description=of_strategy)
+        choice, sentence = self.step.chosen[client]
+        if choice == "shared" and self.settings.is_personal:  # the step began with the strategy's model
+            sentence = of_strategy
+        return ClientModel(client=client, choice=choice, description=sentence)
+
+    def format_choices(self) -> bytes | None:
+        """Return the result of the local step as CSV, with a line for each client; None until all have made their model."""
+        if self.step is None or self.step.chosen.keys() != self.clients.keys():
+            return None
+        table = csv.writer(text := io.StringIO())
+        table.writerow(["client", "choice", "description"])
+        table.writerows((one.client, one.choice, one.description) for one in map(self.describe, self.clients))
+        return text.getvalue().encode()
 
     def apply_strategy(self, client: str, spec: TaskSpec, shared: Tensors) -> Tensors:
         """Return the weights that a client has before the local step. Raises as `weights` does."""
@@ -98,7 +120,7 @@ def open_own_model(federation: Federation, manifest: Manifest, shared: ModelSour
     def make_weights(model: StagedModel) -> Tensors:
         own = models.weights(client, model.spec, model.weights)
         if models.step is not None:
-            model.note(models.step.chosen[client].sentence)
+            model.note(models.describe(client).description)
         return own
 
-    return personalize(shared, client, make_weights)
+    return personalize(shared, client, make_weights, partial(models.describe, client))

@@ -5,9 +5,9 @@ import io
 from collections.abc import Callable, Mapping
 from copy import copy
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Unpack
+from typing import TYPE_CHECKING, Any, Final, Unpack
 
 import numpy as np
 import numpy.typing as npt
@@ -28,7 +28,7 @@ from edgetrain.errors import ExtraMissing, UsageError
 from edgetrain.federated.weights import encode
 from edgetrain.models.evaluation.assessments import name_main_score
 from edgetrain.sdk.arguments.data_options import attach_options
-from edgetrain.sdk.models.saved_files import HISTORY_FILE, REPORT_FILE
+from edgetrain.sdk.models.saved_files import CHOICES_FILE, HISTORY_FILE, REPORT_FILE
 from edgetrain.sdk.runs.documents import RunDocument
 from edgetrain.sdk.wording.boundary import word_for_python
 from edgetrain.tasks.base import Task
@@ -44,6 +44,10 @@ if TYPE_CHECKING:
     from edgetrain.sdk.models.predictions import Predictions
     from edgetrain.sdk.models.saving import FormatName
     from edgetrain.sdk.runs.personal_models import PersonalModels
+
+
+NOT_OF_CLIENT: Final = "It has no verdict of its own: the run's verdict, history and report describe the shared model."
+OF_ALL_CLIENTS: Final = "The figures are those of all clients together."
 
 
 @word_for_python()
@@ -77,6 +81,8 @@ class Result:
         self._spec, self._task, self._report, self._frozen, self._shared = spec, task, report, frozen, weights
 
     def __repr__(self) -> str:
+        if self._client is not None:
+            return f"<Result of {self.run.run_id}: {self._own_models().describe(self._client).description}>"
         kept = last = self.run.rounds[-1]
         if self.run.model is not None:
             kept = next((one for one in self.run.rounds if one.round == self.run.model.round), last)
@@ -93,6 +99,9 @@ class Result:
         """Show it in a notebook."""
         from edgetrain.sdk.runs.notebook_view import format_result
 
+        verdict = self.verdict
+        if self._client is not None and verdict is not None:
+            return verdict._repr_html_()
         return format_result(self.run)
 
     @cached_property
@@ -132,8 +141,18 @@ class Result:
 
     @property
     def verdict(self) -> Verdict | None:
-        """How good the model is: in words, with the counts of each class, and whether it `is_poor`. None if it was not measured."""
-        return self.run.model.verdict
+        """How good the model is: in words, with the counts of each class, and whether it `is_poor`. None if it was not measured.
+
+        After `for_client`, it says which model the client has. It has figures only if that is the shared one.
+        """
+        shared = self.run.model.verdict
+        if self._client is None:
+            return shared
+        own = self._own_models()
+        about = own.describe(self._client)
+        if shared is None or about.choice != "shared" or own.settings.is_personal:
+            return Verdict(is_poor=False, summary=f"{about.description} {NOT_OF_CLIENT}")
+        return shared.model_copy(update={"summary": f"{about.description} {OF_ALL_CLIENTS} {shared.summary}"})
 
     @property
     def baselines(self) -> Baselines | None:
@@ -155,18 +174,20 @@ class Result:
     def for_client(self, client: str) -> "Result":
         """Return the result of a personalised run with a client's own model, for `weights`, `keras_model`, `save` and `predict`.
 
-        In a run with `personal=True`, the first call trains that model on this machine, from the client's examples.
+        `client` is the client's name in the data, or its id. In a run with `personal=True`, the first call trains that model
+        on this machine, from the client's examples.
 
         Raises:
             UsageError: The run is not personalised, or has no such client.
             DataNotFound: The client was erased.
         """
+        from edgetrain.datasets.owners import client_id
         from edgetrain.sdk.models.sources import remake_model_file
 
         own = copy(self)
-        own._client = str(client)
+        own._client = client_id(str(client))
         vars(own).pop("weights", None)
-        own._trained = self._own_models().weights(str(client), self._spec, self._shared)
+        own._trained = self._own_models().weights(own._client, self._spec, self._shared)
         own._frozen = None if self._frozen is None else remake_model_file(self._frozen, self._spec, own._trained)
         own._exporter, own._runnable = self._exporter and replace(self._exporter, attached=dict), {}
         return own
@@ -274,7 +295,10 @@ class Result:
 
         assert self._open_files is not None, "a finished run has a version"  # noqa: S101
         shared = self._open_files()
-        return shared if self._client is None else personalize(shared, self._client, lambda _: self._trained)
+        if self._client is None:
+            return shared
+        describe = partial(self._own_models().describe, self._client)
+        return personalize(shared, self._client, lambda _: self._trained, describe, without=(CHOICES_FILE,))
 
     def predict(
         self, rows: "RowsLike", *, thresholds: "ThresholdsLike | None" = None, **options: "Unpack[PredictOptions]"
@@ -285,7 +309,8 @@ class Result:
 
         rows = attach_options(rows, options)
         if thresholds is not None:
-            found = None if self.verdict is None else self.verdict.assessment
+            verdict = self.run.model.verdict
+            found = None if verdict is None else verdict.assessment
             thresholds = name_chosen_thresholds(self._spec, thresholds, None if found is None else found.rare_class)
         if self._exporter is not None:
             self._runnable = self._runnable or self._exporter.runnable(lambda: self._trained)

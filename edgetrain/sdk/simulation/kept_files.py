@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain import keys
-from edgetrain.common.whole_files import describe_write_error, explain_write_errors, save_file
+from edgetrain.common.whole_files import describe_write_error, explain_write_errors, save_file, write_files
 from edgetrain.common.whole_folders import list_files, make_folder, recover_folder
 from edgetrain.contracts import Manifest, TaskSpec
 from edgetrain.errors import UsageError
@@ -20,6 +20,7 @@ from edgetrain.sdk.models.exports import Exporter, Weights
 from edgetrain.sdk.models.model_source import ModelSource
 from edgetrain.sdk.models.registry import stage_files
 from edgetrain.sdk.models.saved_files import (
+    CHOICES_FILE,
     HISTORY_FILE,
     RECORD_FILE,
     REPORT_FILE,
@@ -180,6 +181,8 @@ def open_simulation(
 
     def stage_with_named_files(folder: Path) -> None:
         stage(folder)
+        if (choices := own.format_choices()) is not None:
+            write_files(folder, {CHOICES_FILE: choices})
         if trainer is not None:
             stage_named_files(folder, spec, trainer.delivery, note)
 
@@ -188,7 +191,9 @@ def open_simulation(
 
     shared = ModelSource(stage, note, lambda: task, trainer, shared_manifest=manifest)
     clients = {
-        client: personalize(shared, client, partial(read_own_weights, client), without=ONLY_SHARED)
+        client: personalize(
+            shared, client, partial(read_own_weights, client), partial(own.describe, client), without=ONLY_SHARED
+        )
         for client in own.clients
     }
     return replace(shared, stage=stage_with_named_files, clients=clients)

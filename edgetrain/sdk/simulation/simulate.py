@@ -17,7 +17,6 @@ from edgetrain.common.phases import showing_progress
 from edgetrain.common.random_state import random_state_kept
 from edgetrain.common.reporter import Notes, Reporter, choose_reporter
 from edgetrain.common.temporary_folder import TemporaryFolder
-from edgetrain.common.text.figures import counted
 from edgetrain.common.text.paths import from_home
 from edgetrain.contracts import EvaluatedRound, Manifest
 from edgetrain.contracts.learners import Linear
@@ -43,6 +42,7 @@ from edgetrain.sdk.data.client_tests import hold_out_for_own_models
 from edgetrain.sdk.data.importing import build_first_program, import_task
 from edgetrain.sdk.models.exports import Exporter, Weights
 from edgetrain.sdk.models.registry import version_file
+from edgetrain.sdk.models.saved_files import CHOICES_FILE
 from edgetrain.sdk.models.saving import check_folder_name
 from edgetrain.sdk.runs.documents import RoundDocument
 from edgetrain.sdk.runs.inputs import compose
@@ -363,7 +363,9 @@ def simulate(
             if exporter is not None:  # last, because the user's code may fail
                 result.save(claimed.path)
             elif step is not None:
-                _save_personal_models(result, step, claimed.path, reporter)
+                _save_personal_models(
+                    result, step, partial(own.weights, spec=spec, shared=weights), claimed.path, reporter
+                )
             elif result.baselines is not None:
                 _save_baselines(result, claimed.path, reporter)
             claimed.mark_finished()
@@ -380,20 +382,23 @@ def _save_baselines(result: Result, folder: Path, reporter: Reporter) -> None:
         reporter.note(f"The report has no baselines, because {error}. The run's model is complete.")
 
 
-def _save_personal_models(result: Result, step: LocalStep, folder: Path, reporter: Reporter) -> None:
-    """Make the remaining clients' models, and add all of them to the folder that has the shared one."""
+def _save_personal_models(
+    result: Result, step: LocalStep, make: Callable[[str], object], folder: Path, reporter: Reporter
+) -> None:
+    """`make` the remaining clients' models, and add all of them to the folder that has the shared one."""
     clients = step.clients
     try:
         with reporter.counting("personal models") as count:
             for done, client in enumerate(clients, 1):
-                result.for_client(client)
+                make(client)
                 count(done, len(clients))
         result.save(folder)
     except KeyboardInterrupt:
         reporter.note(f"{folder} has only the shared model, because of Ctrl-C.")
         return
-    kept = describe_choices(Counter(chosen.choice for chosen in step.chosen.values()))
-    reporter.note(f"{folder / 'clients'} has the models of {counted(len(clients), 'client')}: {kept}.")
+    names = [client for client in clients if step.chosen[client].choice != "shared"]
+    kept = describe_choices(Counter(chosen.choice for chosen in step.chosen.values()), names)
+    reporter.note(f"In {folder / 'clients'}, {kept}. {folder / CHOICES_FILE} lists all.")
 
 
 def _warn_of_size(folder: Path, run: CheckedRun, reporter: Reporter) -> None:

@@ -18,7 +18,7 @@ from edgetrain.common.text.paths import from_home
 from edgetrain.common.whole_files import save_file
 from edgetrain.contracts import AuditRecord, Invitation, SitePolicy, SiteStep, TaskSpec
 from edgetrain.contracts.tunable import describe_tunable
-from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused, SiteInvalid, TransientError
+from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused, SiteInvalid, TransientError, UsageError
 from edgetrain.ids import is_id
 from edgetrain.sdk.cloud.clouds import choose_data_dir
 from edgetrain.sdk.sites.approvals import (
@@ -50,6 +50,7 @@ class Site:
         self.file: Path = file
         self.policy: SitePolicy = read_policy(file)
         self._note, self._beside = reporter.note, file.absolute().parent
+        self._reporter = reporter
         self._data_dir, self._stack = data_dir, stack
         self._home = self._find_home()
         self._shown = ShownPrograms(self._beside, self.policy)
@@ -303,18 +304,42 @@ class Site:
         """
         self._set_peer(name, None)
 
-    def model(self, run_id: str, path: str | Path | None = None) -> Path:
-        """Save the weights of the site's own model of a personalised run that has ended, by default as `RUN.safetensors`.
+    def model(
+        self,
+        run_id: str,
+        path: str | Path | None = None,
+        *,
+        save: str | Path | None = None,
+        shared: str | Path | None = None,
+    ) -> Path:
+        """Save the site's own model of a personalised run that has ended, by default its weights as `RUN.safetensors`.
+
+        Args:
+            run_id: The run's id.
+            path: The file for the weights.
+            save: In place of `path`: a folder for the whole model, which `edgetrain.predict` and `edgetrain.export` take.
+            shared: For `save`: the downloaded folder of the run's shared model. Trees do not need it.
 
         Raises:
             SiteInvalid: The site has no such model.
+            UsageError: `shared` is needed and missing, or has another model.
         """
+        if save is not None and path is not None:
+            raise UsageError("--out is for only the weights, and --save for the whole model: expected one of them")
+        if save is None and shared is not None:
+            raise UsageError("--shared is for the whole model: name its folder with --save")
         key, store = keys.own_model(self.policy.name or "", run_id), self._home.store
         if not is_id(run_id) or store.find(key) is None:
             raise SiteInvalid(
                 f"the site has no own model of run {run_id!r}: expected a run in `edgetrain site log` that has ended, with "
                 "--personal, ditto, local layers, or another strategy that personalises"
             )
+        if save is not None:
+            from edgetrain.sdk.sites.own_model import save_site_model
+
+            version = None if shared is None else from_home(shared)
+            save_site_model(store, self.policy.name or "", run_id, from_home(save), version, self._reporter)
+            return from_home(save)
         file = from_home(path or f"{run_id}.safetensors")
         save_file(file, store.get(key))
         return file

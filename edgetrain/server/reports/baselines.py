@@ -1,6 +1,6 @@
 """Show what federating is worth: its table and its conclusion, as text and as a section of the report."""
 
-from typing import Final
+from typing import Final, NamedTuple
 
 from edgetrain.common.text.brevity import Detail
 from edgetrain.common.text.figures import counted, format_metric
@@ -16,34 +16,45 @@ from edgetrain.server.reports.work import command
 TITLE: Final = "What federating is worth"
 #: Further advice is only in the report, and shown with `--verbose`.
 MAX_ADVICE: Final = 3
-#: A row's field -> its name in the conclusion, and the words if it is better than the run, worse, or similar.
+#: A row's field -> the words of the conclusion if it is better than the run, worse, or similar; and the question if that is unclear.
 ROWS: Final = {
     "pooled": (
-        "all data in one place",
         "pooling the data would give a better model",
         "pooling the data gave a worse model",
         "federating is about as good as pooling the data",
+        "whether pooling the data would be better",
     ),
     "alone": (
-        "each client alone",
         "clients do better alone",
         "clients gain by federating",
         "clients do about as well alone",
+        "whether clients gain by federating",
     ),
     "new_client": (
-        "a new client",
         "new clients do better than known ones",
         "the model is worse for new clients",
         "the model is about as good for new clients",
+        "whether the model is as good for new clients",
     ),
 }
-#: The rows' headings.
-WAYS_TO_TRAIN: Final = {
-    "pooled": "all data in one place",
+#: The model of each row.
+MODELS: Final = {
+    "pooled": "a model trained on all data in one place",
+    "alone": "each client's model, trained alone",
+    "personal": "personal models",
+    "new_client": "the shared model if the client had not joined",
+}
+#: Each row's name if it has no figures.
+TOPICS: Final = {
+    "pooled": "pooled data",
     "alone": "each client alone",
     "personal": "personal models",
-    "new_client": "without the tested clients",
+    "new_client": "new clients",
 }
+CHOSEN_AGAIN: Final = (
+    "For a fair score, each client has chosen its model again without the tested example. "
+    "So the score can also differ at clients that keep the shared model."
+)
 #: How personal models compare with another kind.
 COMPARED: Final = {
     "better": "better than",
@@ -53,34 +64,52 @@ COMPARED: Final = {
 }
 
 
+class Line(NamedTuple):
+    """A line of the table."""
+
+    model: str
+    score: str
+    remark: str = ""
+
+
 def conclude(baselines: Baselines) -> str:
     """Return the sentences that follow from the rows."""
     clauses, unclear = [], []
-    for name, (heading, *words) in ROWS.items():
+    for name, (*words, question) in ROWS.items():
         if (outcome := getattr(baselines, name).outcome) == "unclear":
-            unclear.append(heading)
+            unclear.append(question)
         elif getattr(baselines, name).is_due_to_size:
             clauses.append("with fewer clients the model is worse for new and known ones, so more data may help")
         elif outcome is not None:
             clauses.append(words[("better", "worse", "similar").index(outcome)])
-    if unclear:
-        clauses.append(f"chance can explain the difference for {' and for '.join(unclear)}")
     sentences = [f"{'; '.join(clauses).capitalize()}."] if clauses else []
+    if unclear:
+        sentences.append(f"The test is too small to tell {', or '.join(unclear)}.")
     if baselines.personal is not None:
         sentences += _conclude_for_personal(baselines.personal, is_strategy_personal=baselines.is_personal)
     return " ".join(sentences) or "Nothing could be compared with this run."
 
 
 def _conclude_for_personal(row: PersonalBaseline, *, is_strategy_personal: bool) -> list[str]:
-    """Return how the personal models compare, and which models the measured clients keep."""
-    sentences = []
-    if row.outcome is not None:
-        of_run = "those of the strategy" if is_strategy_personal else "the shared one"
-        alone = "" if row.against_alone is None else f", and {COMPARED[row.against_alone]} training alone"
-        sentences.append(f"Personal models are {COMPARED[row.outcome]} {of_run}{alone}.")
-    if row.choices:
-        sentences.append(f"Of {counted(sum(row.choices.values()), 'tested client')}, {describe_choices(row.choices)}.")
+    """Return how the personal models compare."""
+    if row.choices.keys() == {"shared"}:
+        return ["No tested client has gained clearly from a personal model."]
+    if row.outcome is None:
+        return []
+    of_run = "those of the strategy" if is_strategy_personal else "the shared one"
+    alone = "" if row.against_alone is None else f", and {COMPARED[row.against_alone]} training alone"
+    sentences = [f"Personal models are {COMPARED[row.outcome]} {of_run}{alone}."]
+    if row.outcome == "worse":
+        sentences.append(f"Use {of_run} instead.")
     return sentences
+
+
+def explain_personal_score(baselines: Baselines) -> list[str]:
+    """Return why personal models can have a worse score than the run, if that matters although some clients keep its model."""
+    row, name = baselines.personal, baselines.metric
+    if row is None or "shared" not in row.choices or row.outcome not in ("worse", "unclear"):
+        return []
+    return [CHOSEN_AGAIN] if metric_of(name).worsening(row.metrics[name], row.federated[name]) > 0 else []
 
 
 def compare_for_new_clients(baselines: Baselines, folds: AnswerResults | None) -> list[str]:
@@ -99,12 +128,19 @@ def list_lines(baselines: Baselines) -> list[str]:
     """Return the lines for a terminal."""
     if all(row.reason == INTERRUPTED.reason for row in _list_rows(baselines).values()):
         return []
-    rows = _list_cells(baselines)
-    first, second, third = (max(len(row[column]) for row in rows) for column in range(3))
+    tests = _group_by_test(baselines)
+    measured = [line for lines in tests.values() for line in lines]
+    model_width = max((len(line.model) for line in measured), default=0)
+    score_width = max((len(line.score) for line in measured), default=0)
+    shown = []
+    for test, lines in tests.items():
+        shown.append(f"  Tested on {test}:")
+        shown += [f"    {one.model:<{model_width}}  {one.score:>{score_width}}  {one.remark}".rstrip() for one in lines]
     advice = [line for one in baselines.advice for line in (one.text, f"  {one.command}")]
     return [
         f"{TITLE} ({_describe_metric(baselines.metric)}):",
-        *(f"  {way:<{first}}  {own:>{second}}  {run:>{third}}  {about}" for way, own, run, about in rows),
+        *shown,
+        *(f"  {sentence}" for sentence in _explain_missing_rows(baselines)),
         baselines.conclusion,
         *baselines.caveats,
         *advice[: 2 * MAX_ADVICE],
@@ -116,35 +152,62 @@ def build_section(baselines: Baselines | None) -> Markup | None:
     """Build the report's section; None without baselines."""
     if baselines is None:
         return None
-    columns, *rows = _list_cells(baselines)
+    columns = ("model", _describe_metric(baselines.metric), "by client")
     return section(
         "worth",
         TITLE,
         element("p", baselines.conclusion, class_="lead"),
-        table(f"Other ways to train ({_describe_metric(baselines.metric)})", columns, rows, numbers=(1, 2)),
-        [element("p", caveat, class_="note") for caveat in baselines.caveats],
+        [table(f"Tested on {test}", columns, lines, numbers=(1,)) for test, lines in _group_by_test(baselines).items()],
+        [element("p", note, class_="note") for note in (*_explain_missing_rows(baselines), *baselines.caveats)],
         [(element("p", advice.text), command(advice.command)) for advice in baselines.advice],
     )
 
 
 def _list_rows(baselines: Baselines) -> dict[str, Baseline]:
     """Return the table's rows by their fields. Only a run with `personal` has that one."""
-    return {name: row for name in WAYS_TO_TRAIN if (row := getattr(baselines, name)) is not None}
+    return {name: row for name in MODELS if (row := getattr(baselines, name)) is not None}
 
 
-def _list_cells(baselines: Baselines) -> list[tuple[str, ...]]:
-    """Return the table's headings and its rows."""
+def _group_by_test(baselines: Baselines) -> dict[str, list[Line]]:
+    """Return the measured rows under the words for their test examples. Each group begins with the run's score on these."""
     metric = baselines.metric
-    of_run = "strategy's" if baselines.is_personal else "shared"
-    column = "strategy's models" if baselines.is_personal else "shared model"
-    rows: list[tuple[str, ...]] = [("another way to train", "that way", column, "both tested on")]
+    of_run = "the strategy's personal models" if baselines.is_personal else "the shared model"
+    groups: dict[tuple[int, str], list[Line]] = {}
+    tests: dict[tuple[int, str], str] = {}
     for name, row in _list_rows(baselines).items():
-        figures = (format_metric(metric, one[metric]) if metric in one else "-" for one in (row.metrics, row.federated))
-        test = _describe_test(row, baselines.clients)
-        if row.gaining is not None:
-            test += f"; {name} is better for {row.losing}, {of_run} for {row.gaining}"
-        rows.append((WAYS_TO_TRAIN[name], *figures, test))
-    return rows
+        if row.reason is not None:
+            continue
+        own, run = (
+            format_metric(metric, one[metric]) if metric in one else "-" for one in (row.metrics, row.federated)
+        )
+        key = (row.examples, run)
+        if key not in groups:
+            test = _describe_test(row, baselines.clients)
+            tests[key] = f"other {test}" if test in tests.values() else test
+            groups[key] = [Line(of_run, run)]
+        model = MODELS[name]
+        if name == "personal" and baselines.is_personal:
+            model = "those models after the local step"
+        groups[key].append(Line(model, own, _count_clients(row)))
+    return {tests[key]: lines for key, lines in groups.items()}
+
+
+def _count_clients(row: Baseline) -> str:
+    """Return which models the row's clients have chosen, or else for how many its model beats the run's."""
+    if isinstance(row, PersonalBaseline):
+        return describe_choices(row.choices, noun="tested client")
+    if row.gaining is None or row.losing is None:
+        return ""
+    return f"better for {counted(row.losing, 'client')}, worse for {row.gaining:,}"
+
+
+def _explain_missing_rows(baselines: Baselines) -> list[str]:
+    """Return a sentence for each reason why rows have no figures."""
+    missing: dict[str, list[str]] = {}
+    for name, row in _list_rows(baselines).items():
+        if row.reason is not None:
+            missing.setdefault(row.reason, []).append(TOPICS[name])
+    return [f"Not measured for {' or '.join(topics)}: {reason}." for reason, topics in missing.items()]
 
 
 def _describe_metric(name: str) -> str:
@@ -153,8 +216,6 @@ def _describe_metric(name: str) -> str:
 
 
 def _describe_test(row: Baseline, clients: int) -> str:
-    if row.reason is not None:
-        return f"not measured: {row.reason}"
     words = counted(row.examples, "example")
     if row.clients:
         words += (

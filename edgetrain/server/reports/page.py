@@ -175,7 +175,7 @@ def _locate_personal_models(facts: RunFacts) -> list[Markup]:
         where = "A saved simulation has these models in its folder clients. In a deployment, one is made by"
         command = f"edgetrain models download {given.task} --version VERSION --client NAME"
     lead = (
-        "Each client keeps the best of the shared model, that model with further training on its own examples, and one "
+        "Each client keeps the best of the shared model, a personal model made from it and its own examples, and one "
         f"trained alone. The other results in this section are those of the shared model. {where}:"
     )
     return [element("h3", "Personal models"), element("p", lead), work.command(command)]

@@ -40,6 +40,7 @@ def test_a_download_has_the_simulations_model_until_its_client_is_erased(api, tm
     assert result.run.model.sha256 == simulated.run.model.sha256
     assert np.array_equal(result.for_client("west").predict(NEW).values, wanted)
     assert np.array_equal(download("west"), wanted)
+    assert np.array_equal(download(" west "), wanted)  # a name becomes an id as in an import
     assert "--client NAME" in result.report
 
     operator.erase("rents", "south")
@@ -69,9 +70,14 @@ def test_a_site_keeps_its_personal_model_and_compares_it(api, tmp_path, monkeypa
     log = sites[-1].log()
     found = log.comparison
     assert found.personal["mean_absolute_error"] < found.together["mean_absolute_error"]
-    assert any(note.startswith("This site keeps") for entry in log.entries for note in entry.notes)
+    assert any(note.startswith("This site has a personal model") for entry in log.entries for note in entry.notes)
     own = load_file(sites[-1].model(result.run.run_id))
     assert own.keys() == result.weights.keys()
     assert not all(np.array_equal(own[name], result.weights[name]) for name in own)
+    whole = edgetrain.predict(sites[-1].model(result.run.run_id, save="own"), NEW).values
+    shared = operator.models.download("fees", version=result.run.model.version).folder
+    folder = sites[-1].model(result.run.run_id, save="with-shared", shared=shared)
+    assert np.array_equal(edgetrain.predict(folder, NEW).values, whole)
+    assert not np.array_equal(result.predict(NEW).values, whole)
     assert not any(one.personal_metrics for one in result.run.rounds)
     assert f"edgetrain site model {result.run.run_id}" in result.report

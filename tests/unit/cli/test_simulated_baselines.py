@@ -221,7 +221,7 @@ def test_a_private_run_has_baselines_only_on_request_and_in_no_file(simulate, mo
     assert found.alone.metrics[MAE] < 0.1
     assert "Epsilon does not cover" in found.caveats[0]
     files = b"".join(file.read_bytes() for file in tmp_path.glob("out/**/*") if file.is_file())
-    assert b"each client alone" not in files
+    assert b"trained alone" not in files
     assert b"new_client" not in files
 
 

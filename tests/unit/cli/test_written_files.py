@@ -182,6 +182,12 @@ def write_policy(stage: Stage) -> None:
     Server(site.policy, Path()).store.put(keys.own_model("north", "run"), b"the weights")
 
 
+def write_own_model(stage: Stage) -> None:
+    write_policy(stage)
+    weights = (stage.shared / "model" / keys.WEIGHTS_FILE).read_bytes()
+    Server(edgetrain.open_site(progress=False).policy, Path()).store.put(keys.own_model("north", "run"), weights)
+
+
 WRITERS = {
     "predict --out": Writer("predict {shared}/model {shared}/soil.csv --out answers.csv", "answers.csv"),
     "report --out": Writer("report run --out run.html", "run.html", prepare=answer_report),
@@ -226,6 +232,7 @@ WRITERS = {
     ),
     "site peer --policy": Writer(f"site peer south {PEER}", "site.toml", "edited", write_policy, takes_pipe=False),
     "site model --out": Writer("site model run --out own.safetensors", "own.safetensors", prepare=write_policy),
+    "site model --save": Writer("site model run --save own --shared {shared}/model", "own", "saved", write_own_model),
     "Result.save_history": Writer(lambda stage: stage.get_fixture("result").save_history("rounds.csv"), "rounds.csv"),
     "Result.plot": Writer(lambda stage: stage.get_fixture("result").plot("rounds.png"), "rounds.png"),
     "Result.export": Writer(lambda stage: stage.get_fixture("result").export("exported"), "exported", "saved"),
@@ -257,7 +264,7 @@ NOT_WRITTEN = {
         "--public-test",
     ),
     *("--input", "--sample", "--pictures", "--boxes", "--dist", "--model", "--train", "--code", "--policy"),
-    *("inputs", "image", "file", "invitation", "--data-dir", "--folder", "--task"),
+    *("inputs", "image", "file", "invitation", "--data-dir", "--folder", "--task", "--shared"),
 }
 
 

@@ -16,10 +16,10 @@ from edgetrain.sdk.models.usage.facts import ModelFiles, collect_facts
 Facts = Mapping[str, Any]
 
 
-def describe_usage(spec: TaskSpec, files: ModelFiles) -> dict[str, bytes]:
-    """Return both files, for a model that is no detector."""
+def describe_usage(spec: TaskSpec, files: ModelFiles, owner: str | None = None) -> dict[str, bytes]:
+    """Return both files, for a model that is no detector. The sentence `owner` says which client's model it is."""
     facts = collect_facts(spec, files)
-    sections = [f"# How to use the model {spec.task}", wording.INTRODUCTION]
+    sections = [f"# How to use the model {spec.task}", *filter(None, [owner]), wording.INTRODUCTION]
     if files.takes_columns:
         sections += _describe_column_graph(facts, files.parts)
     sections += ["## The input", *_describe_input(spec, facts), "## The output", *_describe_output(files)]

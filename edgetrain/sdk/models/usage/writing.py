@@ -10,10 +10,12 @@ from edgetrain.errors import ProgramInvalid
 from edgetrain.inputs.tables.layout import COLUMNS_PRODUCER
 from edgetrain.models.inference.answer_parts import list_answer_parts
 from edgetrain.models.runtime.frozen_model import FrozenModel
+from edgetrain.sdk.models.model_source import ClientModel
 from edgetrain.sdk.models.saved_files import list_staying_files
 from edgetrain.sdk.models.staged_models import StagedModel
 from edgetrain.sdk.models.usage.facts import ModelFiles
 from edgetrain.sdk.models.usage.page import describe_usage
+from edgetrain.storage.base import parse_record
 
 #: An ONNX file names its producer within so many bytes.
 HEADER_BYTES: Final = 64
@@ -37,7 +39,9 @@ def write_usage(model: StagedModel, folder: Path) -> None:
     paths |= {path.name: path for path in model.folder.iterdir()}
     takes_columns = keys.ONNX_FILE in paths and _takes_columns(paths[keys.ONNX_FILE])
     files = ModelFiles(paths, frozen.output(), list_answer_parts(model.spec, frozen), takes_columns)
-    write_files(model.folder, describe_usage(model.spec, files))
+    body = model.read(keys.CLIENT_FILE)
+    owner = None if body is None else parse_record(body, keys.CLIENT_FILE, ClientModel).description
+    write_files(model.folder, describe_usage(model.spec, files, owner))
 
 
 def _takes_columns(onnx_file: Path) -> bool:

@@ -1,7 +1,7 @@
 """Decide whether two models differ on the same test examples by more than chance explains."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Final
 
 import numpy as np
@@ -48,6 +48,33 @@ def compare_tallies(spec: TaskSpec, pairs: Sequence[Pair]) -> Baseline:
     else:
         outcome = "similar" if abs(lead) + margin <= 2 * small else "unclear"
     return row.model_copy(update={"margin": margin, "outcome": outcome})
+
+
+def keep_run(found: Mapping[str, list[Pair]], *, except_for: Collection[str]) -> dict[str, list[Pair]]:
+    """Return the clients' tallies with those of the run's model on both sides, except for some clients."""
+    return {
+        client: pairs if client in except_for else [(of_run, of_run) for _, of_run in pairs]
+        for client, pairs in found.items()
+    }
+
+
+def compare_personal(spec: TaskSpec, found: Mapping[str, list[Pair]], switched: Collection[str]) -> Baseline:
+    """Return the row for the clients' cross-fitted tallies. Only the `switched` clients have left the run's model in the end.
+
+    The figure has all clients, because their test examples have decided who switches: leaving out the others' losses would flatter it.
+    But a client that keeps the run's model neither gains nor loses, and a difference is named only if it remains without these.
+    """
+    row, delivered = (
+        compare_tallies(spec, [pair for pairs in tallies.values() for pair in pairs])
+        for tallies in (found, keep_run(found, except_for=switched))
+    )
+    outcome = row.outcome
+    if outcome is not None and not switched:
+        outcome = "similar"
+    elif outcome in ("better", "worse") and delivered.outcome != outcome:
+        outcome = "unclear"
+    counts = count_gains(spec, [found[client] for client in switched])
+    return row.model_copy(update={"clients": tuple(sorted(found)), "outcome": outcome, **counts})
 
 
 def _weigh_rarest_example(spec: TaskSpec, tally: Tally) -> float:

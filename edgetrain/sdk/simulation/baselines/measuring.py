@@ -22,7 +22,7 @@ from edgetrain.sdk.simulation.baselines.training import SideRuns
 from edgetrain.sdk.simulation.clients import PROGRAMS
 from edgetrain.sdk.simulation.joined_sums import has_all_clients
 from edgetrain.server.history.facts import RunFacts
-from edgetrain.server.reports.baselines import compare_for_new_clients, conclude
+from edgetrain.server.reports.baselines import compare_for_new_clients, conclude, explain_personal_score
 from edgetrain.server.rounds.shared import RoundStores
 from edgetrain.server.state.run_context import StoredContext
 from edgetrain.server.validation.run import check_run
@@ -31,6 +31,7 @@ from edgetrain.tasks.base import Task
 #: Larger training data get baselines only on request, because they are pooled in memory: examples, and their inputs together.
 MAX_EXAMPLES: Final = 100_000
 MAX_INPUTS: Final = 25_000_000
+MORE_CLIENTS: Final = "For a larger test, --baselines lets more clients train alone."
 NOT_COVERED: Final = (
     "Epsilon does not cover these figures: they have no noise. They are not in the report or in the model's files."
 )
@@ -123,6 +124,7 @@ def _build_table(run: FinishedRun, reporter: Reporter, *, has_all_rows: bool) ->
         found |= dict.fromkeys(("pooled", "alone", "new_client"), NOT_ASKED)
     wanted = [name for name, row in found.items() if row is not NOT_ASKED]
     against_alone = None
+    caveats = [*_list_caveats(run)]
     is_personal, for_trees = False, list[Advice]()
     try:
         reporter.note(
@@ -156,6 +158,10 @@ def _build_table(run: FinishedRun, reporter: Reporter, *, has_all_rows: bool) ->
             for done, name in enumerate(wanted, 1):
                 found[name] = _attempt(steps[name])
                 count(done, len(wanted))
+            if found["alone"].outcome == "unclear" and rows.enlarge_sample():
+                found |= {name: _attempt(steps[name]) for name in (*personal, "alone")}
+            if found["alone"].outcome == "unclear" and rows.can_test_more_clients():
+                caveats.append(MORE_CLIENTS)
             against_alone = rows.compare_personal_with_alone()
             if has_all_rows and not (record.is_protected or is_personal):
                 for_trees += _try_trees(run, rows, reporter)
@@ -173,7 +179,8 @@ def _build_table(run: FinishedRun, reporter: Reporter, *, has_all_rows: bool) ->
     )
     advice = () if record.is_protected else (*for_trees, *_advise(run, table))
     conclusion = " ".join([conclude(table), *compare_for_new_clients(table, run.folds)])
-    return table.model_copy(update={"conclusion": conclusion, "advice": advice, "caveats": tuple(_list_caveats(run))})
+    caveats += explain_personal_score(table)
+    return table.model_copy(update={"conclusion": conclusion, "advice": advice, "caveats": tuple(caveats)})
 
 
 def _try_trees(run: FinishedRun, rows: Rows, reporter: Reporter) -> Iterator[Advice]:

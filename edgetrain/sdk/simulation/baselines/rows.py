@@ -19,6 +19,7 @@ from edgetrain.federated.auxiliary_tensors import Tensors
 from edgetrain.federated.learners.registry import add_learner
 from edgetrain.federated.privacy.origins import has_public_test
 from edgetrain.federated.sampling import select_uniform_sample
+from edgetrain.models.personal.result import PersonalModel
 from edgetrain.models.runtime.alone import train_alone
 from edgetrain.models.runtime.learners import StandaloneProgram
 from edgetrain.models.runtime.metrics.tallies import Tally, counted_metrics, metrics_of, metrics_on, tally_of
@@ -28,8 +29,10 @@ from edgetrain.sdk.runs.personal_models import PersonalModels
 from edgetrain.sdk.simulation.baselines.differences import (
     MIN_EXAMPLES,
     Pair,
+    compare_personal,
     compare_tallies,
     count_gains,
+    keep_run,
     mark_loss_from_size,
 )
 from edgetrain.sdk.simulation.baselines.recipes import choose_alone, list_pooled
@@ -43,7 +46,11 @@ MAX_ALONE_TABLES: Final = 50
 MAX_ALONE: Final = 10
 MAX_TESTED: Final = 500
 #: By default, networks for tables train alone at as many clients as have about this many test examples.
+#: Learners begin with fewer, and go on to this number only if their result is unclear, at up to MAX_ALONE_LEARNERS clients.
 ALONE_TEST_EXAMPLES: Final = 300
+MAX_ALONE_LEARNERS: Final = 100
+#: An enlarged sample with this share of the clients gets the others, too.
+NEARLY_ALL: Final = 0.8
 #: A third to a fifth of the clients is left out at a time, until this many have been new, or all.
 MIN_NEW: Final = 12
 MIN_FOLDS, MAX_FOLDS = 3, 5
@@ -91,7 +98,10 @@ class Rows:
         self._test_part = TEST_HALF if side.run.divides_test_set else slice(None)
         self.is_personal = side.run.client.is_personal and bool(self._tests)
         #: By client: the model that the local step has trained alone, and the personal model's tallies by group.
+        #: A learner's models are small, and are kept for a larger sample.
         self._trained_alone: dict[str, Tensors] = {}
+        self._personal: dict[str, PersonalModel] = {}
+        self._is_enlarged = False
         self._of_personal: dict[str, list[Pair]] = {}
         self._of_alone: dict[str, list[Pair]] = {}
         self._is_by_client = self.is_personal or (side.spec.reads_own_data and not has_public_test(side.index))
@@ -180,6 +190,8 @@ class Rows:
             model = self._trained_alone.pop(test.client, None)
             if model is None:
                 model = self._side.train(recipe, test.client, self._side.read(self._members[test.client]))
+            if self._spec.learner is not None:
+                self._trained_alone[test.client] = model
             if self._has_folds:
                 for_others += self._tally_others(model, test.client)
             found[test.client] = self._tally_client(model, test, groups)
@@ -195,6 +207,23 @@ class Rows:
         # The clients of a sample stand for the others, so each is one group.
         return sample, ceil(GROUPS / len(sample)) if len(sample) == len(tests) else 1
 
+    def enlarge_sample(self) -> bool:
+        """Let more clients train alone when the rows are measured again. Return False if they would be the same."""
+        if not self._of_alone or self._spec.learner is None:
+            return False
+        self._is_enlarged = True
+        return min(self._count_clients_alone(self._tests), len(self._tests)) > len(self._of_alone)
+
+    def can_test_more_clients(self) -> bool:
+        """Return whether more clients would train alone if the user asked for the baselines."""
+        return not self._is_thorough and 0 < len(self._of_alone) < min(len(self._tests), self._max_alone)
+
+    @property
+    def _max_alone(self) -> int:
+        if self._spec.learner is not None:
+            return MAX_ALONE_LEARNERS
+        return MAX_ALONE_TABLES if self._spec.has_table_defaults else MAX_ALONE
+
     def measure_personal(self) -> PersonalBaseline:
         """Run the local step at the clients that also train alone, or at test clients. `measure_alone` reuses its models."""
         step = self._own.step
@@ -202,7 +231,9 @@ class Rows:
         tests, groups = self._sample_alone(self._tests or self._index.client_tests)
         for test in tests:
             of_run = self._own.apply_strategy(test.client, self._spec, self._weights)
-            made = step.make(test.client, of_run)
+            made = self._personal.get(test.client) or step.make(test.client, of_run)
+            if self._spec.learner is not None:
+                self._personal[test.client] = made
             if made.alone is not None and self._tests:
                 self._trained_alone[test.client] = made.alone
             of_run = self._adapt(of_run, (made.tested.x, dict(made.tested.y))) if made.tested.size else of_run
@@ -214,8 +245,11 @@ class Rows:
         choices = Counter(step.chosen[test.client].choice for test in tests)
         if not self._of_personal:
             return PersonalBaseline(reason="the clients have too few examples", choices=choices)
-        row = self._compare(self._of_personal).model_dump() | count_gains(self._spec, [*self._of_personal.values()])
-        return PersonalBaseline(**row | {"choices": choices})
+        switched = {client for client in self._of_personal if step.chosen[client].choice != "shared"}
+        if not switched:  # the clients' models are the run's, so there is nothing to estimate
+            self._of_personal = keep_run(self._of_personal, except_for=switched)
+        row = compare_personal(self._spec, self._of_personal, switched)
+        return PersonalBaseline(**row.model_dump() | {"choices": choices})
 
     def compare_personal_with_alone(self) -> Outcome | None:
         """Return how the personal models do against those trained alone, if both rows have the same examples."""
@@ -253,11 +287,14 @@ class Rows:
 
     def _count_clients_alone(self, tests: Sequence[ClientData]) -> int:
         """Return the size of the sample. Small clients are cheap, and more of them are needed for a conclusion."""
-        if self._spec.learner is None and (self._is_thorough or not self._spec.has_table_defaults):
-            return MAX_ALONE_TABLES if self._spec.has_table_defaults else MAX_ALONE
-        wanted = 2 * MIN_EXAMPLES if self._spec.learner else ALONE_TEST_EXAMPLES
+        is_first_look = self._spec.learner is not None and not self._is_enlarged
+        if self._is_thorough and not is_first_look:
+            return self._max_alone
+        wanted = 2 * MIN_EXAMPLES if is_first_look else ALONE_TEST_EXAMPLES
         needed = wanted * len(tests) // sum(test.num_examples for test in tests)
-        return min(max(MAX_ALONE, needed), MAX_ALONE_TABLES)
+        if self._is_enlarged and needed >= NEARLY_ALL * len(tests):
+            needed = len(tests)
+        return min(max(MAX_ALONE, needed), MAX_ALONE_TABLES if is_first_look else self._max_alone)
 
     def measure_new_client(self) -> Baseline:
         """Repeat the run without some clients, and measure its global model on their test examples."""

@@ -4,12 +4,15 @@ import base64
 from collections.abc import Mapping
 from dataclasses import replace
 from itertools import combinations
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
 
 from edgetrain import keys, limits
+from edgetrain.clients.device import api
 from edgetrain.clients.shared import layout
+from edgetrain.clients.site import alone, worker
 from edgetrain.contracts import ReportedRound, TallyQuestion
 from edgetrain.errors import InvalidRunInput, MasksDiffer, QuorumNotReached, SiteInvalid, SitesFailed
 from edgetrain.federated import weights
@@ -104,6 +107,41 @@ def test_model_and_metrics_are_those_with_a_keeper_and_verify_recomputes_them(op
     assert operator.closed(2).masks is None
     assert operator.cohort_record().number_format.masked_bytes == (6 if "max_abs_delta" in given else 8)
     assert "among all 3 sites" in report(read_facts(operator.stores, RUN))
+
+
+@pytest.mark.parametrize("strategy", ["fedavg", "fedadam"])
+def test_earlier_sites_and_those_that_know_the_local_step_mask_against_each_other(peers, monkeypatch, strategy):
+    """An earlier site gets other terms for the last evaluation, and the masks of its tally have to cancel all the same."""
+
+    def make(_program, shared, *_given, **_options):
+        return SimpleNamespace(weights=shared, choice="continued", reason=None)
+
+    def play(earlier: str | None, **given) -> tuple[bytes, dict]:
+        begin(peers, rounds=1, strategy={"name": strategy}, **given)
+        let_work = Operator.let_work
+
+        def work(operator: Operator) -> None:
+            for name in operator.sites:
+                with monkeypatch.context() as patch:
+                    if name == earlier:
+                        patch.setattr(api, "PERSONAL", "earlier")
+                    let_work(operator, name)
+
+        with monkeypatch.context() as patch:
+            patch.setattr(Operator, "let_work", work)
+            peers.play()
+            peers.collect(1)
+        return peers.model(1), peers.record(keys.reported_round(RUN, 1), ReportedRound).metrics
+
+    monkeypatch.setattr(alone, "make_personal_model", make)
+    monkeypatch.setattr(worker, "compare", lambda *_: None)
+    mixed = play("north", personal=True)
+    assert is_noise(tally_numbers(peers, "north"))
+    for key in (keys.own_model, keys.own_model_spec):
+        assert {name for name, site in peers.sites.items() if site.store.find(key(name, RUN))} == {"south", "west"}
+    peers.forget_run()
+    assert mixed[1]
+    assert play(None) == mixed
 
 
 def test_neither_the_stored_bytes_nor_the_keeper_open_less_than_the_sum_of_all(operator: Operator, monkeypatch):

@@ -1,6 +1,8 @@
 """`personal=True` in a simulation: the clients' models, their row among the baselines, and the saved folder."""
 
+import csv
 import gc
+import json
 import tempfile
 from dataclasses import replace
 from pathlib import Path
@@ -10,6 +12,7 @@ import pytest
 
 import edgetrain
 from edgetrain.errors import InvalidRunInput, UsageError
+from edgetrain.sdk.models import sources
 from edgetrain.sdk.simulation import local_step
 from edgetrain.sdk.simulation.baselines.training import SideRuns
 from tests.helpers.fakes.workers import without_workers
@@ -68,7 +71,7 @@ def test_each_client_gets_a_better_model_once_and_the_shared_one_keeps_its_bytes
     assert not any("personal" in one.options for one in result.baselines.advice)
     for page in (Path("out/report.html").read_text(), result._repr_html_()):
         assert "Personal models are better than the shared one" in page
-        assert "personal is better for 3, shared for 0" in page
+        assert "3 tested clients have a personal model" in page
 
 
 def test_the_row_is_not_measured_with_the_models_that_its_examples_chose(simulate, monkeypatch):
@@ -82,6 +85,63 @@ def test_the_row_is_not_measured_with_the_models_that_its_examples_chose(simulat
     monkeypatch.setattr(local_step, "make_personal_model", choose_by_luck)
     row = simulate().baselines.personal
     assert row.metrics[MAE] == pytest.approx(row.federated[MAE])
+
+
+def keep_shared_at(monkeypatch, clients):
+    """These clients keep the shared model in the end, although each of their folds has chosen a personal one."""
+    make = local_step.make_personal_model
+
+    def decide(program, shared, *given, **options):
+        made = make(program, shared, *given, **options)
+        kept = replace(made, weights=shared, choice="shared", reason="no_clear_gain")
+        return kept if options["client"] in clients else made
+
+    monkeypatch.setattr(local_step, "make_personal_model", decide)
+
+
+def test_a_client_that_keeps_the_shared_model_neither_gains_nor_loses(simulate, monkeypatch):
+    fitted = simulate().baselines.personal
+    keep_shared_at(monkeypatch, {"north", "south"})
+    notes = []
+    row = simulate(say=notes.append).baselines.personal
+    assert (row.losing, row.gaining, row.metrics) == (1, 0, fitted.metrics)
+    assert any(note.endswith("1 tested client has a personal model, and 2 keep the shared one") for note in notes)
+
+    keep_shared_at(monkeypatch, {"west"})
+    found = simulate().baselines
+    assert (found.personal.outcome, found.personal.losing) == ("similar", 0)
+    assert found.personal.metrics == found.personal.federated
+    assert "No tested client has gained clearly from a personal model." in found.conclusion
+
+
+def test_each_folder_and_result_says_whose_model_it_is_and_takes_the_name_in_the_data(simulate, monkeypatch):
+    keep_shared_at(monkeypatch, {"north", "south"})
+    exported, remake = [], sources.remake_model_file
+    monkeypatch.setattr(sources, "remake_model_file", lambda *given: exported.append(1) or remake(*given))
+    notes, data = [], {"north": DATA["north"], "south": DATA["south"], "Far West": DATA["west"]}
+    result = simulate(data=data, save="out", say=notes.append)
+    assert len(exported) == 1  # the slowest part of saving
+    assert Path("out/clients/north/model.tflite").read_bytes() == Path("out/model.tflite").read_bytes()
+    assert any("1 client has a personal model (Far-West), and 2 keep the shared one" in note for note in notes)
+    with Path("out/personal_models.csv").open() as file:
+        kept = {row["client"]: row["choice"] == "shared" for row in csv.DictReader(file)}
+    assert kept == {"north": True, "south": True, "Far-West": False}
+
+    own, keeping = result.for_client("Far West"), result.for_client("north")
+    assert np.array_equal(own.predict(NEW).values, edgetrain.predict("out/clients/Far-West", NEW).values)
+    own.save("own")
+    edgetrain.export("out/clients/Far-West", "copy")
+    pages = [Path(folder, "USAGE.md").read_text() for folder in ("out/clients/Far-West", "own", "copy")]
+    for text in (*pages, str(own.verdict), repr(own), own._repr_html_()):
+        assert "Client Far-West has a personal model" in text
+    assert json.loads(Path("own/client_model.json").read_text())["choice"] == own.personal_choice
+    assert not Path("own/personal_models.csv").exists()
+    assert own.verdict.assessment is None
+    assert result.verdict.summary not in own.verdict.summary
+    assert keeping.verdict.summary.startswith("Client north keeps the shared model, because")
+    assert keeping.verdict.assessment == result.verdict.assessment
+    assert "Client north keeps the shared model" in Path("out/clients/north/USAGE.md").read_text()
+    assert "Client" not in Path("out/USAGE.md").read_text()
 
 
 def test_a_model_is_made_on_request_and_the_examples_go_with_the_result(simulate, steps, tmp_path, monkeypatch):
@@ -120,7 +180,7 @@ def test_a_private_run_measures_no_personal_model_and_says_that_epsilon_does_not
     notes, given = [], {"data": data, "test": data["west"], "rounds": 2, "processes": 1, "personal": True}
     result = edgetrain.simulate(model, **given, noise_multiplier=1.0, privacy_clip_norm=0.1, say=notes.append)
     assert result.baselines is None
-    assert "personal is better" not in result.report
+    assert "have a personal model" not in result.report
     assert any("Epsilon does not cover personal models" in note for note in notes)
     assert result.for_client("west").personal_choice != "shared"
 

@@ -1,0 +1,87 @@
+"""Save a site's own model with the exporter. The site has its weights and its `task.json`, which for trees is all of it."""
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+from edgetrain import keys
+from edgetrain.common.reporter import Reporter
+from edgetrain.common.whole_files import write_files
+from edgetrain.contracts import TaskSpec
+from edgetrain.errors import UsageError
+from edgetrain.federated.weights import decode
+from edgetrain.sdk.models.converting import open_offline_session
+from edgetrain.sdk.models.exports import Weights
+from edgetrain.sdk.models.model_source import ClientModel, ModelSource
+from edgetrain.sdk.models.saved_files import CHOICES_FILE, HISTORY_FILE, REPORT_FILE
+from edgetrain.sdk.models.saving import Format, save_model
+from edgetrain.sdk.models.sources import open_saved_folder, personalize, remake_model_file
+from edgetrain.sdk.models.staged_models import StagedModel
+from edgetrain.storage.base import ObjectStore, find_record
+
+#: Publishing a version may change these fields of `task.json`. All others have to be those that the site has trained with.
+CHANGED_BY_PUBLISHING: Final = frozenset({"learner", "thresholds"})
+
+
+def save_site_model(
+    store: ObjectStore, site: str, run_id: str, folder: Path, shared: Path | None, reporter: Reporter
+) -> None:
+    """Write the model that a site has stored after a run into a folder. A network needs the folder of the `shared` model.
+
+    Raises:
+        UsageError: that is needed and missing, or has another model; or `folder` cannot be written.
+    """
+    if shared is not None and shared.resolve() == folder.resolve():
+        raise UsageError(f"--save would replace the shared model in {shared}: expected another folder")
+    body = store.get(keys.own_model(site, run_id))
+    own = decode(body)
+    spec = find_record(store, keys.own_model_spec(site, run_id), TaskSpec)
+    about = ClientModel(client=site, description=f"This is the model that site {site} has kept after run {run_id}.")
+
+    def check_fit(model: StagedModel) -> Weights:
+        if not _fits(model, own, spec):
+            raise UsageError(
+                f"--shared has a model of task {model.spec.task} that does not fit the site's: "
+                f"expected the folder of the version that run {run_id} has published"
+            )
+        return own
+
+    if shared is None:
+        source = ModelSource(_stage_trees(_require_trees(spec, run_id), body), reporter.note)
+    else:
+        source = open_saved_folder(open_offline_session(reporter), shared, None)
+    of_run = (REPORT_FILE, HISTORY_FILE, CHOICES_FILE)
+    save_model(personalize(source, site, check_fit, lambda: about, without=of_run), folder, Format())
+
+
+def _require_trees(spec: TaskSpec | None, run_id: str) -> TaskSpec:
+    """Return the `task.json` if it is enough to make the model's file from weights. Raises `UsageError` otherwise."""
+    if spec is not None and spec.is_standalone:
+        return spec
+    why = "the site has only its network's weights" if spec else "an earlier release has stored only the weights"
+    raise UsageError(
+        f"{why}, so a whole model needs the files of the version that run {run_id} has published: "
+        "ask the operator for the folder of `edgetrain models download`, and name it with --shared"
+    )
+
+
+def _stage_trees(spec: TaskSpec, weights: bytes) -> Callable[[Path], None]:
+    def stage(folder: Path) -> None:
+        files = {
+            keys.SPEC_FILE: f"{spec.model_dump_json(indent=2)}\n".encode(),
+            keys.WEIGHTS_FILE: weights,
+            keys.MODEL_FILE: remake_model_file(b"", spec, decode(weights)),
+        }
+        write_files(folder, files)
+
+    return stage
+
+
+def _fits(shared: StagedModel, own: Weights, spec: TaskSpec | None) -> bool:
+    """Return whether the site's weights can replace those of a shared model. Forests may differ in size."""
+    compared = TaskSpec.model_fields.keys() - CHANGED_BY_PUBLISHING
+    if spec is not None and any(getattr(spec, name) != getattr(shared.spec, name) for name in compared):
+        return False
+    if shared.spec.is_standalone:
+        return not own.keys().isdisjoint(shared.weights)
+    return {name: one.shape for name, one in own.items()} == {name: one.shape for name, one in shared.weights.items()}
