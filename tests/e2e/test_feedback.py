@@ -190,7 +190,7 @@ def test_the_page_for_reviewers_is_not_found_for_others(see, site):
     page = see()
     page.page.goto(f"{site.url}/#review")
     page.page.reload()
-    expect(page.page.get_by_role("heading", name="Needs attention")).to_be_visible()
+    expect(page.page.get_by_role("heading", name="Detect objects in an image")).to_be_visible()
 
 
 def test_nothing_is_cut_off_on_the_narrowest_screen(correcting, site):

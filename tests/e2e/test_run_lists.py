@@ -71,14 +71,14 @@ def test_the_form_shows_four_fields_and_unfolds_for_a_mistake(site: Site, see: O
     look = Looking(screen)
     tab = see(person=site.admin, **SCREENS[screen]).page
     page = RunsPage(tab)
-    tab.goto(f"{site.url}/#tasks/{TASK}/runs/new")
+    with tab.expect_response(lambda one: "/plans/options" in one.url and one.request.method == "GET") as options:
+        tab.goto(f"{site.url}/#tasks/{TASK}/runs/new")
     expect(page.estimate).to_contain_text("cost")
-    assert read_shown_labels(tab) == [
-        "Imported clients per round",
-        "Rounds",
-        "Differential privacy",
-        "Promote the result if it is no worse than the live version",
-    ]
+    (task,) = (one for one in options.value.json()["tasks"] if one["task"] == TASK)
+    usual = ["Imported clients per round", "Rounds", "Differential privacy"]
+    if task["devices"]:  # other tests of this cloud have left some
+        usual = ["Imported clients per round", "Devices and browsers per round", "Rounds"]
+    assert read_shown_labels(tab) == [*usual, "Promote the result if it is no worse than the live version"]
     look.at("short-form", tab)
     more = tab.get_by_text("More settings")
     tab_to(tab, more)

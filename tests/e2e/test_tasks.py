@@ -87,7 +87,7 @@ def test_the_next_step_leads_from_a_new_task_to_a_roll_out(site: Site, see: Open
     look_at("task", tab)
     take_step(tab, "Set a schedule")
     expect(find_step(tab)).to_have_text("Try the model")
-    expect(find_answer(tab, "Running")).to_contain_text("Next:")
+    expect(find_answer(tab, "Running")).to_contain_text("The next attempt is on")
     shell.run("schedule", task, "--remove")
 
     tab.reload()

@@ -165,9 +165,9 @@ test("gives a device's lines in which folders stay text, and ~ is the home folde
   const folders = { examples: "~/my $(id) rows", input: "it's; new", home: " keys " };
   const lines = listDeviceCommands({ api: "https://api.example.org", code: "A-B" }, "pumps", folders);
   const script = `edgetrain() { printf '%s|' "$@"; echo; }\n${lines.join("\n")}`;
-  expect(execFileSync("sh", ["-c", script], { encoding: "utf8", env: { HOME: "/home/ada" } }).split("\n")).toEqual([
+  expect(execFileSync("sh", ["-c", script], { encoding: "utf8", env: { HOME: "/srv/pump" } }).split("\n")).toEqual([
     "device|enrol|--api|https://api.example.org|--code|A-B|--folder|keys|",
-    "device|run|--task|pumps|--train|/home/ada/my $(id) rows|--input|it's; new|--folder|keys|",
+    "device|run|--task|pumps|--train|/srv/pump/my $(id) rows|--input|it's; new|--folder|keys|",
     "",
   ]);
 });

@@ -22,7 +22,7 @@ from edgetrain.federated.weights import encode
 from edgetrain.sdk.models.exports import Weights, open_exporter, open_saved_exporter
 from edgetrain.sdk.models.folder_checks import make_changed_error
 from edgetrain.sdk.models.model_source import ClientModel, ModelSource
-from edgetrain.sdk.models.registry import find_model, stage_version  # noqa: F401 (for `edgetrain.client.models`)
+from edgetrain.sdk.models.registry import find_model, stage_version  # noqa: F401 (earlier applications import them here)
 from edgetrain.sdk.models.saved_files import (
     BUCKET,
     EXPORT_FOLDER,
