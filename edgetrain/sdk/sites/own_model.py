@@ -32,7 +32,7 @@ def save_site_model(
         UsageError: that is needed and missing, or has another model; or `folder` cannot be written.
     """
     if shared is not None and shared.resolve() == folder.resolve():
-        raise UsageError(f"--save would replace the shared model in {shared}: expected another folder")
+        raise UsageError(f"saving would replace the shared model in {shared}: expected another folder for --save")
     body = store.get(keys.own_model(site, run_id))
     own = decode(body)
     spec = find_record(store, keys.own_model_spec(site, run_id), TaskSpec)

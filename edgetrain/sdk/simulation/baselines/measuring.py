@@ -31,7 +31,7 @@ from edgetrain.tasks.base import Task
 #: Larger training data get baselines only on request, because they are pooled in memory: examples, and their inputs together.
 MAX_EXAMPLES: Final = 100_000
 MAX_INPUTS: Final = 25_000_000
-MORE_CLIENTS: Final = "For a larger test, --baselines lets more clients train alone."
+MORE_CLIENTS: Final = "For a larger test, in which more clients train alone, give --baselines."
 NOT_COVERED: Final = (
     "Epsilon does not cover these figures: they have no noise. They are not in the report or in the model's files."
 )
