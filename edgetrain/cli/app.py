@@ -58,7 +58,7 @@ CONTENTS: dict[str, dict[str, tuple[Any, str]]] = {
     "Start here": {
         "simulate": (simulate.simulate, "Try a federated run on this machine, without a cloud."),
         "demo": (demo.group, "Watch a federation train in a cloud, or another demo."),
-        "up": (up.up, "Start the embedded cloud, and deploy the application to it."),
+        "up": (up.up, "Start the embedded cloud, with a web console for the rest."),
         "tasks new": (tasks.new, "Write a task from a sample of your data."),
         "devices enrol": (devices.enrol, "Print a code that admits your devices."),
         "device enrol": (device.enrol, "On each device: join with that code."),
@@ -98,7 +98,7 @@ CONTENTS: dict[str, dict[str, tuple[Any, str]]] = {
         "outputs": (outputs.outputs, "Print the names and URLs of the deployed resources."),
         "logs": (logs.logs, "Show the logs of the Lambda functions."),
         "web": (web.group, "Publish the web app, or share it with phones."),
-        "users": (users.group, "Manage people, their roles, and machine users."),
+        "users": (users.group, "Manage the console's users, their roles, and machine users."),
         "token": (token.token, "Print an API token for a machine user."),
         "devices": (devices.group, "Admit, list, suspend and revoke the owners' devices."),
         "sites": (sites.group, "Invite, list, suspend and remove the owners' sites."),

@@ -94,8 +94,8 @@ def test_a_fleet_from_its_code_to_its_revocation(site: Site, see: Open, player: 
 
 def enrol(tab: Page, name: str, count: str = "") -> None:
     tab.get_by_role("button", name="Enrol a device").click()
-    tab.get_by_label("Name", exact=True).fill(name)
-    tab.get_by_label("Devices of a fleet").fill(count)
+    tab.get_by_label("Name of the device").fill(name)
+    tab.get_by_label("Number of devices").fill(count)
     tab.get_by_role("button", name="Create its code").click()
 
 

@@ -21,7 +21,7 @@ from edgetrain.server.state.schedules import is_rollout_allowed
 from edgetrain.server.state.trained_tasks import is_trained
 from tests.helpers.browser.keyboard import tab_to
 from tests.helpers.browser.runs_page import figure
-from tests.helpers.browser.site import Open, Site
+from tests.helpers.browser.site import DESKTOP, PHONE, Open, Site
 from tests.helpers.browser.views import look_at
 from tests.helpers.cloud.shell import Shell
 from tests.helpers.project import ROOT
@@ -94,19 +94,31 @@ def open_section(tab: Page, name: str) -> None:
 
 def train(tab: Page, rounds: int, version: int) -> None:
     press(tab, tab.get_by_role("link", name="Train", exact=True))
+    if version == 1:
+        tab.get_by_label("Devices and browsers per round").fill("50")
+        expect(tab.locator("#estimate")).to_contain_text("Each round wants 50 devices, and this task has only 3.")
+        look_at("loop-too-many", tab)
+        tab.get_by_label("Devices and browsers per round").fill("3")
     tab.get_by_label("Rounds", exact=True).fill(str(rounds))
     tab.locator("#estimate:not([aria-busy])").wait_for()
     open_dialog(tab, "Start")
     press_button(tab, "Start the run")
     expect(tab.locator("#run-status")).to_contain_text(f"version {version}", timeout=RUN_MS)
-    open_section(tab, "Versions")
+    if version == 1:
+        by_class = tab.get_by_role("table", name="Results by class")
+        by_class.wait_for()
+        look_at("loop-finished", tab)
+        tab.set_viewport_size(PHONE)
+        assert by_class.evaluate("table => table.offsetWidth <= table.parentElement.clientWidth")
+        tab.set_viewport_size(DESKTOP)
+    press(tab, tab.get_by_role("link", name=f"Use version {version}"))
 
 
 def add_devices(tab: Page, folder: Path, stack: ExitStack) -> "list[subprocess.Popen[bytes]]":
     tab.get_by_role("button", name="Add devices").wait_for()
     look_at("loop-empty", tab)
     dialog = open_dialog(tab, "Add devices")
-    tab.get_by_label("Devices of a fleet").fill("3")
+    tab.get_by_label("Number of devices").fill("3")
     look_at("loop-add", tab)
     press_button(tab, "Create its code")
     tab.get_by_label("Folder of labelled examples").fill(EXAMPLES)
@@ -123,6 +135,8 @@ def add_devices(tab: Page, folder: Path, stack: ExitStack) -> "list[subprocess.P
     expect(tab.locator("td[data-title=Examples]")).to_have_text(["100"] * 3, timeout=RUN_MS)
     for number in range(1, 4):
         press(tab, tab.get_by_role("button", name="Rename loop-").first)
+        tab.get_by_label("New name").fill("pump one")
+        assert "without spaces" in tab.get_by_label("New name").evaluate("field => field.validationMessage")
         tab.get_by_label("New name").fill(f"pump-{number}")
         tab.keyboard.press("Enter")
         expect(tab.get_by_role("link", name=f"pump-{number}")).to_be_visible()
@@ -147,11 +161,28 @@ def release_two_versions(tab: Page, operator: Deployment) -> None:
     press_button(tab, "Close")
     open_dialog(tab, "Roll out: version 2")
     expect(dialog).to_contain_text("Both were measured on the devices")
-    tab.get_by_label("Per cent").fill("100")
-    for box in dialog.locator("[type=checkbox][required]").all():
+    expect(tab.get_by_label("Per cent")).to_have_value("34")
+    tab.get_by_label("Per cent").fill("1")
+    expect(tab.locator("#reach")).to_contain_text("of 3 devices is less than one")
+    look_at("loop-share", tab)
+    confirm_rollout(tab)
+    expect(figure(tab, "devices")).to_have_text(re.compile(r"^version 2offered to .*\([123] at the roll-out"))
+
+    # Another operator changes the roll-out while a dialog is open.
+    open_dialog(tab, "Roll out: version 1")
+    expect(dialog).to_contain_text("This is older than version 2")
+    operator.models.rollout(TASK, 2)
+    confirm_rollout(tab)
+    expect(dialog.get_by_role("alert")).to_contain_text("version 2 is now offered to 100")
+    look_at("loop-stale", tab)
+    press_button(tab, "Cancel")
+    expect(figure(tab, "devices")).to_contain_text("version 2offered to 100 %")
+
+
+def confirm_rollout(tab: Page) -> None:
+    for box in tab.get_by_role("dialog").locator("[type=checkbox][required]").all():
         box.check()
     press_button(tab, "Roll out")
-    expect(figure(tab, "devices")).to_contain_text("version 2")
 
 
 def set_schedule(tab: Page, site: Site, operator: Deployment) -> None:
@@ -208,6 +239,13 @@ def test_three_devices_from_a_code_to_a_schedule(site: Site, see: Open, operator
     expect(rounds.locator("td[data-title='Updates counted']")).to_have_text(["4", "2"])
     expect(tab.locator("td[data-title=What]")).to_have_text(["Rename device", "Enrol device"])
     look_at("loop-device", tab)
+    for page in (f"tasks/{TASK}", "overview"):
+        tab.goto(f"{site.url}/#{page}")
+        expect(tab.locator(".attention:visible")).to_contain_text(f"Device {name}It is absent")
+        look_at(f"loop-absent-{page.split('/')[0]}", tab)
+    tab.goto(f"{site.url}/#changes")
+    expect(tab.locator("#at-changes").get_by_role("link", name="Run 2, ")).to_be_visible()
+    look_at("loop-changes", tab)
     recorded = {
         one["action"] for one in Shell(site.api.cloud.data_dir).json("users", "changes", "--last", "8")["changes"]
     }

@@ -100,7 +100,7 @@ def test_promote_roll_out_and_roll_back(site: Site, see: Open, watch: Watch, two
     confirm(tab, "Roll out: version 1")
     expect(figure(tab, "devices")).to_contain_text("version 1offered to 100 % of the devices")
     confirm(tab, "Roll out: version 2", Per_cent="25")
-    expect(figure(tab, "devices")).to_have_text(re.compile(r"version 2offered to 25.% of .*the others get version 1"))
+    expect(figure(tab, "devices")).to_have_text(re.compile(r"version 2.*offered to 25.% of .* get version 1"))
     confirm(tab, "Roll back devices")
     expect(figure(tab, "devices")).to_contain_text("version 1offered to 100 % of the devices")
 

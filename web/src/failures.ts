@@ -32,6 +32,7 @@ export type FailureKind =
   | "change-refused"
   | "worse-than-constant"
   | "promotion-failed"
+  | "changed-meanwhile"
   | "run-gone"
   | "run-refused"
   | "report-too-long"
@@ -165,6 +166,10 @@ const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
   "worse-than-constant": ({ detail }) =>
     plain(`This version is worse than a constant answer${detail ? `: ${sentence(detail)}` : "."}`),
   "promotion-failed": ({ detail }) => plain(`The promotion failed${detail ? `: ${sentence(detail)}` : "."}`),
+  "changed-meanwhile": ({ detail }) =>
+    plain(
+      `This was not sent, because the task has changed since you opened this dialog${detail ? `: ${detail}` : ""}. Cancel, and open it again if you still want the change.`,
+    ),
   "run-gone": () => plain("There is no such run. Choose one from the list of runs."),
   "run-refused": ({ detail }) =>
     plain(detail ? `The service refuses this run: ${sentence(detail)}` : "The service refuses this run."),

@@ -2,8 +2,12 @@
 
 import { expect, test } from "vitest";
 import { type Model, Models, type Rollout, type Version } from "../src/console/models/models";
+import { checkAmount } from "../src/console/models/schedule_form";
+import { describeShare, proposePercent } from "../src/console/models/shares";
+import { checkDuration } from "../src/console/models/stages";
+import { checkEndpointIsAsShown, checkRolloutIsAsShown } from "../src/console/models/stale";
 import { listLiveSentences } from "../src/console/models/verdict";
-import { metricsOf, modelFigures, originOf, usesOf } from "../src/console/models/words";
+import { describeNewRollout, metricsOf, modelFigures, originOf, usesOf } from "../src/console/models/words";
 import { Verdict } from "../src/console/responses";
 import { messageFor } from "../src/failures";
 import { failureOf, fakeService, refusal } from "./service";
@@ -159,4 +163,46 @@ test.each([null, "Warning: it is poor."])("caveats are one warning before a vers
     first,
     ["Its figures may not hold for new examples. One. Two.", true],
   ]);
+});
+
+test("the proposed share amounts to one device or more", () => {
+  const propose = (count: number, version = 4) => proposePercent(ROLLOUT, version, { count, isExact: true });
+  expect([0, 1, 3, 9, 100].map((count) => propose(count))).toEqual([100, 100, 34, 12, 10]);
+  expect(propose(3, ROLLOUT.version)).toBe(100);
+});
+
+test("a share that reaches no device is named before and after", () => {
+  expect(describeShare(10, { count: 3, isExact: true }, false)).toMatch(/less than one\..* may reach none/);
+  expect(describeShare(10, { count: 3, isExact: true }, true)).toMatch(/at least one gets it/);
+  expect(describeShare(50, { count: 80, isExact: true }, false)).toMatch(/is about 40\.$/);
+  const rollout = { ...ROLLOUT, chosen: 0 };
+  expect(describeNewRollout(rollout)).toMatch(/reached none of them .* all get version 2\. Roll it out to a larger/);
+  expect(usesOf({ ...MODEL, rollout }, 3)).toEqual(["reaches no device"]);
+  expect(modelFigures({ ...MODEL, rollout }).at(-1)?.[1]).toBe("version 2");
+});
+
+test("a dialog sends nothing if what it would replace has changed", async () => {
+  const now = (changes: Partial<Model>) =>
+    new Models(fakeService({ models: [{ ...MODEL, ...changes }], can_roll_out: true }).api);
+  await checkRolloutIsAsShown(now({ newest: 9, rollout: { ...ROLLOUT, chosen: 21 } }), MODEL);
+  await checkEndpointIsAsShown(now({ newest: 9 }), MODEL);
+  const refusals = [
+    () => checkRolloutIsAsShown(now({}), { ...MODEL, rollout: null }),
+    () => checkRolloutIsAsShown(now({ rollout: { ...ROLLOUT, sequence: 5 } }), MODEL),
+    () => checkRolloutIsAsShown(now({ rollout: { ...ROLLOUT, percent: 100 } }), MODEL),
+    () => checkEndpointIsAsShown(now({}), { ...MODEL, endpoint: null }),
+  ];
+  for (const check of refusals) {
+    expect(messageFor(await failureOf(check())).text).toMatch(/^This was not sent.*: version \d is /);
+  }
+});
+
+test("a schedule's form states its own bounds", () => {
+  expect([59, 60, 366 * 86_400, 8.6e12].map((seconds) => checkDuration(seconds, 366) === "")).toEqual([
+    false,
+    true,
+    true,
+    false,
+  ]);
+  expect([null, 0, 0.5, 1e6 + 1].map((amount) => checkAmount(amount) === "")).toEqual([true, false, true, false]);
 });

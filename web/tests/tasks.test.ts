@@ -2,6 +2,8 @@
 
 import { expect, test } from "vitest";
 import * as responses from "../src/console/responses";
+import type { Live } from "../src/console/runs/runs";
+import { adviseOn, warnOfFewDevices } from "../src/console/runs/words";
 import { countFleet, traceQuality } from "../src/console/tasks/charts";
 import { chooseStep, type Situation } from "../src/console/tasks/next_step";
 import { listProblems } from "../src/console/tasks/problems";
@@ -162,4 +164,48 @@ test("the chart of quality has one metric, from the oldest version to the newest
   ]);
   expect(quality?.points.map(({ version, value }) => `${version}: ${value}`)).toEqual(["1: 0.7", "3: 0.9"]);
   expect(traceQuality([])).toBeNull();
+});
+
+test("an absent or silent device needs a person, and is not counted as healthy", () => {
+  const training = [
+    {
+      task: "pumps",
+      examples: 9,
+      seen_at: TIME,
+      counted: 1,
+      refused: 0,
+      reason: null,
+      suspended_at: null,
+      is_absent: true,
+    },
+  ];
+  const absent = { ...makeDevice(1, "healthy"), training };
+  const devices = [absent, { ...absent, models: [] }, makeDevice(1, "silent"), makeDevice(1, "healthy")];
+  expect(listProblems({ ...FLEET, devices }).map(({ words }) => words.split(":")[0])).toEqual([
+    "It is absent",
+    "It is absent",
+    "It is silent",
+  ]);
+  expect(countFleet("pumps", devices).map(({ parts }) => parts.join(" "))).toEqual([
+    "healthy,1 absent,1 silent,1",
+    "absent,1",
+  ]);
+});
+
+test("the next step says that a roll-out has reached no device", () => {
+  const state = { ...FLEET, model: makeModel(2, 2, offer(2, { percent: 10, chosen: 0 })) };
+  const step = chooseStep({ state, rights: rightsOf(["operators"]), canRollOut: true, comparison: null });
+  expect([step.title, step.action]).toEqual(["No device gets version 2", "Extend the roll-out"]);
+});
+
+test("a run says what it waits for, and what follows it", () => {
+  const finished = { ...makeRun("SUCCEEDED"), model_version: 2 };
+  expect(adviseOn(finished, null, true)).toMatch(/^Next, promote it .* or roll it out/);
+  expect([adviseOn(finished, null, false), adviseOn(makeRun("FAILED"), null, true)]).toEqual(["", ""]);
+  const waitFor = (kind: string) => adviseOn(makeRun("RUNNING"), { waiting: { kind } } as Live, true);
+  expect([waitFor("device"), waitFor("site")]).toEqual([expect.stringContaining("ask for work"), ""]);
+});
+
+test("the form warns of more devices than the task has", () => {
+  expect([warnOfFewDevices(3, 3), warnOfFewDevices(4, 3)]).toEqual([null, expect.stringContaining("has only 3")]);
 });

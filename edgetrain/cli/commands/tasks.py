@@ -212,6 +212,7 @@ def new(
         return
     console.result(str(file))
     task = shlex.quote(str(file))
+    console.note(f"To continue in the web console, upload the task with `edgetrain tasks build {task}`.")
     if is_generated:
         console.note(
             f"Next: `edgetrain devices enrol {name} --count N --task {task}` for devices, or "

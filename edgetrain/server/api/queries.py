@@ -147,9 +147,10 @@ class FleetQuery(Contract):
 class DevicesQuery(FleetQuery):
     """`GET /devices`."""
 
-    health: Literal["unhealthy"] | None = Field(
+    health: Literal["unhealthy", "troubled"] | None = Field(
         default=None,
-        description="Only unhealthy devices that are not revoked, by id. A page may be empty and have a `next`",
+        description="Only unhealthy devices that are not revoked, by id; with `troubled` also silent and absent ones. "
+        "A page may be empty and have a `next`",
     )
     fleet: str | None = Field(
         default=None, pattern=PART_OF_NAME, description="Only this fleet's devices, by id. A page may be empty"

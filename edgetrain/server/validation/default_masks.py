@@ -34,6 +34,9 @@ def warn_of_plain_sums(cause: str) -> str:
 def announce_masks(wanted: RunInput, keeper: KeeperTerms | None) -> str:
     """Say that a run has got masks by default. `keeper` is None if its terms are unknown."""
     if keeper is None:
-        return "The sums will be masked, unless the mask keeper's owner requires more clients than a round has."
+        return (
+            "The sums will be masked, so that the operator reads only their total, "
+            "unless a round has fewer clients than this deployment requires for that."
+        )
     fewest = max(wanted.quorum, keeper.fewest)
     return f"The sums are masked, and each round needs at least {fewest} clients. {OPT_OUT} turns the masks off."

@@ -1,27 +1,41 @@
 /** Shows the record of changes: who has changed what, and when. */
 
-import { make, setText } from "../page/elements";
+import type { Api } from "../api";
+import { type Child, make, setText } from "../page/elements";
 import { Pager } from "./fleet/pager";
 import { moment } from "./numbers";
 import { badge, type Tone, toolbar, twoLines } from "./parts";
 import { request } from "./readers";
 import { type Change, ChangesDocument } from "./responses";
+import { linkToRunById } from "./runs/names";
 import type { Screen } from "./screen";
 import { type Column, Table } from "./table";
 
 const TONES: Readonly<Record<Change["result"], Tone>> = { done: "good", refused: "bad", unknown: "odd" };
-export const CHANGE_COLUMNS: readonly Column<Change>[] = [
-  { title: "When", cell: ({ at }) => make("time", { dateTime: at, title: at }, moment(at)) },
-  { title: "Who", cell: ({ who, kind }) => twoLines(who, kind) },
-  { title: "What", cell: ({ action }) => action.replace(/\B[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`) },
-  {
-    title: "Details",
-    look: "text",
-    cell: ({ details }) => [...details].map(([name, value]) => `${name}: ${value}`).join("; ") || null,
-  },
-  { title: "Result", cell: ({ result }) => badge(result, TONES[result]) },
-  { title: "Reason", cell: ({ error }) => error },
-];
+
+export function listChangeColumns(api: Api): readonly Column<Change>[] {
+  return [
+    { title: "When", cell: ({ at }) => make("time", { dateTime: at, title: at }, moment(at)) },
+    { title: "Who", cell: ({ who, kind }) => twoLines(who, kind) },
+    { title: "What", cell: ({ action }) => action.replace(/\B[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`) },
+    {
+      title: "Details",
+      look: "text",
+      cell: (change) => drawDetails(api, change),
+    },
+    { title: "Result", cell: ({ result }) => badge(result, TONES[result]) },
+    { title: "Reason", cell: ({ error }) => error },
+  ];
+}
+
+/** List a change's details. A run that was changed is named as on its page. */
+function drawDetails(api: Api, { details, result }: Change): Child {
+  const parts = [...details].flatMap(([name, value]) => [
+    "; ",
+    ["run", "run_id"].includes(name) && result === "done" ? linkToRunById(api, value) : `${name}: ${value}`,
+  ]);
+  return parts.length === 0 ? null : make("span", {}, ...parts.slice(1));
+}
 
 export async function showChanges(screen: Screen): Promise<void> {
   const pager = new Pager<Change>(async (_, next) => {
@@ -29,7 +43,7 @@ export async function showChanges(screen: Screen): Promise<void> {
     const page = await request(screen.api, `/changes${query}`, ChangesDocument);
     return { members: page.changes, next: page.next, isComplete: true };
   });
-  const table = new Table("Changes", CHANGE_COLUMNS, ({ id }) => id);
+  const table = new Table("Changes", listChangeColumns(screen.api), ({ id }) => id);
   const place = make("p", { className: "hint", role: "status" });
   const refresh = screen.button("Refresh", () => turn(pager.reload()));
   const newer = screen.button("Newer", () => turn(pager.back()));

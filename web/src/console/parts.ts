@@ -32,6 +32,11 @@ export function code(text: string): HTMLElement {
   return make("code", {}, text);
 }
 
+/** Split a text so that its parts between backticks are code. */
+export function withCode(text: string): readonly Child[] {
+  return text.split("`").map((part, index) => (index % 2 === 1 ? code(part) : part));
+}
+
 /** Create the row at the top of a view: what it shows on the left, its buttons on the right. */
 export function toolbar(about: Child, ...tools: readonly Child[]): HTMLElement {
   return make("div", { className: "toolbar" }, about, make("div", { className: "actions" }, ...tools));
@@ -104,21 +109,32 @@ export function wholeNumber(value: number, min: number, max: number): HTMLInputE
   return make("input", { type: "number", required: true, min: String(min), max: String(max), value: String(value) });
 }
 
+export const NAME_RULE =
+  "Up to 64 letters (A to Z), digits, - and _, without spaces. It begins with a letter or digit.";
+
+/** Let a field refuse its value with the sentence that `check` returns. An empty one accepts it. */
+export function checkOnInput(
+  control: HTMLInputElement,
+  check: () => string,
+  ...others: readonly HTMLElement[]
+): HTMLInputElement {
+  for (const source of [control, ...others]) {
+    source.addEventListener("input", () => control.setCustomValidity(check()));
+  }
+  return control;
+}
+
 /** Create a field for the name of a run, a device or a site (`ID_PATTERN` in `edgetrain/ids.py`). */
 export function nameField(required: boolean): HTMLInputElement {
-  const [pattern, title] = [
-    "[A-Za-z0-9][A-Za-z0-9_\\-]{0,63}",
-    "Up to 64 letters, digits, - and _, beginning with a letter or digit",
-  ];
-  return make("input", {
+  const made = make("input", {
     type: "text",
     required,
-    pattern,
-    title,
+    pattern: "[A-Za-z0-9][A-Za-z0-9_\\-]{0,63}",
     autocomplete: "off",
     autocapitalize: "off",
     spellcheck: false,
   });
+  return checkOnInput(made, () => (made.validity.patternMismatch ? NAME_RULE : ""));
 }
 
 /** Show a command, with a button that copies it. */

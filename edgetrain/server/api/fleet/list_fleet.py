@@ -50,7 +50,7 @@ def _search(fleet: Fleet, query: DevicesQuery) -> tuple[list[DeviceRow], str | N
     if query.id is not None:
         return [row for row in fleet.devices.devices_by_id([query.id]) if not row.is_site], None
     if query.health is not None:
-        return fleet.find_unhealthy(query.limit, query.next)
+        return fleet.find_unhealthy(query.limit, query.next, with_missing=query.health == "troubled")
     if query.fleet is not None:
         fleet.devices.names.catch_up()
         return fleet.devices.names.page_of_fleet(query.fleet, limit=query.limit, after=query.next)

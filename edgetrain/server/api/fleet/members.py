@@ -29,7 +29,7 @@ from edgetrain.server.api.fleet.messages import (
 from edgetrain.server.api.http import shown, utc
 from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.sites import SiteStore, region_of
-from edgetrain.server.state.fleet.task_devices import TaskDevice
+from edgetrain.server.state.fleet.task_devices import MEMBER_SECONDS, TaskDevice
 from edgetrain.server.state.trained_tasks import Programs, trained_tasks
 
 #: Devices or sites whose rows are read concurrently.
@@ -94,20 +94,38 @@ class Fleet:
         describe = partial(_device, self._make_assessor(chain.from_iterable(reports)))
         return tuple(map(describe, rows, reports, check_ins.values()))
 
-    def find_unhealthy(self, limit: int, after: str | None) -> tuple[list[DeviceRow], str | None]:
-        """Return at most `limit` unhealthy devices whose ids follow `after`, and the id after which to continue, if any."""
+    def find_unhealthy(
+        self, limit: int, after: str | None, *, with_missing: bool
+    ) -> tuple[list[DeviceRow], str | None]:
+        """Return at most `limit` unhealthy devices whose ids follow `after`, and the id after which to continue, if any.
+
+        `with_missing` adds those that are silent or absent.
+        """
         by_device = groupby(self.devices.reports_after(after), lambda row: row.device)
         page = {device: list(reports) for device, reports in islice(by_device, limits.FLEET_SEARCHED_DEVICES + 1)}
         assess, found = self._make_assessor(chain.from_iterable(page.values())), list[str]()
-        for searched, (device, reports) in enumerate(page.items()):
+        since = utc(self.now() - MEMBER_SECONDS, "seconds")  # a device that is silent for longer has left its task
+
+        def is_wanted(row: ReportRow) -> bool:
+            health = assess(row).health
+            return health == "unhealthy" or (with_missing and health == "silent" and row.reported_at > since)
+
+        absent = {device for device in self._find_absent() if device > (after or "")} if with_missing else set()
+        for searched, device in enumerate(sorted({*page, *absent})):
             if len(found) == limit or searched == limits.FLEET_SEARCHED_DEVICES:
                 break
             after = device
-            if any(assess(row).health == "unhealthy" for row in reports):
+            if device in absent or any(map(is_wanted, page[device])):
                 found.append(device)
         else:
             after = None
         return [row for row in self.devices.devices_by_id(found) if row.revoked_at is None], after
+
+    def _find_absent(self) -> set[str]:
+        """Return the ids of the devices for which a round of any task has waited in vain."""
+        find = partial(self.devices.task_devices.find_absent, now=self.now())
+        with ThreadPoolExecutor(AT_ONCE) as pool:
+            return {one.row.device for found in pool.map(find, trained_tasks(self.models)) for one in found}
 
     def _make_assessor(self, reports: Iterable[ReportRow]) -> Callable[[ReportRow], DeviceModelEntry]:
         """Return a function that describes any of these reports, with its device's health."""

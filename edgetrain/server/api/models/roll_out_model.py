@@ -21,7 +21,7 @@ def roll_out_model(rollouts: Rollouts | None, catalogue: Catalogue, request: Req
     manifest = catalogue.manifest(request.path["task"], wanted.version)
     catalogue.refuse_deleted(manifest.task, manifest.version)
     try:
-        return fresh(allowed.roll_out(manifest, wanted.percent, plan=wanted.stages))
+        return fresh(allowed.roll_out(manifest, wanted.percent, plan=wanted.stages, at_least_one=wanted.at_least_one))
     except ModelNotFound as error:
         raise RequestRefused(str(error), code="not_a_detector") from error
     except DataInvalid as error:

@@ -5,12 +5,11 @@ from edgetrain.ids import is_id
 from edgetrain.server.state.fleet.devices import DeviceStore
 
 
-def check_name_is_free(devices: DeviceStore, name: str) -> None:
-    """Raise `NameTaken` if an enrolled device has this name."""
+def check_name_is_free(devices: DeviceStore, name: str, *, is_new: bool = True) -> None:
+    """Raise `NameTaken` if an enrolled device has this name. Only a device that `is_new` may be meant to replace it."""
     if any(row.revoked_at is None for row in devices.names.named(name)):
-        raise NameTaken(
-            f"device {name} exists already: choose another name, or revoke the device with `edgetrain devices revoke {name}`"
-        )
+        replacing = f". If the new device replaces it, first revoke it with `edgetrain devices revoke {name}`"
+        raise NameTaken(f"device {name} exists already: choose another name{replacing if is_new else ''}")
 
 
 def check_name(name: object) -> None:

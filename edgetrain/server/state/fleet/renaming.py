@@ -16,7 +16,7 @@ def rename_device(devices: DeviceStore, row: DeviceRow, name: str, now: float) -
     check_name(name)
     if name == row.name:
         return row
-    check_name_is_free(devices, name)
+    check_name_is_free(devices, name, is_new=False)
     if devices.device(name) is not None:
         raise NameTaken(f"{name} is the id of a device: choose another name")
     devices.codes.claim_name(name, row.device, now)

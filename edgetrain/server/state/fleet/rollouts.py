@@ -67,14 +67,21 @@ class Rollouts:
         return (current.ordered.version, current.stages.plan) == (manifest.version, plan)
 
     def roll_out(
-        self, manifest: Manifest, percent: int, comparison: Comparison | None = None, *, plan: StagePlan | None = None
+        self,
+        manifest: Manifest,
+        percent: int,
+        comparison: Comparison | None = None,
+        *,
+        plan: StagePlan | None = None,
+        at_least_one: bool = False,
     ) -> RolloutDocument:
         """Roll a version out to `percent` of the devices. The others run the previous version.
 
         Signs the version's manifest if necessary. Rolling out a halted version starts a new roll-out. Without a `comparison` with
         the version that it replaces, their published metrics are compared.
 
-        A `plan` takes the place of `percent`. The same version with the same plan keeps its progress.
+        A `plan` takes the place of `percent`. The same version with the same plan keeps its progress. `at_least_one` raises a
+        `percent` that selects no device.
 
         Raises:
             ModelNotFound: the version cannot be run.
@@ -111,7 +118,8 @@ class Rollouts:
                     current, manifest.task, manifest.version, _find_fallback(current, manifest.version)
                 )
             if plan is None:
-                rollout = set_percent(rollout, percent, candidates, self.now())
+                least = _find_least_percent(rollout, candidates) if at_least_one else 0
+                rollout = set_percent(rollout, max(percent, least), candidates, self.now())
             else:
                 rollout = self._add_stages(rollout, current, plan, comparison, candidates)
             return _mark_needs(rollout, current, manifest, spec, averages=averages)
@@ -212,15 +220,13 @@ class Rollouts:
         candidates: Candidates,
     ) -> Rollout:
         """Return a roll-out at its plan's first stage, widened to one device, or at the stage that the same plan has reached."""
-        order = rollout.first_order
         if current and current.number == rollout.number and current.stages and current.stages.plan == plan:
             stages, percent = current.stages, current.percent
         else:
             change = None if comparison is None else comparison.interface_change
             classes = () if change is None else change.added_classes + change.removed_classes
             stages = Stages(plan=plan, index=0, began_at=rollout.changed_at, changed_classes=classes or None)
-            first = min((compute_first_percent(order, device) for device in candidates.ids), default=1)
-            percent = min(max(plan.percents[0], first), plan.percents[-1])
+            percent = min(max(plan.percents[0], _find_least_percent(rollout, candidates)), plan.percents[-1])
         return set_percent(rollout, percent, candidates, self.now()).model_copy(update={"stages": stages})
 
     def _is_intact(self, entry: FileEntry) -> bool:
@@ -290,6 +296,11 @@ def _mark_needs(
         "shaped_models": shaped & ordered,
     }
     return rollout.model_copy(update={name: tuple(sorted(versions)) or None for name, versions in marks.items()})
+
+
+def _find_least_percent(rollout: Rollout, candidates: Candidates) -> int:
+    """Return the smallest percentage at which a roll-out selects one of these devices; 1 if there are none."""
+    return min((compute_first_percent(rollout.first_order, device) for device in candidates.ids), default=1)
 
 
 def _find_fallback(current: Rollout | None, version: int) -> int | None:

@@ -169,6 +169,11 @@ class TaskDevices:
         found = (TaskDevice(row, reports.get(row.device), check_ins.get(row.device)) for row in rows)
         return [one for one in found if one.report or one.check_in]
 
+    def find_absent(self, task: str, now: float) -> list[TaskDevice]:
+        """Return a task's absent devices. Only small fleets have any, so this reads one page."""
+        rows, _ = self._rows.page(row_keys.dynamo_check_ins(task), CheckIn, limit=limits.MAX_AWAITED_CLIENTS)
+        return [one for one in self.find(task, (row.client for row in rows if row.is_absent), now) if one.is_absent]
+
     def read_reporters(self, task: str) -> Iterator[str]:
         """Read page by page the ids in a task's index. `find` tells which of them still belong to it."""
         rows = self._rows.by_key(row_keys.dynamo_reporters(task), Reporter, page_rows=limits.SAMPLED_DEVICES)

@@ -130,6 +130,31 @@ def test_a_request_reads_only_its_page_of_a_large_fleet(console: Console) -> Non
     assert (device["state"], counted.total()) == ("revoked", 7)
 
 
+def test_troubled_devices_include_absent_ones_that_have_never_reported(console: Console) -> None:
+    for name in "abcd":
+        console.add_device(name, name)
+        check_in(console, name, is_absent=name != "b")
+    console.cloud.devices.revoke("d", JOINED)
+    console.cloud.now = 120
+    assert names(console, "health=troubled&limit=1") == ["a", "c"]
+    assert names(console, "health=unhealthy") == []
+
+
+@pytest.mark.parametrize(("days", "expected"), [(0, []), (3, ["a"]), (31, [])])
+def test_a_silent_device_is_troubled_until_it_has_left_its_task(console: Console, days: int, expected: list) -> None:
+    console.add_device("a", "a")
+    console.cloud.devices.put_report(ReportRow(device="a", report=REPORT, reported_at="2027-01-15T08:00:00+00:00"))
+    console.cloud.now = 1_800_000_000 + days * 86_400
+    assert names(console, "health=troubled") == expected
+
+
+def test_renaming_to_a_taken_name_does_not_advise_revoking_its_owner(console: Console) -> None:
+    console.add_device("north", "a")
+    console.add_device("south", "b")
+    refusal = console.ask("POST", "/devices/b/rename", {"name": "north"}).json["error"]
+    assert refusal["message"] == "device north exists already: choose another name"
+
+
 def test_unhealthy_devices_are_found_page_by_page(console: Console, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("edgetrain.limits.FLEET_SEARCHED_DEVICES", 3)
     for name in "abcdefg":

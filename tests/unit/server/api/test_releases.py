@@ -236,3 +236,16 @@ def test_a_worse_version_goes_live_with_a_warning_and_is_listed_beside_the_one_i
     assert [one.comparison and one.comparison.model_dump() for one in listed[-2:]] == [done["comparison"], None]
     with pytest.raises(RequestRefused, match="has no version 9"):
         list_model_versions(catalogue, Request(path={"task": "objects"}, query="beside=9"))
+
+
+def test_a_share_is_raised_to_one_device_only_on_request(console: Console) -> None:
+    console.add_device("porch", "id")
+    console.ask("POST", "/models/objects/rollout", {"version": 1})
+
+    def roll_out(percent: int, **more: bool) -> tuple[int, int]:
+        done = console.ask("POST", "/models/objects/rollout", {"version": 2, "percent": percent, **more}).json
+        return done["percent"], done["chosen"]
+
+    assert roll_out(1) == (1, 0)
+    least, chosen = roll_out(1, at_least_one=True)
+    assert (chosen, roll_out(least - 1), roll_out(100, at_least_one=True)) == (1, (least - 1, 0), (100, 1))

@@ -3,7 +3,7 @@
 import { make, setText } from "../../page/elements";
 import { counted } from "../../page/words";
 import { ask } from "../dialog";
-import { field, hint, nameField } from "../parts";
+import { field, hint, NAME_RULE, nameField } from "../parts";
 import type { Change, Device, Devices } from "./fleet";
 import { BUTTONS, confirmationField, type Outcome } from "./roster";
 
@@ -20,7 +20,7 @@ export async function renameDevice(
   signal: AbortSignal,
 ): Promise<Outcome<Device> | null> {
   const name = Object.assign(nameField(true), { value: device.name });
-  const content = [field("New name", name, "It keeps its id, its fleet and its history.")];
+  const content = [field("New name", name, `${NAME_RULE} The device keeps its id, its fleet and its history.`)];
   const work = () => devices.rename(device, name.value);
   const member = await ask({ title: `Rename ${device.name}`, content, action: "Rename", work }, signal);
   return member && { words: `${device.name} is now called ${member.name}.`, member };

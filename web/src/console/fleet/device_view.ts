@@ -2,7 +2,7 @@
 
 import { linkTo, linkToTask } from "../../links";
 import { type Child, make, setText } from "../../page/elements";
-import { CHANGE_COLUMNS } from "../changes_view";
+import { listChangeColumns } from "../changes_view";
 import { linkToVersion } from "../models/words";
 import { ago, moment, plain } from "../numbers";
 import { badge, card, explainMissingCard, type Figure, figures, hint, link, toolbar } from "../parts";
@@ -105,7 +105,7 @@ function withoutId(change: Change): Change {
 
 /** Return the card with the changes of a device and of its fleet. Each request searches only a part of the record. */
 async function drawChanges(screen: Screen, devices: Devices, device: Device): Promise<HTMLElement> {
-  const table = new Table("Changes", CHANGE_COLUMNS, ({ id }) => id);
+  const table = new Table("Changes", listChangeColumns(screen.api), ({ id }) => id);
   const note = make("p", { className: "hint", role: "status" });
   const found: Change[] = [];
   let next: string | null = null;

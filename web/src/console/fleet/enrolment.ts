@@ -5,7 +5,7 @@ import { counted } from "../../page/words";
 import { disconnectedWords, poll } from "../../retrying";
 import { ask, tell } from "../dialog";
 import { deadline } from "../numbers";
-import { command, field, hint, menu, nameField, statusLine } from "../parts";
+import { command, field, hint, menu, NAME_RULE, nameField, statusLine } from "../parts";
 import type { EnrolmentDocument } from "../responses";
 import { Runs } from "../runs/runs";
 import type { Screen } from "../screen";
@@ -14,6 +14,8 @@ import { listDeviceCommands } from "./words";
 
 /** Seconds between two requests for the devices that have used a code. */
 const SECONDS = 2;
+/** `MAX_DEVICES_PER_CODE` in `edgetrain/limits.py` */
+const MAX_PER_CODE = 1000;
 const USUAL_FOLDERS = { examples: "examples", input: "input" } as const;
 
 /** Create a code for the devices of a task. Without a task, the user chooses one. */
@@ -21,13 +23,19 @@ export async function enrolDevices(screen: Screen, devices: Devices, task: strin
   const tasks = task === null ? (await new Runs(screen.api).options(null)).tasks : [];
   const choice = menu([["", "None yet"], ...tasks.map((one) => [one.task, one.task] as const)]);
   const name = Object.assign(nameField(true), { value: task ?? "" });
-  const count = make("input", { type: "number", min: "1", step: "1", value: task === null ? "" : "10" });
+  const count = make("input", {
+    type: "number",
+    min: "1",
+    max: String(MAX_PER_CODE),
+    step: "1",
+    value: task === null ? "" : "10",
+  });
   const content = [
-    field("Name", name, "Letters, digits, - and _. A new code cancels earlier ones of this name."),
+    field("Name of the device or group", name, `${NAME_RULE} A new code cancels earlier ones of this name.`),
     field(
-      "Devices of a fleet",
+      "Number of devices",
       count,
-      "How many may use the code. Leave it empty for a single one. Each gets the name and the beginning of its id, until you rename it.",
+      "How many may use the code; empty for a single one. Such a group is called a fleet. Its devices are named after it, until you rename them.",
     ),
     tasks.length > 0 && field("Task", choice, "You also get the line that starts a device with this task."),
   ];

@@ -7,6 +7,8 @@ import * as responses from "../responses";
 
 /** Rows of a page. */
 const LIMIT = 25;
+/** The most devices that the API lists in one response (`FLEET_PAGE` in `edgetrain/limits.py`). */
+export const MAX_DEVICES = 100;
 
 export type Device = responses.DeviceEntry;
 export type Site = responses.SiteEntry;
@@ -70,6 +72,12 @@ export class Devices extends Members<Device> {
   pageOfTask(task: string, next: string | null): Promise<Page<Device>> {
     const query = new URLSearchParams({ limit: String(LIMIT), task, ...(next !== null && { next }) });
     return request(this.api, `/devices?${query}`, pageOfDevices);
+  }
+
+  /** Count a task's devices, as far as one page reaches. */
+  async countOfTask(task: string): Promise<{ readonly count: number; readonly isExact: boolean }> {
+    const { members, next } = await request(this.api, path`/devices?limit=${MAX_DEVICES}&task=${task}`, pageOfDevices);
+    return { count: members.length, isExact: next === null };
   }
 
   /** Fetch a page of a fleet's devices, by id. */

@@ -35,13 +35,15 @@ export const HEALTH_TONES = {
   revoked: "bad",
 } as const;
 
-/** Return a device's health in a task. Its last report does not make it healthy if it has missed a round since. */
-export function describeHealth(
-  { training }: Device,
-  { task, health }: Device["models"][number],
-): readonly [string, Tone] {
-  const isAbsent = training.some((one) => one.task === task && one.is_absent);
-  return isAbsent && health === "healthy" ? ["absent", "odd"] : [health, HEALTH_TONES[health]];
+/** Return true if a round of the task has waited for the device in vain, and it has not returned since. */
+export function isAbsentFrom({ training }: Device, task: string): boolean {
+  return training.some((one) => one.task === task && one.is_absent);
+}
+
+/** Return a device's health in a task. Its last report does not make it look well if it has missed a round since. */
+export function describeHealth(device: Device, { task, health }: Device["models"][number]): readonly [string, Tone] {
+  const looksWell = health === "healthy" || health === "waiting";
+  return looksWell && isAbsentFrom(device, task) ? ["absent", "odd"] : [health, HEALTH_TONES[health]];
 }
 
 /** Name the running version of a task, and the assigned one. */

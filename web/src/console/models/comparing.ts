@@ -21,7 +21,7 @@ const PLACES = {
   devices: "on the devices",
 } as const;
 
-/** Show how two versions compare. If they were measured on different examples, offer to measure both on the same. */
+/** Show how two versions compare. If they may have been measured on different examples, offer to measure both on the same. */
 export async function compareVersions(
   screen: Screen,
   models: Models,
@@ -38,7 +38,11 @@ export async function compareVersions(
   }
   const where = PLACES[first.place ?? "cloud"];
   const content = [
-    make("p", {}, `They have not been measured on the same examples. Two short runs can measure both ${where}.`),
+    make(
+      "p",
+      {},
+      `Each version was tested on its own, and the examples may have changed in between. To be sure, two short runs can measure both ${where} now.`,
+    ),
     hint(
       "Nothing is trained, and nothing goes live.",
       first.place === "sites" && " A site that adds noise takes the measurement from its privacy budget.",

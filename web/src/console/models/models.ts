@@ -15,7 +15,9 @@ export type Catalogue = responses.ModelList;
 export type Version = responses.Version;
 export type Promotion = responses.PromotionEntry;
 /** The devices that a roll-out reaches: one share of them, or growing shares. */
-export type Extent = { readonly percent: number } | { readonly stages: responses.StagePlan };
+export type Extent =
+  | { readonly percent: number; readonly at_least_one?: boolean }
+  | { readonly stages: responses.StagePlan };
 
 export class Models {
   constructor(private readonly api: Api) {}
@@ -23,6 +25,11 @@ export class Models {
   /** Fetch the tasks that have published versions. */
   catalogue(query = ""): Promise<Catalogue> {
     return request(this.api, `/models${query}`, responses.ModelList);
+  }
+
+  /** Fetch which of a task's versions are in use now; null if it has none. */
+  async model(task: string): Promise<Model | null> {
+    return (await this.catalogue(path`?task=${task}`)).models.find((one) => one.task === task) ?? null;
   }
 
   /** Fetch a page of versions, newest first. */

@@ -2,7 +2,7 @@
 
 import { linkToTask } from "../../links";
 import { type Child, fill, make, setText } from "../../page/elements";
-import { disconnectedWords, poll } from "../../retrying";
+import { disconnectedWords } from "../../retrying";
 import { moment, plain } from "../numbers";
 import { badge, card, code, figures, hint, link, statusLine, toolbar, twoLines } from "../parts";
 import { path } from "../readers";
@@ -10,37 +10,60 @@ import { linkToRunById } from "../runs/names";
 import { unitWords } from "../runs/words";
 import type { Screen } from "../screen";
 import { type Column, Table } from "../table";
+import { Updates } from "../tasks/updating";
 import { compareVersions } from "./comparing";
 import { type Catalogue, type Model, Models, type Rollout, type Version } from "./models";
 import { ScheduleCards } from "./schedules_view";
 import { drawStages, isAdvancing } from "./stages";
 import { askPromotion, askRollback, askRollout, findVersionInUse, showFiles } from "./version_dialogs";
-import { describeNewRollout, linkToVersion, metricsOf, modelFigures, originOf, usesOf, withWarning } from "./words";
+import {
+  describeNewRollout,
+  linkToVersion,
+  metricsOf,
+  modelFigures,
+  NO_DEVICE,
+  originOf,
+  usesOf,
+  withWarning,
+} from "./words";
 
 /** Show a task's versions, and its schedules. */
 export async function showModels(screen: Screen, task: string): Promise<void> {
   const models = new Models(screen.api);
-  const catalogue = await models.catalogue(path`?task=${task}`);
-  const model = catalogue.models.find((one) => one.task === task);
-  const cards = screen.rights.operates ? new ScheduleCards(screen, models, task, catalogue.can_roll_out) : null;
-  await cards?.load();
-  const schedules = cards?.element ?? null;
-  if (model === undefined) {
-    const how = hint("A run publishes a version when it finishes, and so does ", code("edgetrain train"), ".");
-    screen.show(card(`The task ${task} has no model`, toolbar(how, linkToTraining(screen, task))), schedules);
-    return;
-  }
-  const view = new ModelView(screen, models, catalogue, model, schedules);
-  await view.more();
-  void screen.load(() => view.followStages());
+  const updates = new Updates(screen);
+  let cards: ScheduleCards | null = null;
+  let view: ModelView | null = null;
+  let isFirst = true;
+  await updates.follow(async () => {
+    if (view !== null) {
+      return view.refresh();
+    }
+    const catalogue = await models.catalogue(path`?task=${task}`);
+    const model = catalogue.models.find((one) => one.task === task);
+    if (isFirst && screen.rights.operates) {
+      cards = new ScheduleCards(screen, models, task, catalogue.can_roll_out);
+      await cards.load();
+    }
+    const schedules = cards?.element ?? null;
+    if (model !== undefined) {
+      view = new ModelView(screen, models, catalogue, model, schedules, updates.status);
+      await view.more();
+    } else if (isFirst) {
+      const how = hint("A run publishes a version when it finishes, and so does ", code("edgetrain train"), ".");
+      const empty = card(`The task ${task} has no model`, toolbar(how, linkToTraining(screen, task)));
+      screen.show(updates.status, empty, schedules);
+    }
+    isFirst = false;
+    return model === undefined || isAdvancing(model.rollout);
+  });
 }
 
 function linkToTraining(screen: Screen, task: string): Child {
   return screen.rights.runs && link(linkToTask(task, "runs", "new"), "Train", "button");
 }
 
-/** Seconds between two requests for a roll-out that advances by itself. */
-const STAGE_SECONDS = 30;
+const ABOUT_USES =
+  "Promote makes a version answer requests to the API. Roll out sends it to the devices. Neither needs the other.";
 
 /** A version, and the places where it is in use. */
 type Row = Version & { readonly uses: readonly string[] };
@@ -48,7 +71,6 @@ type Row = Version & { readonly uses: readonly string[] };
 class ModelView {
   readonly #figures = make("div", { id: "model-figures" });
   readonly #status = statusLine("models-status");
-  readonly #connection = statusLine("stages-status");
   readonly #table: Table<Row>;
   readonly #older: HTMLButtonElement;
   readonly #rollBack: HTMLButtonElement;
@@ -62,6 +84,7 @@ class ModelView {
     catalogue: Catalogue,
     private model: Model,
     schedules: Child,
+    connection: Child,
   ) {
     this.#mayRollOut = screen.rights.operates && catalogue.can_roll_out;
     const tools: Column<Row> = { title: "Actions", look: "tools", cell: (row) => this.#tools(row) };
@@ -77,10 +100,14 @@ class ModelView {
     const unsigned = screen.rights.operates && !catalogue.can_roll_out;
     screen.show(
       this.#figures,
-      this.#connection,
+      connection,
       card(
         `Versions of ${model.task}`,
-        toolbar(hint("Newest first."), linkToTraining(screen, model.task), this.#rollBack),
+        toolbar(
+          hint(screen.rights.operates ? ABOUT_USES : "Newest first."),
+          linkToTraining(screen, model.task),
+          this.#rollBack,
+        ),
         this.#status,
         this.#table.element,
         this.#older,
@@ -90,18 +117,6 @@ class ModelView {
       schedules,
     );
     this.#show();
-  }
-
-  /** Keep a roll-out in stages up to date, until the user leaves. */
-  followStages(): Promise<void> {
-    const check = async () => {
-      if (isAdvancing(this.model.rollout)) {
-        await this.#refresh();
-        setText(this.#connection, "");
-      }
-      return STAGE_SECONDS;
-    };
-    return poll(check, (failure) => setText(this.#connection, disconnectedWords(failure)), this.screen.signal);
   }
 
   /** Load the next page of versions. */
@@ -142,7 +157,7 @@ class ModelView {
       mayPromote && tool("Promote", () => this.#promote(row)),
       this.#mayRollOut &&
         isUsable &&
-        tool("Roll out", async () => this.#rolled(await askRollout(screen, this.models, this.model, row))),
+        tool("Roll out", async () => this.#rolled(await askRollout(screen, this.models, model.task, row))),
       tool("Details", async () => screen.go(linkToVersion(model.task, row.version))),
       tool("Download", () => showFiles(screen, model.task, row)),
     );
@@ -150,8 +165,9 @@ class ModelView {
 
   async #promote(row: Row): Promise<void> {
     const { version } = row;
-    const promotion = await askPromotion(this.screen, this.models, this.model, row);
+    const promotion = await askPromotion(this.screen, this.models, this.model.task, row);
     if (promotion === null) {
+      await this.refresh(); // another operator may have promoted a version
       return;
     }
     setText(this.#status, `Promoting version ${version}. This continues if you leave the page.`);
@@ -165,21 +181,31 @@ class ModelView {
     } finally {
       setText(this.#status, "");
     }
-    await this.#refresh();
+    await this.refresh();
     setText(this.#status, withWarning(`The endpoint serves version ${version}.`, promotion));
   }
 
   async #rolled(rollout: Rollout | null): Promise<void> {
-    await this.#refresh(); // also after a refusal, which may mean that another operator has changed the roll-out
+    await this.refresh(); // also after a refusal, which may mean that another operator has changed the roll-out
     if (rollout !== null) {
       setText(this.#status, describeNewRollout(rollout));
     }
   }
 
-  async #refresh(): Promise<void> {
-    const { models } = await this.models.catalogue(path`?task=${this.model.task}`);
-    this.model = models.find(({ task }) => task === this.model.task) ?? this.model;
-    this.#show();
+  /** Show new versions and changed uses. Returns whether a roll-out is about to advance. */
+  async refresh(): Promise<boolean> {
+    const before = this.model;
+    const model = (await this.models.model(before.task)) ?? before;
+    if (model.newest !== before.newest || model.versions !== before.versions) {
+      const { versions, next } = await this.models.versions(model.task, null);
+      this.#versions = versions;
+      this.#next = next;
+    }
+    this.model = model;
+    if (JSON.stringify(model) !== JSON.stringify(before)) {
+      this.#show();
+    }
+    return isAdvancing(model.rollout);
   }
 }
 
@@ -191,7 +217,7 @@ const COLUMNS: readonly Column<Row>[] = [
         "span",
         { className: "badges" },
         make("strong", {}, `Version ${version}`),
-        ...uses.map((use) => badge(use, "good")),
+        ...uses.map((use) => badge(use, use === NO_DEVICE ? "odd" : "good")),
         verdict?.is_poor === true && badge("poor", "bad"),
       ),
   },

@@ -2,13 +2,16 @@
 
 import { make } from "../../page/elements";
 import { ask } from "../dialog";
-import { field, hint, tick } from "../parts";
+import { checkOnInput, field, hint, tick } from "../parts";
 import type { StoredSchedule, TaskSchedule } from "../responses";
 import type { Models } from "./models";
 import { createDurationFields, createStageFields, USUAL_STAGES } from "./stages";
 
 const WEEK_SECONDS = 7 * 86_400;
 const USUAL_DOLLARS = 5;
+/** `MAX_SCHEDULE_SECONDS` and `MAX_BUDGET_DOLLARS` in `edgetrain/limits.py` */
+const MAX_DAYS = 366;
+const MAX_AMOUNT = 1e6;
 
 /** What the form sets in the input of a schedule's runs. Null, and no sites, leave a field out. */
 export interface RunChoices {
@@ -47,6 +50,7 @@ export function askSchedule(
     "Time between attempts",
     "Unit of that time",
     before?.every_seconds ?? WEEK_SECONDS,
+    MAX_DAYS,
   );
   const budget = Object.assign(amountField(before?.monthly_dollars ?? USUAL_DOLLARS), { required: true });
   const rounds = Object.assign(amountField(input["rounds"]), {
@@ -120,12 +124,20 @@ export function askSchedule(
 }
 
 function amountField(value: unknown): HTMLInputElement {
-  return make("input", {
+  const made = make("input", {
     type: "number",
     min: "0",
     step: "any",
     value: typeof value === "number" ? String(value) : "",
   });
+  return checkOnInput(made, () => checkAmount(readAmount(made)));
+}
+
+/** Return why a budget, an epsilon or a number of rounds is not allowed, or an empty text. */
+export function checkAmount(amount: number | null): string {
+  return amount === null || (amount > 0 && amount <= MAX_AMOUNT)
+    ? ""
+    : "Enter a number above 0, and at most 1,000,000.";
 }
 
 function readAmount(input: HTMLInputElement): number | null {

@@ -1,10 +1,11 @@
 /** Roll-outs in stages: the fields that ask for them, and their progress. */
 
-import { type Child, make } from "../../page/elements";
+import { type Child, make, setText } from "../../page/elements";
 import { formatDuration, keepNumbersWhole, moment } from "../numbers";
-import { badge, card, field, menu, tick, wholeNumber } from "../parts";
+import { badge, card, checkOnInput, field, menu, tick, wholeNumber } from "../parts";
 import type { StagePlan } from "../responses";
 import type { Extent, Rollout } from "./models";
+import { describeShare, type FleetSize } from "./shares";
 
 /** Return the percentages in a text such as "10, 50, 100"; null unless they increase from at least 1 to at most 100. */
 export function parsePercents(text: string): readonly number[] | null {
@@ -21,17 +22,27 @@ const UNITS = [
   ["60", "minutes"],
 ] as const;
 
+/** `MAX_STAGE_SECONDS` in `edgetrain/limits.py` */
+const MAX_STAGE_DAYS = 30;
+
+/** Return why a time is not allowed, or an empty text. */
+export function checkDuration(seconds: number, maxDays: number): string {
+  return seconds >= 60 && seconds <= maxDays * 86_400 ? "" : `Enter a time from 1 minute to ${maxDays} days.`;
+}
+
 /** Create the fields for a time and its unit, which is the largest that fits these `seconds`. */
 export function createDurationFields(
   label: string,
   unitLabel: string,
   seconds: number,
+  maxDays: number,
 ): { readonly parts: readonly HTMLElement[]; readonly read: () => number } {
   const [size] = UNITS.find(([one]) => seconds % Number(one) === 0) ?? UNITS[2];
   const count = make("input", { type: "number", required: true, min: "1", step: "any" });
   count.value = String(seconds / Number(size));
   const unit = Object.assign(menu(UNITS), { value: size });
   const read = () => Math.round(count.valueAsNumber * Number(unit.value));
+  checkOnInput(count, () => checkDuration(read(), maxDays), unit);
   return { parts: [field(label, count), field(unitLabel, unit)], read };
 }
 
@@ -41,12 +52,12 @@ export function createStageFields(
   plan: StagePlan,
 ): { readonly part: HTMLElement; readonly read: () => StagePlan | null } {
   const percents = make("input", { type: "text", value: plan.percents.join(", ") });
-  const wait = createDurationFields("Shortest time of a stage", "Unit", plan.wait_seconds);
+  const wait = createDurationFields("Shortest time of a stage", "Unit", plan.wait_seconds, MAX_STAGE_DAYS);
   const needsCounts = make("input", { checked: plan.needs_counts });
   const part = make(
     "fieldset",
     { className: "fields stages" },
-    field("Percentages", percents, "Of the devices in each stage."),
+    field("Percentages", percents, "Of the devices in each stage. The first is raised if it would reach none."),
     ...wait.parts,
     tick("Compare the answers with the other version's. This needs devices that share their counts.", needsCounts),
   );
@@ -67,19 +78,33 @@ export function createStageFields(
 }
 
 /** Create the fields that choose between one share of the devices, at first `percent`, and stages. */
-export function createExtentFields(percent: number): { readonly parts: readonly Child[]; readonly read: () => Extent } {
+export function createExtentFields(
+  percent: number,
+  fleet: FleetSize,
+): { readonly parts: readonly Child[]; readonly read: () => Extent } {
   const isStaged = make("input");
   const share = wholeNumber(percent, 1, 100);
   const single = field("Per cent of the devices", share, "A larger share includes the devices of a smaller one.");
   const staged = createStageFields(isStaged, USUAL_STAGES);
-  isStaged.addEventListener("input", () => {
+  const isRaised = make("input", { checked: fleet.count > 0 });
+  const raising = tick("Raise the share if it would reach no device", isRaised);
+  const reach = make("p", { id: "reach", role: "status" });
+  const adapt = () => {
     single.hidden = share.disabled = isStaged.checked;
-  });
+    reach.hidden = isStaged.checked || !share.validity.valid;
+    raising.hidden = reach.hidden || share.valueAsNumber === 100 || fleet.count === 0;
+    setText(reach, reach.hidden ? "" : describeShare(share.valueAsNumber, fleet, isRaised.checked));
+  };
+  for (const control of [isStaged, share, isRaised]) {
+    control.addEventListener("input", adapt);
+  }
+  adapt();
   const read = () => {
     const stages = staged.read();
-    return stages === null ? { percent: share.valueAsNumber } : { stages };
+    return stages === null ? { percent: share.valueAsNumber, at_least_one: isRaised.checked } : { stages };
   };
-  return { parts: [tick("Advance in stages, while the devices do well", isStaged), single, staged.part], read };
+  const staging = tick("Advance in stages, while the devices do well", isStaged);
+  return { parts: [staging, single, reach, raising, staged.part], read };
 }
 
 /** Return true if a roll-out may still advance or halt by its stages. */

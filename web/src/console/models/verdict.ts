@@ -3,7 +3,7 @@
 import { make } from "../../page/elements";
 import { answersChart, forecastChart } from "../chart";
 import { keepNumbersWhole, measured, plain } from "../numbers";
-import { code, hint, tick, withBar } from "../parts";
+import { hint, tick, withBar, withCode } from "../parts";
 import type { AnswerResults, ClientResult, ClientResults, Comparison, InterfaceChange, Verdict } from "../responses";
 import { type Column, FIRST_ROWS, scrolling, Table, tableOfFirst } from "../table";
 import { type ChooseRow, tabulateTrades } from "./trades";
@@ -107,10 +107,7 @@ export function listLiveSentences(
 
 /** Create a paragraph in which the parts between backticks are code. */
 export function paragraph(sentence: string, look = ""): HTMLElement {
-  const parts = keepNumbersWhole(sentence)
-    .split("`")
-    .map((part, index) => (index % 2 === 1 ? code(part) : part));
-  return make("p", { className: look }, ...parts);
+  return make("p", { className: look }, ...withCode(keepNumbersWhole(sentence)));
 }
 
 /** Create the tables of one test, whose titles get this `ending`. */

@@ -7,13 +7,16 @@ import { OneAtATime } from "../../page/one_at_a_time";
 import { saveFile } from "../../page/saving";
 import { percent } from "../../page/words";
 import { ask, tell } from "../dialog";
+import { Devices } from "../fleet/fleet";
 import { size } from "../numbers";
 import { hint, statusLine, tick } from "../parts";
 import type { Comparison } from "../responses";
 import type { Screen } from "../screen";
 import type { Model, Models, Promotion, Rollout, Version } from "./models";
+import { proposePercent } from "./shares";
 import { createExtentFields, isAdvancing } from "./stages";
-import { beforeGoingLive, confirmChange } from "./verdict";
+import { checkEndpointIsAsShown, checkRolloutIsAsShown } from "./stale";
+import { beforeGoingLive, confirmChange, paragraph } from "./verdict";
 
 /** Offer a version's files. Each is checked against its SHA-256 before it is saved. */
 export function showFiles({ api, signal }: Screen, task: string, { version, files }: Version): Promise<void> {
@@ -50,19 +53,22 @@ export function showFiles({ api, signal }: Screen, task: string, { version, file
 export async function askPromotion(
   { signal }: Screen,
   models: Models,
-  { task, endpoint }: Model,
+  task: string,
   { version, audience, verdict }: Version,
 ): Promise<Promotion | null> {
-  const served = endpoint?.version ?? null;
+  const shown = await fetchModel(models, task);
+  const served = shown.endpoint?.version ?? null;
   const comparison = await models.compare(task, version, served);
   const force = make("input");
   const forcing = tick("Promote it anyway", force);
   forcing.hidden = true;
-  const work = () =>
-    models.promote(task, version, force.checked).catch((error: unknown) => {
+  const work = async () => {
+    await checkEndpointIsAsShown(models, shown);
+    return models.promote(task, version, force.checked).catch((error: unknown) => {
       forcing.hidden &&= failureOf(error).kind !== "worse-than-constant";
       throw error;
     });
+  };
   const back =
     served === null ? "" : ` Version ${served} answers until then, and you can return to it by promoting it again.`;
   const content = [
@@ -78,12 +84,15 @@ export async function askPromotion(
 }
 
 export async function askRollout(
-  { signal }: Screen,
+  { api, signal }: Screen,
   models: Models,
-  { task, rollout }: Model,
+  task: string,
   { version, verdict }: Version,
 ): Promise<Rollout | null> {
-  const extent = createExtentFields(rollout === null || rollout.version === version ? 100 : 10);
+  const [shown, fleet] = await Promise.all([fetchModel(models, task), new Devices(api).countOfTask(task)]);
+  const { rollout } = shown;
+  const extent = createExtentFields(proposePercent(rollout, version, fleet), fleet);
+  const newer = rollout?.state === "ROLLING" && rollout.version > version ? rollout.version : null;
   const comparison = await models.compare(task, version, replacedOnDevices(rollout, version));
   const isPartial =
     rollout?.state === "ROLLING" &&
@@ -97,6 +106,7 @@ export async function askRollout(
   const content = [
     ...beforeGoingLive(verdict, comparison),
     adviseComparing(comparison),
+    newer !== null && paragraph(`This is older than version ${newer}, which is rolled out now.`, "warning"),
     ...extent.parts,
     isAdvancing(rollout) && hint(`This replaces the stages of version ${rollout?.version}, which have not ended.`),
     hint(
@@ -106,8 +116,20 @@ export async function askRollout(
     ...confirmChange(onTrial?.interface_change),
     confirmWorse(comparison),
   ];
-  const work = () => models.rollOut(task, version, extent.read());
+  const work = async () => {
+    await checkRolloutIsAsShown(models, shown);
+    return models.rollOut(task, version, extent.read());
+  };
   return ask({ title: `Roll out version ${version} of ${task}?`, content, action: "Roll out", work }, signal);
+}
+
+/** Fetch what is in use now, because the page behind a dialog may be out of date. */
+async function fetchModel(models: Models, task: string): Promise<Model> {
+  const model = await models.model(task);
+  if (model === null) {
+    throw new Failure("change-refused", { detail: `the task ${task} no longer has any version` });
+  }
+  return model;
 }
 
 export function askRollback(

@@ -7,6 +7,7 @@ import { ask } from "../dialog";
 import { moment } from "../numbers";
 import { card, code, explainMissingCard, facts, field, hint, link, menu, tick, toolbar, wholeNumber } from "../parts";
 import type { Trade, TradeRow } from "../responses";
+import { linkToRunById } from "../runs/names";
 import { Runs } from "../runs/runs";
 import { settingsOf } from "../runs/words";
 import type { Screen } from "../screen";
@@ -36,11 +37,13 @@ export async function showVersion(screen: Screen, task: string, number: number):
     probabilities: _trades,
     client_means: _means,
     solved_layer: _layer, // only devices need it
+    run_id: run,
     ...lineage
   } = version.lineage;
+  const origin = typeof run === "string" ? [["run", linkToRunById(screen.api, run)] as const] : [];
   const parts = [
     ["Metrics", metricsOf(version)],
-    ["Lineage", settingsOf(lineage)],
+    ["Lineage", [...origin, ...settingsOf(lineage)]],
     ["What its epsilon has to cover", version.privacy.map((one) => [one.name, `${one.state}: ${one.why}`] as const)],
   ] as const;
   const monitoring =

@@ -5,6 +5,7 @@ import { counted } from "../../page/words";
 import { headingOf, keepNumbersWhole, measured, plain } from "../numbers";
 import type { Figure } from "../parts";
 import type { Model, Rollout, Version } from "./models";
+import { reachesNone } from "./shares";
 
 /** Return a task's headline figures: its newest version, and the versions in use. */
 export function modelFigures({ newest, versions, endpoint, rollout }: Model): readonly Figure[] {
@@ -16,8 +17,10 @@ export function modelFigures({ newest, versions, endpoint, rollout }: Model): re
   if (rollout !== null) {
     all.push([
       "devices",
-      versionWords(rollout.state === "HALTED" ? rollout.previous_version : rollout.version),
-      rolloutWords(rollout) + stillServedWords(rollout, endpoint),
+      versionWords(rollout.state === "HALTED" || reachesNone(rollout) ? rollout.previous_version : rollout.version),
+      (reachesNone(rollout) ? `version ${rollout.version} is ` : "") +
+        rolloutWords(rollout) +
+        stillServedWords(rollout, endpoint),
     ]);
   } else {
     all.push(["devices", "none", "nothing is rolled out"]);
@@ -57,6 +60,10 @@ export function rolloutWords({
     stages?.is_complete === false
       ? `in stage ${stages.index + 1} of ${stages.plan.percents.length}`
       : "at the roll-out";
+  if (reachesNone({ state, percent, chosen })) {
+    const rest = previous === null ? "" : `, so all get version ${previous}`;
+    return `offered to ${percent}\u00a0% of the devices, but that share reached none of them ${when}${rest}`;
+  }
   const offered = `offered to ${percent}\u00a0% of the devices (${plain(chosen)} ${when})`;
   return percent === 100 ? offered : `${offered}, and the others get ${versionWords(previous)}`;
 }
@@ -80,9 +87,12 @@ export function withWarning(sentence: string, { warning }: { readonly warning: s
 
 /** Describe a roll-out or a rollback that was just made. */
 export function describeNewRollout(rollout: Rollout): string {
-  const offer = `Version ${rollout.version} is ${rolloutWords(rollout)}. Devices get it when they next ask.`;
+  const next = reachesNone(rollout) ? "Roll it out to a larger share." : "Devices get it when they next ask.";
+  const offer = `Version ${rollout.version} is ${rolloutWords(rollout)}. ${next}`;
   return withWarning([offer, rollout.notice, rollout.still_served].filter(Boolean).join(" "), rollout);
 }
+
+export const NO_DEVICE = "reaches no device";
 
 /** Name the places where a version is in use. */
 export function usesOf({ endpoint, rollout }: Model, version: number): readonly string[] {
@@ -90,7 +100,8 @@ export function usesOf({ endpoint, rollout }: Model, version: number): readonly 
   const onDevices =
     (rolling && rollout.version === version) ||
     (rollout?.previous_version === version && (!rolling || rollout.percent < 100));
-  return [...(endpoint?.version === version ? ["live"] : []), ...(onDevices ? ["rolled out"] : [])];
+  const use = rollout?.version === version && reachesNone(rollout) ? NO_DEVICE : "rolled out";
+  return [...(endpoint?.version === version ? ["live"] : []), ...(onDevices ? [use] : [])];
 }
 
 /** Return the name and value of each metric, the main one first. Its value for new clients comes before it. */

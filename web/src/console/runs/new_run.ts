@@ -14,7 +14,7 @@ import { nameRun } from "./names";
 import { RunForm } from "./run_form";
 import { choicesOf, inputOf } from "./run_input";
 import { type Plan, Runs } from "./runs";
-import { planFigures } from "./words";
+import { planFigures, warnOfFewDevices } from "./words";
 
 /** Time after the last change of a field until the estimate is requested. */
 const TYPING_MILLISECONDS = 500;
@@ -59,6 +59,12 @@ export async function showNewRun(screen: Screen, like: string | null, task: stri
   let turn = 0;
   let timer: ReturnType<typeof setTimeout> | undefined;
 
+  const warnOfClients = () => {
+    const { task: chosen, sites, devices } = fields.choices;
+    const warning = sites === null && warnOfFewDevices(devices, tasks.find((one) => one.task === chosen)?.devices ?? 0);
+    return warning ? make("p", { className: "warning" }, warning) : null;
+  };
+
   /** Show the estimate for the form's choices. Returns null if there is none, or if they have changed meanwhile. */
   const plan = async (): Promise<Plan | null> => {
     clearTimeout(timer);
@@ -76,7 +82,11 @@ export async function showNewRun(screen: Screen, like: string | null, task: stri
     try {
       const planned = await runs.plan(inputOf(fields.choices));
       const refusal = refusalOf(planned);
-      show(refusal === null ? described(planned) : [problem(new Failure("run-refused", { detail: refusal }))]);
+      show(
+        refusal === null
+          ? [warnOfClients(), ...described(planned)]
+          : [problem(new Failure("run-refused", { detail: refusal }))],
+      );
       if (mine !== turn) {
         return null;
       }
@@ -102,7 +112,12 @@ export async function showNewRun(screen: Screen, like: string | null, task: stri
     const input = inputOf(planned.is_masked ? { ...choices, masked: true } : choices);
     const work = () => runs.start({ ...input, ...(change && { accept_interface_change: true }) });
     const id = await ask(
-      { title, content: [...described(planned), spends, ...confirmChange(change)], action: "Start the run", work },
+      {
+        title,
+        content: [warnOfClients(), ...described(planned), spends, ...confirmChange(change)],
+        action: "Start the run",
+        work,
+      },
       screen.signal,
     );
     if (id !== null) {

@@ -16,7 +16,9 @@ import { privacyBadges, tableOfComparisons } from "./run_list";
 import { type Details, type Live, type Round, Runs } from "./runs";
 import { type WatchedRun, watchDetails, watchRun } from "./watcher";
 import {
+  adviseOn,
   describeStatus,
+  hasNewVersion,
   runFigures,
   type Share,
   settingsOf,
@@ -32,8 +34,6 @@ const NEWEST = 10;
 /** Beginnings of the settings that are shown without being asked for. */
 const MAIN =
   /^(rounds$|learner$|clients_per_round|cohort\.|sites|strategy\.name|privacy\.|example_privacy\.|secure_agg|base_version|client\.(epochs|steps|batch_size|optimizer$|learning_rate|tunable\.))/;
-const DIVERGED =
-  'The training has diverged, and "Resume" would keep its settings. Choose "Start a run like this", and enter a smaller learning rate.';
 
 export async function showRun(screen: Screen, id: string): Promise<void> {
   screen.name("Run");
@@ -53,7 +53,7 @@ class RunView {
   readonly #refused = make("div", { hidden: true });
   readonly #rounds = make("div", { hidden: true });
   readonly #settings = make("div", { hidden: true });
-  readonly #model = link("", "Model", "button");
+  readonly #model = link("", "", "button");
   readonly #cause = link("", "The run that caused it", "button");
   readonly #report = make("a", { className: "button", target: "_blank", rel: "noreferrer", hidden: true }, "Report");
   /** Takes the place of the link while the run has stored no report. */
@@ -167,15 +167,18 @@ class RunView {
     fill(this.#figures, figures(runFigures(run, rounds, this.#details)));
   }
 
-  #showTools({ run }: WatchedRun): void {
-    const { runs: mayChange } = this.screen.rights;
+  #showTools({ run, live }: WatchedRun): void {
+    const { runs: mayChange, operates } = this.screen.rights;
     const hadFocus = [this.#stop, this.#resume].includes(document.activeElement as HTMLButtonElement);
     this.#stop.hidden = !mayChange || run.status !== "RUNNING";
     this.#resume.hidden = !mayChange || run.deleted_at !== null || ["RUNNING", "SUCCEEDED"].includes(run.status);
     this.#again.hidden = !mayChange || run.strategy === null || run.rounds === 0;
     this.#again.href = linkTo("new-run", this.id);
     this.#again.classList.toggle("primary", run.has_diverged);
-    setText(this.#advice, run.has_diverged ? DIVERGED : "");
+    setText(this.#advice, adviseOn(run, live, operates));
+    const isUsable = operates && hasNewVersion(run);
+    setText(this.#model, `${isUsable ? "Use" : "Show"} version ${run.model_version}`);
+    this.#model.classList.toggle("primary", isUsable && !run.has_diverged);
     this.#model.hidden = run.model_version === null;
     this.#model.href = linkToTask(run.task, "versions");
     this.#cause.hidden = run.caused_by === null;

@@ -60,6 +60,41 @@ export function statusWords(run: Run, live: Live | null, now = new Date()): stri
   }
 }
 
+const DIVERGED =
+  'The training has diverged, and "Resume" would keep its settings. Choose "Start a run like this", and enter a smaller learning rate.';
+const AWAITS_DEVICES =
+  "Devices ask for work every 30 seconds by default, and are counted when they have trained. If one does not come, check under Clients when it was last seen.";
+
+/** Say what a round waits for, or what to do after the run. It is empty if there is nothing to say. */
+export function adviseOn(run: Run, live: Live | null, mayRelease: boolean): string {
+  if (run.has_diverged) {
+    return DIVERGED;
+  }
+  if (run.status === "RUNNING") {
+    return live?.waiting && live.waiting.kind !== "site" ? AWAITS_DEVICES : "";
+  }
+  if (!mayRelease || !hasNewVersion(run)) {
+    return "";
+  }
+  return run.promotion?.is_promoted
+    ? "Next, roll it out if devices should use it."
+    : "Next, promote it so that the API answers with it, or roll it out to the devices. Neither needs the other.";
+}
+
+/** Return true if a run has finished, and has published a version. */
+export function hasNewVersion({ status, model_version: version, deleted_at: deletedAt }: Run): boolean {
+  return status === "SUCCEEDED" && version !== null && deletedAt === null;
+}
+
+/** Warn if a round wants more devices than its task has; otherwise return null. */
+export function warnOfFewDevices(wanted: number, present: number): string | null {
+  if (wanted <= present) {
+    return null;
+  }
+  const has = present === 0 ? "none yet" : `only ${plain(present)}`;
+  return `Each round wants ${counted(wanted, "device")}, and this task has ${has}. Unless other devices or browsers join, its rounds wait in vain, and the run may fail.`;
+}
+
 function promotionWords({ promotion }: Run): string {
   if (!promotion) {
     return "";

@@ -109,7 +109,7 @@ function describeNeeds(state: TaskState, rights: Rights, isComplete: boolean): T
     return [title, "Unknown", ""];
   }
   const checked = rights.operates
-    ? "No alarm, failed run or unhealthy device."
+    ? "No alarm, failed run, or unhealthy or missing device."
     : "Only operators see drift, devices and schedules.";
   return [title, make("span", { className: "good" }, "Nothing"), checked];
 }

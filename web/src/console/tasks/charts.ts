@@ -5,6 +5,7 @@ import { type Child, make } from "../../page/elements";
 import { counted } from "../../page/words";
 import { type VersionPoint, versionsChart } from "../chart";
 import type { Device } from "../fleet/fleet";
+import { describeHealth, isAbsentFrom } from "../fleet/words";
 import type { Version } from "../models/models";
 import { rolloutWords } from "../models/words";
 import { measured, plain } from "../numbers";
@@ -60,7 +61,7 @@ export function drawQuality({ task, model }: TaskState, versions: readonly Versi
 }
 
 /** The kinds of health, from the left of a bar to its right. */
-const HEALTHS = ["healthy", "waiting", "silent", "unhealthy", "only trains"] as const;
+const HEALTHS = ["healthy", "waiting", "absent", "silent", "unhealthy", "only trains"] as const;
 type Health = (typeof HEALTHS)[number];
 
 export interface FleetRow {
@@ -72,7 +73,13 @@ export interface FleetRow {
 
 /** Count a task's devices by the version that they run, the newest first, and by their health. */
 export function countFleet(task: string, devices: readonly Device[]): readonly FleetRow[] {
-  const all = devices.map((device) => findReport(device, task) ?? { version: null, health: "only trains" });
+  const all = devices.map((device) => {
+    const report = findReport(device, task);
+    if (report === undefined) {
+      return { version: null, health: isAbsentFrom(device, task) ? "absent" : "only trains" };
+    }
+    return { version: report.version, health: describeHealth(device, report)[0] };
+  });
   const versions = [...new Set(all.map(({ version }) => version))].sort((one, other) => (other ?? 0) - (one ?? 0));
   return versions.map((version) => {
     const own = all.filter((one) => one.version === version);

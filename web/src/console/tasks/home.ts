@@ -6,7 +6,7 @@ import { type Child, make, setText } from "../../page/elements";
 import { counted } from "../../page/words";
 import { tell } from "../dialog";
 import { ago } from "../numbers";
-import { badge, card, command, field, hint, link, type Tone, toolbar, twoLines } from "../parts";
+import { badge, card, code, command, field, hint, link, type Tone, toolbar, twoLines } from "../parts";
 import { linkToRun } from "../runs/names";
 import { describeStatus } from "../runs/words";
 import type { Screen } from "../screen";
@@ -54,7 +54,14 @@ export async function showHome(screen: Screen): Promise<void> {
   const filter = make("input", { type: "search", autocapitalize: "off", spellcheck: false });
   const search = make("div", { className: "search", role: "search" }, field("Find by name or state", filter));
   const count = make("p", { id: "tasks-count", className: "hint", role: "status" });
-  const list = make("section", { className: "card tasks", ariaLabel: "All tasks" }, search, table.element, count);
+  const list = make(
+    "section",
+    { className: "card tasks", ariaLabel: "All tasks" },
+    search,
+    table.element,
+    count,
+    screen.rights.runs && explainMissingTask(),
+  );
   const add = screen.button("New task", () => tell("Make a task", explainNewTask(), [], screen.signal));
   let rows: readonly Row[] = [];
 
@@ -88,14 +95,14 @@ export async function showHome(screen: Screen): Promise<void> {
   screen.show(toolbar(about, add), updates.status, notes.element, problems.element, first, list);
 }
 
+export function explainMissingTask(): HTMLElement {
+  return hint("A task that you have just written appears after ", code("edgetrain tasks build FILE.py"), ".");
+}
+
 function explainNewTask(): readonly Child[] {
   return [
-    make(
-      "p",
-      {},
-      "Tasks are Python files. This writes one from a small sample of your data, such as the included readings of pumps:",
-    ),
-    command("edgetrain tasks new pumps --sample examples/pumps/sample.csv"),
+    make("p", {}, "Tasks are Python files. This writes one from a small sample of your data, such as a CSV file:"),
+    command("edgetrain tasks new pumps --sample sample.csv"),
     make("p", {}, "Then build it, and it appears in this list. You can add devices and train it on its page."),
     command("edgetrain tasks build pumps.py"),
   ];

@@ -2,6 +2,7 @@
 
 import { linkTo, linkToTask } from "../../links";
 import type { Rights } from "../../signin/rights";
+import { reachesNone } from "../models/shares";
 import { linkToVersion, rolloutWords } from "../models/words";
 import { keepNumbersWhole } from "../numbers";
 import type { Comparison } from "../responses";
@@ -97,7 +98,8 @@ function findObjection({ state: { model }, comparison }: Situation, version: num
     return "Its roll-out was halted.";
   }
   if (comparison?.version === version && comparison.is_worse) {
-    return comparison.summary;
+    const other = comparison.is_same_data ? "" : " Under Versions, Compare measures both on the same examples.";
+    return comparison.summary + other;
   }
   return model?.summaries.find((one) => one.version === version)?.warning ?? null;
 }
@@ -134,7 +136,11 @@ function rollOut(situation: Situation): Step | null {
   const to = { change: "roll out", version } as const;
   if (rollout === null || rollout.version < version) {
     const why = "Devices download a version when it is rolled out, and then answer without a network.";
-    return { title: `The devices do not have version ${version}`, why, action: `Roll out version ${version}`, to };
+    return { title: `Version ${version} is not rolled out`, why, action: `Roll out version ${version}`, to };
+  }
+  if (rollout.version === version && reachesNone(rollout)) {
+    const why = `It is ${rolloutWords(rollout)}.`;
+    return { title: `No device gets version ${version}`, why, action: "Extend the roll-out", to };
   }
   if (rollout.state === "ROLLING" && rollout.version === version && rollout.percent < 100) {
     const why = `It is offered to ${rollout.percent}\u00a0% of them. If they stay healthy, offer it to more.`;

@@ -2,10 +2,11 @@
 
 import { linkTo, linkToTask } from "../../links";
 import { make } from "../../page/elements";
-import { describeVersions } from "../fleet/words";
+import type { Device } from "../fleet/fleet";
+import { describeVersions, isAbsentFrom } from "../fleet/words";
 import { linkToVersion, rolloutWords, stillServedWords } from "../models/words";
 import { keepNumbersWhole, moment } from "../numbers";
-import { card, link } from "../parts";
+import { card, link, withCode } from "../parts";
 import type { Attention } from "../responses";
 import { nameRun } from "../runs/names";
 import { statusWords } from "../runs/words";
@@ -30,7 +31,7 @@ export function listProblems(state: TaskState): readonly Problem[] {
     ...listHaltedRollout(state),
     ...listFailedRun(state),
     ...listPoorVersions(state),
-    ...listUnhealthyDevices(state),
+    ...listTroubledDevices(state),
   ]);
 }
 
@@ -79,15 +80,28 @@ function listPoorVersions(state: TaskState): Problem[] {
   });
 }
 
-function listUnhealthyDevices({ task, devices }: TaskState): Problem[] {
+function listTroubledDevices({ task, devices }: TaskState): Problem[] {
   return devices.flatMap((device) => {
-    const report = findReport(device, task);
-    if (report?.health !== "unhealthy") {
-      return [];
-    }
-    const words = `${[describeVersions(report), ...report.reasons].join("; ")}.`;
-    return [{ href: linkTo("devices", device.device), name: `Device ${device.name}`, words, isUrgent: false }];
+    const words = describeTrouble(device, task);
+    const name = `Device ${device.name}`;
+    return words === null ? [] : [{ href: linkTo("devices", device.device), name, words, isUrgent: false }];
   });
+}
+
+/** Say why a device needs a person in a task, or return null. */
+function describeTrouble(device: Device, task: string): string | null {
+  const report = findReport(device, task);
+  if (report?.health === "unhealthy") {
+    return `${[describeVersions(report), ...report.reasons].join("; ")}.`;
+  }
+  const advice = "Check that it runs, and has a network.";
+  if (isAbsentFrom(device, task)) {
+    return `It is absent: it has missed a round of ${task}, and has not returned since. ${advice}`;
+  }
+  if (report?.health === "silent") {
+    return `It is silent: its last report on ${task} is of ${moment(report.reported_at)}. ${advice}`;
+  }
+  return null;
 }
 
 /** Create the card that lists problems, or return null if there are none. */
@@ -96,7 +110,7 @@ export function drawProblems(problems: readonly Problem[]): HTMLElement | null {
     return null;
   }
   const items = putUrgentFirst(problems).map(({ href, name, words }) =>
-    make("li", {}, link(href, name), make("small", {}, words)),
+    make("li", {}, link(href, name), make("small", {}, ...withCode(words))),
   );
   const list = (part: readonly HTMLElement[]) => make("ul", { className: "lines" }, ...part);
   const rest = items.splice(MAX_LINES);

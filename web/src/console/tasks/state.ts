@@ -3,7 +3,7 @@
 import type { Api } from "../../api";
 import { failureOf, messageFor } from "../../failures";
 import type { Rights } from "../../signin/rights";
-import type { Device } from "../fleet/fleet";
+import { type Device, MAX_DEVICES } from "../fleet/fleet";
 import { type Model, Models } from "../models/models";
 import { path, request } from "../readers";
 import {
@@ -17,9 +17,6 @@ import {
 } from "../responses";
 import { type Run, Runs, type Task } from "../runs/runs";
 
-/** The most devices that the API lists in one response (`FLEET_PAGE` in `edgetrain/limits.py`). */
-const MAX_DEVICES = 100;
-
 export interface TaskState {
   readonly task: string;
   /** Null until it has a version. */
@@ -32,7 +29,7 @@ export interface TaskState {
   readonly training: TrainingEntry | null;
   readonly signals: readonly Attention[];
   readonly schedules: readonly ScheduleEntry[];
-  /** On a task's page its devices, or a sample of them. In the list of tasks only the unhealthy ones. */
+  /** On a task's page its devices, or a sample of them. In the list of tasks only the unhealthy, silent and absent ones. */
   readonly devices: readonly Device[];
 }
 
@@ -62,7 +59,7 @@ export async function fetchStates(api: Api, rights: Rights, only: string | null)
     orNull("Drift and schedules", rights.operates && models.fetchOverview()),
     orNull(
       "The health of devices",
-      rights.operates && request(api, `/devices?${ofTask || "health=unhealthy"}&limit=${MAX_DEVICES}`, DeviceList),
+      rights.operates && request(api, `/devices?${ofTask || "health=troubled"}&limit=${MAX_DEVICES}`, DeviceList),
     ),
   ]);
   const named = [...catalogue.models, ...(options?.tasks ?? []), ...(runs ?? []).filter(isKept)];
@@ -75,7 +72,7 @@ export async function fetchStates(api: Api, rights: Rights, only: string | null)
       training: central?.trainings.find((one) => one.task === task && one.status === "RUNNING") ?? null,
       signals: monitoring?.attention.filter((one) => one.task === task) ?? [],
       schedules: monitoring?.schedules.filter(({ schedule }) => schedule.task === task && !schedule.is_removed) ?? [],
-      devices: fleet?.devices.filter((device) => only !== null || findReport(device, task) !== undefined) ?? [],
+      devices: fleet?.devices.filter((device) => only !== null || belongsTo(device, task)) ?? [],
     }),
   );
   return { tasks, canRollOut: catalogue.can_roll_out, hasMoreDevices: Boolean(fleet?.next), gaps: gaps.sort() };
@@ -86,6 +83,10 @@ async function fetchRuns(runs: Runs, ofTask: string): Promise<readonly Run[]> {
   const selections = ofTask === "" ? ["view=nested", "view=overview&search=running"] : [`view=nested&${ofTask}`];
   const pages = await Promise.all(selections.map((selection) => runs.page(null, selection)));
   return [...new Map(pages.flatMap((page) => page.runs).map((run) => [run.run_id, run])).values()];
+}
+
+function belongsTo({ models, training }: Device, task: string): boolean {
+  return [...models, ...training].some((one) => one.task === task);
 }
 
 function isKept(run: Run): boolean {

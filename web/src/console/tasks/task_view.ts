@@ -5,15 +5,16 @@ import { make, setText } from "../../page/elements";
 import { disconnectedWords } from "../../retrying";
 import { enrolDevices } from "../fleet/enrolment";
 import { Devices } from "../fleet/fleet";
-import { type Model, Models, type Version } from "../models/models";
+import { Models, type Version } from "../models/models";
 import { askSchedule } from "../models/schedule_form";
 import { askPromotion, askRollout } from "../models/version_dialogs";
 import { describeNewRollout, withWarning } from "../models/words";
-import { card, hint, link, statusLine } from "../parts";
+import { card, hint, link, statusLine, withCode } from "../parts";
 import type { Comparison } from "../responses";
 import type { Screen } from "../screen";
 import { drawAnswers } from "./answers";
 import { drawFleet, drawQuality } from "./charts";
+import { explainMissingTask } from "./home";
 import { type Change, chooseStep, type Step } from "./next_step";
 import { drawProblems, listProblems } from "./problems";
 import { fetchStates, findLive, hasClients, isBusy, type TaskState } from "./state";
@@ -34,7 +35,6 @@ class TaskView {
     problems: new Slot(),
     charts: new Slot(),
   };
-  #model: Model | null = null;
   #canRollOut = false;
 
   constructor(
@@ -59,11 +59,12 @@ class TaskView {
     this.#slots.notes.show(make("div", {}, ...notes.map((note) => hint(note))));
     if (state === undefined) {
       const title = rights.runs && gaps.length === 0 ? `There is no task ${this.task}` : `${this.task} has no model`;
-      this.#slots.step.show(card(title, make("p", {}, link(linkTo("overview"), "Show all tasks"))));
+      this.#slots.step.show(
+        card(title, rights.runs && explainMissingTask(), make("p", {}, link(linkTo("overview"), "Show all tasks"))),
+      );
       return false;
     }
     const [versions, comparison] = await Promise.all([this.#fetchVersions(state), this.#compareNewest(state)]);
-    this.#model = state.model;
     this.#canRollOut = canRollOut;
     const step = chooseStep({ state, rights, canRollOut, comparison });
     this.#slots.step.show(this.#drawStep(step));
@@ -93,7 +94,13 @@ class TaskView {
       typeof to === "string"
         ? link(to, action, "button primary")
         : this.screen.button(action, () => this.#change(to), { look: "primary" });
-    const words = make("div", {}, make("small", {}, "Next step"), make("h2", {}, title), make("p", {}, why));
+    const words = make(
+      "div",
+      {},
+      make("small", {}, "Next step"),
+      make("h2", {}, title),
+      make("p", {}, ...withCode(why)),
+    );
     return make("section", { className: "next-step", ariaLabel: "Next step" }, words, control);
   }
 
@@ -101,9 +108,8 @@ class TaskView {
   async #change(to: Change): Promise<void> {
     if ("version" in to) {
       const version = await this.#models.version(this.task, to.version);
-      const model = this.#model;
-      if (model !== null && version !== null) {
-        await (to.change === "promote" ? this.#promote(model, version) : this.#rollOut(model, version));
+      if (version !== null) {
+        await (to.change === "promote" ? this.#promote(version) : this.#rollOut(version));
       }
     } else if (to.change === "add devices") {
       await enrolDevices(this.screen, new Devices(this.screen.api), this.task);
@@ -120,8 +126,8 @@ class TaskView {
     }
   }
 
-  async #promote(model: Model, version: Version): Promise<void> {
-    const promotion = await askPromotion(this.screen, this.#models, model, version);
+  async #promote(version: Version): Promise<void> {
+    const promotion = await askPromotion(this.screen, this.#models, this.task, version);
     if (promotion === null) {
       return;
     }
@@ -133,8 +139,8 @@ class TaskView {
     say(withWarning(`The endpoint serves version ${version.version}.`, promotion));
   }
 
-  async #rollOut(model: Model, version: Version): Promise<void> {
-    const rollout = await askRollout(this.screen, this.#models, model, version);
+  async #rollOut(version: Version): Promise<void> {
+    const rollout = await askRollout(this.screen, this.#models, this.task, version);
     if (rollout !== null) {
       setText(this.#status, describeNewRollout(rollout));
     }

@@ -46,6 +46,10 @@ export class Updates {
       return isBusy ? SOON : LATER;
     };
     const { screen } = this;
+    // A tab that was hidden has missed its updates.
+    document.addEventListener("visibilitychange", () => void screen.load(async () => void (await turn())), {
+      signal: screen.signal,
+    });
     void screen.load(() => poll(turn, (failure) => setText(this.status, disconnectedWords(failure)), screen.signal));
   }
 }

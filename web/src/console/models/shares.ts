@@ -1,0 +1,46 @@
+/** What a share of a task's devices amounts to. Each device is drawn separately, so a small share may reach none. */
+
+import { counted } from "../../page/words";
+import { plain } from "../numbers";
+import type { Rollout } from "./models";
+
+const USUAL_PERCENT = 10;
+
+/** The number of a task's devices. If it is not exact, there are more. */
+export interface FleetSize {
+  readonly count: number;
+  readonly isExact: boolean;
+}
+
+/** Return the share that the dialog proposes: a trial of about one device or more, if the version replaces another one. */
+export function proposePercent(rollout: Rollout | null, version: number, { count }: FleetSize): number {
+  if (rollout === null || rollout.version === version || count === 0) {
+    return 100;
+  }
+  return Math.max(USUAL_PERCENT, Math.ceil(100 / count));
+}
+
+/** Say how many devices a share reaches. `isRaised` is true if the service raises a share that would reach none. */
+export function describeShare(percent: number, { count, isExact }: FleetSize, isRaised: boolean): string {
+  if (count === 0) {
+    return "No device runs this task yet, so this reaches none for now.";
+  }
+  const fleet = `${isExact ? "" : "more than "}${counted(count, "device")}`;
+  if (percent === 100) {
+    return `This reaches the whole fleet of ${fleet}.`;
+  }
+  const expected = Math.round((count * percent) / 100);
+  const share = isExact
+    ? `${percent}\u00a0% of ${fleet} is ${expected === 0 ? "less than one" : `about ${plain(expected)}`}.`
+    : `The task has ${fleet}.`;
+  const mayMissAll = (1 - percent / 100) ** count > 0.001;
+  if (!mayMissAll) {
+    return share;
+  }
+  return `${share} Devices are drawn by chance, ${isRaised ? "and at least one gets it" : "so this may reach none"}.`;
+}
+
+/** Return true if a roll-out to a part of the devices has selected none of them. */
+export function reachesNone({ state, percent, chosen }: Pick<Rollout, "state" | "percent" | "chosen">): boolean {
+  return state === "ROLLING" && percent < 100 && chosen === 0;
+}
