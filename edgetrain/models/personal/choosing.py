@@ -14,6 +14,8 @@ MIN_EVIDENCE: Final = 2.0
 MIN_GAIN: Final = 0.5
 #: A cross-validation judges by the training examples themselves, so they add nothing, and it has to gain this many.
 MIN_CROSS_VALIDATED_GAIN: Final = 1.5
+#: At a client that is unlike the others, a network that was trained alone wins unless it loses by this many.
+MAX_LOSS_ALONE: Final = 1.0
 #: The spread of the differences to the best candidate counts only up to this share of its own squared losses.
 MAX_SPREAD: Final = 0.3
 

@@ -13,7 +13,7 @@ from edgetrain.contracts.personal_choice import Choice
 from edgetrain.federated.auxiliary_tensors import Tensors
 from edgetrain.inputs.declarations import find_encoding_settings
 from edgetrain.models.personal.candidates import Candidates
-from edgetrain.models.personal.choosing import MIN_GAIN, Judge
+from edgetrain.models.personal.choosing import MAX_LOSS_ALONE, MIN_GAIN, Judge
 from edgetrain.models.personal.examples import Examples
 from edgetrain.models.personal.folds import split_examples
 from edgetrain.models.personal.losses import find_min_spread, measure_candidates, measure_models, weigh_classes
@@ -106,14 +106,14 @@ class Contest:
         weights = self._judge.weigh_candidates(losses)
         shares = weights @ self._shares
         best = losses[weights.argmax()]
-        may_win = self._trainer.may_be_better_alone(shares, best.sum() / losses[0].sum(), self._examples)
+        is_unlike = self._trainer.is_unlike_others(best.sum() / losses[0].sum())
+        may_win = self._trainer.may_be_better_alone(shares, self._examples, is_unlike=is_unlike)
         alone = self._losses_alone if may_win else None
         if alone is None:
             return Decision("continued", shares)
-        if self._trainer.program.spec.learner is None:
-            wins = alone[rows].sum() < best.sum()
-        else:  # the mixture already has a model of the client's labels, and is usually the better one
-            wins = self._judge.measure_gain(alone[rows], best) > MIN_GAIN
+        # A few examples cannot settle a close result, so it goes to the model that is usually the better one.
+        needed = -MAX_LOSS_ALONE if is_unlike else MIN_GAIN
+        wins = self._judge.measure_gain(alone[rows], best) > needed
         return Decision("alone" if wins else "continued", shares)
 
     @cached_property

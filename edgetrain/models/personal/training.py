@@ -72,11 +72,15 @@ class LocalTrainer:
         assert isinstance(program, StandaloneProgram) and isinstance(program.learner, TreesLearner)  # noqa: S101, PT018
         return continue_forest(spec, program.learner, self.shared, labelled, make_client_rng(self.seed, 0, self.client))
 
-    def may_be_better_alone(self, shares: Float64, remaining_loss: float, examples: int) -> bool:
-        """Return whether to train alone, if the continued model has these shares, and this part of the shared one's loss."""
+    def is_unlike_others(self, remaining_loss: float) -> bool:
+        """Return whether a network is probably better trained anew, if continuing leaves this part of the shared one's loss."""
+        return self.program.spec.learner is None and remaining_loss <= MAX_REMAINING_LOSS
+
+    def may_be_better_alone(self, shares: Float64, examples: int, *, is_unlike: bool) -> bool:
+        """Return whether to train alone, if the continued model has these shares. For `is_unlike` see `is_unlike_others`."""
         spec = self.program.spec
         if spec.learner is None:
-            return self.first is not None and (spec.has_table_defaults or remaining_loss <= MAX_REMAINING_LOSS)
+            return self.first is not None and (spec.has_table_defaults or is_unlike)
         return shares[0] <= MAX_SHARED_SHARE and (spec.is_solved or examples >= MIN_EXAMPLES_FOR_TREES)
 
     def train_alone(self, examples: Examples) -> Tensors | None:

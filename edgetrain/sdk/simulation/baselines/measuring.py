@@ -118,7 +118,7 @@ def measure_baselines(run: FinishedRun, reporter: Reporter, *, is_asked: bool | 
 def _build_table(run: FinishedRun, reporter: Reporter, *, has_all_rows: bool) -> Baselines:
     """Return the table with its conclusion. A row that fails has the error as its reason, and Ctrl-C leaves out the remaining ones."""
     record = run.facts.record
-    personal = ["personal"] if record.input.personal else []  # before `alone`, which reuses its models
+    personal = ["personal"] if record.input.personal else []
     found = dict.fromkeys(("federated", *personal, "pooled", "alone", "new_client"), INTERRUPTED)
     if not has_all_rows:
         found |= dict.fromkeys(("pooled", "alone", "new_client"), NOT_ASKED)

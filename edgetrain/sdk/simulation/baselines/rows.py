@@ -225,7 +225,7 @@ class Rows:
         return MAX_ALONE_TABLES if self._spec.has_table_defaults else MAX_ALONE
 
     def measure_personal(self) -> PersonalBaseline:
-        """Run the local step at the clients that also train alone, or at test clients. `measure_alone` reuses its models."""
+        """Run the local step at the clients that also train alone, or at test clients."""
         step = self._own.step
         assert step is not None, "only a run with `personal` has this row"  # noqa: S101
         tests, groups = self._sample_alone(self._tests or self._index.client_tests)
@@ -234,8 +234,6 @@ class Rows:
             made = self._personal.get(test.client) or step.make(test.client, of_run)
             if self._spec.learner is not None:
                 self._personal[test.client] = made
-            if made.alone is not None and self._tests:
-                self._trained_alone[test.client] = made.alone
             of_run = self._adapt(of_run, (made.tested.x, dict(made.tested.y))) if made.tested.size else of_run
             parts = [np.arange(first, made.tested.size, groups) for first in range(min(groups, made.tested.size))]
             if parts:

@@ -5,8 +5,8 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.federated.weights import decode
-from edgetrain.models.personal import training
-from edgetrain.models.personal.contest import Entrants
+from edgetrain.models.personal import contest, training
+from edgetrain.models.personal.contest import Contest, Entrants, Trial
 from edgetrain.models.personal.examples import Examples
 from edgetrain.models.personal.step import make_personal_model
 from edgetrain.models.runtime.alone import train_alone
@@ -76,6 +76,24 @@ def test_training_examples_show_whether_a_client_differs(network):
     trainer = training.LocalTrainer(program, shared, None, program.spec.client, 0, "", None, float)
     alike, odd = (Entrants(trainer, Examples(*draw(500, sign))).difference for sign in (1, -1))
     assert alike < 2 < 4 < odd
+
+
+@pytest.mark.parametrize(
+    ("of_shared", "of_alone", "choice"),
+    [(9, 1.05, "alone"), (9, 1.5, "continued"), (1.8, 0.95, "continued"), (1.8, 0.5, "alone")],
+)
+def test_a_close_result_goes_to_training_alone_only_at_a_client_unlike_the_others(
+    network, monkeypatch, of_shared, of_alone, choice
+):
+    program, first, shared, draw = network
+    losses = np.array([of_shared, 1.0, 1.0, 1.0, 1.0])[:, None].repeat(16, 1)
+    monkeypatch.setattr(contest, "measure_candidates", lambda *_: losses)
+    monkeypatch.setattr(contest, "measure_models", lambda *_: [of_alone + np.tile([-0.5, 0.5], 8)])
+    monkeypatch.setattr(type(program.spec), "has_table_defaults", True)
+    trainer = training.LocalTrainer(program, shared, first, program.spec.client, 0, "", None, float)
+    own = Examples(*draw(16, 1))
+    trials = [Trial(Entrants(trainer, own, first), own)]
+    assert Contest(trainer, trials, own, lambda _: True).decide(slice(None)).choice == choice
 
 
 def test_a_deadline_in_the_training_keeps_the_shared_network(network):

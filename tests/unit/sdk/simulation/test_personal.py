@@ -61,7 +61,7 @@ def test_each_client_gets_a_better_model_once_and_the_shared_one_keeps_its_bytes
     assert (result.personal_choice, own.personal_choice) == (None, dict(steps)["west"].choice)
     assert np.array_equal(edgetrain.predict("out/clients/west", NEW).values, own.predict(NEW).values)
     assert sorted(client for client, _ in steps) == sorted(LEVELS)
-    assert {*trained} & {*LEVELS} == {client for client, made in steps if made.alone is None}
+    assert {*trained} >= {*LEVELS}
 
     row = result.baselines.personal
     assert (row.outcome, row.losing, row.gaining, sum(row.choices.values())) == ("better", 3, 0, 3)
@@ -72,6 +72,16 @@ def test_each_client_gets_a_better_model_once_and_the_shared_one_keeps_its_bytes
     for page in (Path("out/report.html").read_text(), result._repr_html_()):
         assert "Personal models are better than the shared one" in page
         assert "3 tested clients have a personal model" in page
+
+
+def test_the_row_of_clients_alone_does_not_use_the_models_of_the_local_step(simulate, monkeypatch):
+    make = local_step.make_personal_model
+
+    def train_otherwise(program, shared, *given, **options):
+        return replace(make(program, shared, *given, **options), alone=shared)
+
+    monkeypatch.setattr(local_step, "make_personal_model", train_otherwise)
+    assert simulate().baselines.alone == simulate(personal=None).baselines.alone
 
 
 def test_the_row_is_not_measured_with_the_models_that_its_examples_chose(simulate, monkeypatch):
