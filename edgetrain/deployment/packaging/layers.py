@@ -42,18 +42,22 @@ UNUSED_POWERTOOLS: Final = (
 #: Files that no import needs. Licences are kept, and so is WHEEL, which names the platform tags.
 DROPPED: Final = (
     ".lock",  # a leftover of uv
-    *("bin/*", "*/__pycache__/*", "*.pyc", "*.pyi", "*/tests/*", "*/test/*", "*.a", "*.h"),
+    *("bin/*", "*/__pycache__/*", "*.pyc", "*.pyi", "*/tests/*", "*/test/*", "*.a", "*.h", "*.pxd"),
     *("*.dist-info/RECORD", "*.dist-info/INSTALLER", "*.dist-info/REQUESTED", "*.dist-info/direct_url.json"),
     *("*.dist-info/sboms/*", "*.dist-info/entry_points.txt"),
     *("numpy/distutils/*", "numpy/f2py/*", "numpy/_pyinstaller/*"),
     *("numpy/random/lib/*", "numpy/random/_examples/*", "numpy/doc/*"),
-    "numpy/_core/_simd.*",  # only for NumPy's own tests
+    # Only NumPy's own tests load these. `_multiarray_tests` stays, because importing NumPy loads it.
+    *("numpy/conftest.py", "numpy/_core/_simd.*", "numpy/_core/_umath_tests.*", "numpy/_core/_rational_tests.*"),
+    *("numpy/_core/_operand_flag_tests.*", "numpy/_core/_struct_ufunc_tests.*"),
+    *("cffi/recompiler.py", "cffi/vengine_*.py"),  # they need a C compiler
     *("pydantic/v1/*", "pydantic/mypy.py"),  # its earlier API, and its plugin for mypy
     "aws_lambda_powertools/event_handler/*",  # functions use only its logs and metrics
     *(f"aws_lambda_powertools/utilities/{part}/*" for part in UNUSED_POWERTOOLS),
     *IMAGE_FORMATS,
     # Pillow's modules for fonts, colour profiles and windows, and the libraries that only they load.
     *("PIL/_imagingft.*", "PIL/_imagingcms.*", "PIL/_imagingtk.*"),
+    *("PIL/ImageCms.py", "PIL/ImageTk.py", "PIL/ImageQt.py", "PIL/ImageWin.py"),
     *("pillow.libs/libfreetype-*", "pillow.libs/libharfbuzz-*", "pillow.libs/libpng16-*"),
     *("pillow.libs/libbrotli*", "pillow.libs/liblcms2-*"),
 )
