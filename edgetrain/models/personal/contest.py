@@ -22,7 +22,7 @@ from edgetrain.models.personal.training import FURTHER_ROUNDS, LocalTrainer
 
 
 class Decision(NamedTuple):
-    """The winner. Unless that is the shared model, `shares` mix the best continued one."""
+    """The winner. The `shares` mix the best continued model, if that clearly beats the shared one."""
 
     choice: Choice
     shares: Float64 | None = None
@@ -102,7 +102,9 @@ class Contest:
             return Decision("shared")
         gain = self._judge.measure_gain(losses[losses.sum(1).argmin()], losses[0])
         if not self._is_clear(gain):
-            return Decision("shared")
+            alone = self._losses_alone if self._trainer.always_trains_alone else None
+            wins = alone is not None and self._is_clear(self._judge.measure_gain(alone[rows], losses[0]))
+            return Decision("alone" if wins else "shared")
         weights = self._judge.weigh_candidates(losses)
         shares = weights @ self._shares
         best = losses[weights.argmax()]

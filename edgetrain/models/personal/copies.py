@@ -6,11 +6,7 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec
-from edgetrain.inputs.declarations import find_encoding_settings
-from edgetrain.inputs.logs.spec import Windows
-from edgetrain.models.personal.examples import Examples
-from edgetrain.tasks.example_identity import (
+from edgetrain.common.equal_rows import (
     MIN_COMMON_COUNT,
     MIN_COMMON_SHARE,
     Keys,
@@ -18,6 +14,10 @@ from edgetrain.tasks.example_identity import (
     has_few_combinations,
     hash_rows,
 )
+from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec
+from edgetrain.inputs.declarations import find_encoding_settings
+from edgetrain.inputs.logs.spec import Windows
+from edgetrain.models.personal.examples import Examples
 
 #: Half a window identifies a stretch of a log if it has this many different readings.
 MIN_READINGS: Final = 8

@@ -28,7 +28,6 @@ FURTHER_ROUNDS: Final = (1, 3)
 ROUNDS_ALONE: Final = 10
 TABLE_ROUNDS_ALONE: Final = 30
 #: A network trains alone if continuing leaves at most this share of the shared model's loss: the client is unlike the others.
-#: One for tables takes so little time that any clear gain is enough.
 MAX_REMAINING_LOSS: Final = 0.5
 #: A learner trains alone if the unchanged shared model has at most this share in the continued one.
 MAX_SHARED_SHARE: Final = 0.5
@@ -72,6 +71,11 @@ class LocalTrainer:
         assert isinstance(program, StandaloneProgram) and isinstance(program.learner, TreesLearner)  # noqa: S101, PT018
         return continue_forest(spec, program.learner, self.shared, labelled, make_client_rng(self.seed, 0, self.client))
 
+    @property
+    def always_trains_alone(self) -> bool:
+        """Whether training alone takes too little time to leave it out, as for a table's network."""
+        return self.first is not None and self.program.spec.has_table_defaults
+
     def is_unlike_others(self, remaining_loss: float) -> bool:
         """Return whether a network is probably better trained anew, if continuing leaves this part of the shared one's loss."""
         return self.program.spec.learner is None and remaining_loss <= MAX_REMAINING_LOSS
@@ -80,7 +84,7 @@ class LocalTrainer:
         """Return whether to train alone, if the continued model has these shares. For `is_unlike` see `is_unlike_others`."""
         spec = self.program.spec
         if spec.learner is None:
-            return self.first is not None and (spec.has_table_defaults or is_unlike)
+            return self.always_trains_alone or (self.first is not None and is_unlike)
         return shares[0] <= MAX_SHARED_SHARE and (spec.is_solved or examples >= MIN_EXAMPLES_FOR_TREES)
 
     def train_alone(self, examples: Examples) -> Tensors | None:

@@ -151,10 +151,13 @@ def test_labels_of_padding_count_only_without_a_mask(tagger):
         assert made.choice == "continued"
 
 
-def test_a_network_for_tables_trains_alone_after_any_clear_gain(network, monkeypatch):
+def test_a_network_for_tables_trains_alone_whatever_continuing_gains(network, monkeypatch):
     program, first, shared, draw = network
     monkeypatch.setattr(training, "MAX_REMAINING_LOSS", 0)
     examples = draw(200, -1), draw(30, -1)
     assert make_personal_model(program, shared, *examples, first=first).alone is None
     monkeypatch.setattr(type(program.spec), "has_table_defaults", True)
     assert make_personal_model(program, shared, *examples, first=first).alone is not None
+    monkeypatch.setattr(training, "FURTHER_ROUNDS", (0,))
+    assert make_personal_model(program, shared, *examples, first=first).choice == "alone"
+    assert make_personal_model(program, shared, draw(200, -1), draw(30, 1), first=first).choice == "shared"
