@@ -177,6 +177,7 @@ def release_two_versions(tab: Page, operator: Deployment) -> None:
     look_at("loop-stale", tab)
     press_button(tab, "Cancel")
     expect(figure(tab, "devices")).to_contain_text("version 2offered to 100 %")
+    expect(tab.locator("#models-status")).to_be_empty()
 
 
 def confirm_rollout(tab: Page) -> None:
@@ -244,8 +245,13 @@ def test_three_devices_from_a_code_to_a_schedule(site: Site, see: Open, operator
         expect(tab.locator(".attention:visible")).to_contain_text(f"Device {name}It is absent")
         look_at(f"loop-absent-{page.split('/')[0]}", tab)
     tab.goto(f"{site.url}/#changes")
-    expect(tab.locator("#at-changes").get_by_role("link", name="Run 2, ")).to_be_visible()
+    expect(tab.locator("#at-changes").get_by_role("link", name=re.compile("^Run 2, "))).to_be_visible()
     look_at("loop-changes", tab)
+    tab.goto(f"{site.url}/#tasks/{TASK}/versions")
+    expect(figure(tab, "devices")).to_contain_text("version 2offered")
+    operator.models.rollback(TASK)
+    tab.evaluate("document.dispatchEvent(new Event('visibilitychange'))")  # as when the user returns to the tab
+    expect(figure(tab, "devices")).to_contain_text("version 1offered")
     recorded = {
         one["action"] for one in Shell(site.api.cloud.data_dir).json("users", "changes", "--last", "8")["changes"]
     }

@@ -168,7 +168,7 @@ test.each([null, "Warning: it is poor."])("caveats are one warning before a vers
 test("the proposed share amounts to one device or more", () => {
   const propose = (count: number, version = 4) => proposePercent(ROLLOUT, version, { count, isExact: true });
   expect([0, 1, 3, 9, 100].map((count) => propose(count))).toEqual([100, 100, 34, 12, 10]);
-  expect(propose(3, ROLLOUT.version)).toBe(100);
+  expect([propose(3, ROLLOUT.version), propose(3, ROLLOUT.version - 1)]).toEqual([100, 100]);
 });
 
 test("a share that reaches no device is named before and after", () => {

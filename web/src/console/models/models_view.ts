@@ -201,8 +201,9 @@ class ModelView {
       this.#versions = versions;
       this.#next = next;
     }
-    this.model = model;
-    if (JSON.stringify(model) !== JSON.stringify(before)) {
+    if (JSON.stringify(model) !== JSON.stringify(this.model)) {
+      this.model = model;
+      setText(this.#status, ""); // it describes an earlier state
       this.#show();
     }
     return isAdvancing(model.rollout);
