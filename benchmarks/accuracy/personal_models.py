@@ -8,6 +8,7 @@ import argparse
 import os
 import subprocess
 import sys
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from statistics import mean
@@ -58,11 +59,14 @@ def name_row(name: str, federation: Federation) -> str:
 
 def measure_clients(federation: Federation) -> tuple[list[str], float]:
     """Return a row's cells, and the personal models' error relative to the better of shared and alone."""
-    program, shared = federation.program, federation.train_shared()
+    program = federation.program
+    shared = federation.network or federation.train_shared()
     totals, keeping = np.zeros(3), 0
     for name, client in federation.clients.items():
         alone = federation.train(client.training, stops_early=True)
-        made = make_personal_model(program, shared, client.training, client.held_out, alone=alone, client=name)
+        made = make_personal_model(
+            program, shared, client.training, client.held_out, first=federation.first, alone=alone, client=name
+        )
         keeping += made.choice == "shared"
         if client.new.size:
             totals += [sum_errors(program, one, client.new) for one in (shared, alone, made.weights)]
@@ -139,12 +143,13 @@ def main() -> None:
         head = ["data", "processor seconds", "with `--personal`", "increase"]
         show(markdown(head, rows), "personal time", options.write)
         return
-    rows, ratios, devices = [], [], []
+    rows, devices = [], []
+    ratios = defaultdict[str, list[float]](list)
     for name in options.sets:
         federation = load_federation(SETS[name], options.folder, options.seed)
         cells, ratio = measure_clients(federation)
         rows.append([name_row(name, federation), *cells])
-        ratios.append(ratio)
+        ratios["networks" if SETS[name].is_network else "trees and solved layers"].append(ratio)
         say(" ".join(rows[-1]))
         if name in NEW_DEVICES:
             devices += [
@@ -152,7 +157,7 @@ def main() -> None:
             ]
     models = ["shared", "alone", "personal"]
     head = ["data", "clients", "keep the shared model", "new examples", *models, "relative to the better one"]
-    rows.append(["mean", *[""] * (len(head) - 2), f"{mean(ratios):.2f}"])
+    rows += [[f"mean of {kind}", *[""] * (len(head) - 2), f"{mean(found):.2f}"] for kind, found in ratios.items()]
     show(markdown(head, rows), "personal models", options.write)
     head = ["data", "its examples", "devices", "test examples", *models]
     show(markdown(head, devices), "new devices", options.write)

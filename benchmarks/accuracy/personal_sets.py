@@ -17,6 +17,7 @@ from edgetrain.federated.weights import decode
 from edgetrain.inputs.declarations import find_encoding_settings, find_kind
 from edgetrain.inputs.logs.spec import LOGS
 from edgetrain.models.personal.examples import Examples
+from edgetrain.models.personal.training import TABLE_ROUNDS_ALONE
 from edgetrain.models.runtime.alone import train_alone
 from edgetrain.models.runtime.own_data import as_array
 from edgetrain.models.runtime.training_program import TrainingProgram
@@ -32,12 +33,13 @@ UNTRAINED: Final = 0.3
 
 
 class Source(NamedTuple):
-    """A file or folder, and how it is imported. Tables get trees, and the others their default, a solved layer."""
+    """A file or folder, and how it is imported. Without a `model`, tables get a network, and the others a solved layer."""
 
     path: str
     options: Mapping[str, Any]
     model: str | None = None
     form: str = "csv"
+    is_network: bool = False
 
     def describe(self, folder: Path) -> edgetrain.DataOptions:
         """Return the data below this folder."""
@@ -50,7 +52,7 @@ def describe_table(path: str, client: str, label: str, *ignored: str) -> Source:
     return Source(path, options, "trees")
 
 
-SETS: Final = {
+LEARNERS: Final = {
     "wisdm": describe_table("activities/wisdm.csv", "user", "activity"),
     "houses": describe_table("houses/houses.csv", "zipcode", "price"),
     "voices": describe_table("voices/voices.csv", "patient", "total_UPDRS"),
@@ -59,6 +61,9 @@ SETS: Final = {
     "homes": Source("homes/homes.csv", {"client_column": "home", "label_column": "kwh", "ahead": "1h"}),
     "Chem97": describe_table("Chem97/Chem97.csv", "lea", "score", "school", "student"),
     "TV16": describe_table("TV16/TV16.csv", "state", "votetrump", "uid"),
+}
+SETS: Final = LEARNERS | {
+    f"{name} (network)": LEARNERS[name]._replace(model=None, is_network=True) for name in ("wisdm", "houses", "voices")
 }
 
 
@@ -72,22 +77,26 @@ class Client(NamedTuple):
 
 @dataclass(frozen=True)
 class Federation:
-    """A generated task, which takes the output of its frozen layers, with its first weights and its clients."""
+    """A generated task, which takes the output of its frozen layers, with its first weights and its clients.
+
+    A network depends on how the examples are divided, so `network` is that of a whole simulation.
+    """
 
     program: TrainingProgram
     first: Tensors
     clients: Mapping[str, Client]
+    network: Tensors | None = None
 
     def train(self, examples: Examples, *, stops_early: bool = False) -> Tensors:
         """Return the model of these examples. A learner's does not depend on how they are divided among clients."""
         spec = self.program.spec
-        rounds = 1 if spec.learner is None else spec.learner.rounds
+        rounds = TABLE_ROUNDS_ALONE if spec.learner is None else spec.learner.rounds
         return train_alone(
             self.program, self.first, *examples, spec.client, rounds, seed=0, client="", stops_early=stops_early
         )[0]
 
     def train_shared(self, without: tuple[str, ...] = ()) -> Tensors:
-        """Return the model of a run with all clients but some."""
+        """Return a learner's model of a run with all clients but some."""
         return self.train(join(*(one.training for name, one in self.clients.items() if name not in without)))
 
 
@@ -113,15 +122,15 @@ def mark_held_out(program: TrainingProgram, untrained: Examples) -> tuple[Array,
 
 
 def load_federation(source: Source, folder: Path, seed: int) -> Federation:
-    """Generate the task and import the data, by simulating a single round."""
+    """Generate the task and import the data, by simulating a single round, or a network's whole run."""
     with TemporaryDirectory() as scratch, chdir(scratch):
-        edgetrain.simulate(
+        result = edgetrain.simulate(
             "personal",
             data=source.describe(folder),
             model=source.model,
             test_share=UNTRAINED,
             seed=seed,
-            rounds=1,
+            rounds=None if source.is_network else 1,
             run_id="first",
             baselines=False,
             folder="run",
@@ -142,4 +151,5 @@ def load_federation(source: Source, folder: Path, seed: int) -> Federation:
                 )
                 clients[test.client] = Client(training, *map(untrained.select, mark_held_out(program, untrained)))
         first = decode(stores.models.get(locate_first_weights(run)))
-    return Federation(program, first, clients)
+        network = dict(result.weights) if source.is_network else None
+    return Federation(program, first, clients, network)
