@@ -96,10 +96,11 @@ def print_parameters(parameters: Sequence[Any], context: Any, layout: Layout | N
         _print_examples(layout.examples)
         summary = layout.summary.items()
         _print_panel(USUAL, ((describe_parameter(by_name[name], context).names, words) for name, words in summary))
+    options_title = "Options" if layout is None else OTHER
     panels: dict[str, list[tuple[str, str]]] = {}
     for parameter in sorted(parameters, key=lambda parameter: not _is_argument(parameter)):
         if not parameter.hidden:
-            usual = "Arguments" if _is_argument(parameter) else "Options" if layout is None else OTHER
+            usual = "Arguments" if _is_argument(parameter) else options_title
             panels.setdefault(parameter.rich_help_panel or usual, []).append(_make_row(parameter, context))
     for title, rows in panels.items():
         _print_panel(title, rows)

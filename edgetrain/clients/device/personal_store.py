@@ -34,7 +34,7 @@ Result = TypeVar("Result")
 
 
 class PersonalRecord(Contract):
-    """What the local step has chosen for a release. Files are named by their SHA-256."""
+    """The result of the local step for one release. Files are named by their SHA-256."""
 
     choice: Choice
     #: The choice and its reason, for the owner.
@@ -51,14 +51,16 @@ class PersonalStore:
     """The personal models in a task's folder `own`. One thread may save while others, also of other processes, answer."""
 
     def __init__(self, own: Path, disk: Disk, say: Callable[[str], None]) -> None:
-        self.folder, self._versions = own / FOLDER, own / "versions"
-        self._disk, self._say = disk, say
+        self.folder = own / FOLDER
+        self._versions = own / "versions"
+        self._disk = disk
+        self._say = say
         self._loaded: tuple[str, PersonalRecord, Predictor | None] | None = None
         self._has_failed = False
 
     @property
     def is_in_use(self) -> bool:
-        """Whether the process that runs the task, or last did, answers with personal models."""
+        """True if the task was last started with personal models."""
         return (self.folder / IN_USE_FILE).exists()
 
     def mark_use(self, *, is_in_use: bool) -> None:
@@ -93,7 +95,8 @@ class PersonalStore:
             self._loaded = None
             return None
         if self._loaded is None or self._loaded[:2] != (release, record):
-            self._loaded, self._has_failed = None, False
+            self._loaded = None
+            self._has_failed = False
             try:
                 self._loaded = release, record, self._load(release, record.weights, record.program)
             except FAILURES as error:

@@ -87,16 +87,24 @@ class Personaliser:
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
         """`training` is the task's training folder, which a device that has never trained lacks."""
-        self._models, self._store, self._training, self._api = models, store, training, api
-        self._options, self._machine, self._disk = options, machine, disk
-        self._say, self._clock, self._said = say, clock, ""
+        self._models = models
+        self._store = store
+        self._training = training
+        self._api = api
+        self._options = options
+        self._machine = machine
+        self._disk = disk
+        self._say = say
+        self._clock = clock
+        self._said = ""
         #: The release, the data's files and the record after the last complete look.
         self._looked_at: object = None
         self._notes: tuple[str, ...] = ()
 
     def run(self, sleep: Sleep) -> None:
         """Look when another version runs, and otherwise at intervals, until `sleep` raises."""
-        looked_for, due = None, -math.inf
+        looked_for = None
+        due = -math.inf
         while True:
             running = self._models.running
             if running is not looked_for or self._clock() >= due:
@@ -109,7 +117,7 @@ class Personaliser:
     def look(self, sleep: Sleep | None = None) -> None:
         """Make the running version's personal model if one is due.
 
-        Without `sleep`, work that would have to pause is given up. Failures are told to the owner, and change no answer.
+        Without `sleep`, it gives up instead of pausing. It reports a failure to the owner, and the answers stay the same.
         """
         self._store.sweep()
         if (running := self._models.running) is None:
@@ -121,7 +129,8 @@ class Personaliser:
                 self._say_once(f"version {running.version}: no personal model is made now: {describe_error(error)}")
 
     def _look(self, running: Running, sleep: Sleep | None) -> None:
-        release, versions = running.release, list_versions(self._options.data)
+        release = running.release
+        versions = list_versions(self._options.data)
         state = release, hash_versions(versions)
         if self._looked_at == (state, self._store.read_record(release)):
             return
@@ -181,7 +190,8 @@ class Personaliser:
         pacer: "_Pacer",
     ) -> None:
         """Take the local step, and store and tell its choice."""
-        release, about = running.release, f"version {running.version}, {counted(len(examples), 'labelled example')}"
+        release = running.release
+        about = f"version {running.version}, {counted(len(examples), 'labelled example')}"
         if data is None:
             summary = f"{about}: this device keeps the shared model, because {KEPT_REASONS['too_few_examples']}"
             self._store.save(release, "shared", summary, examples, None, None)
@@ -222,7 +232,8 @@ class Personaliser:
 
         This does not wait for examples, so that it reveals nothing about them, and so that the step needs no network later.
         """
-        files, folder = dict[str, FileEntry](), self._store.folder / release
+        files: dict[str, FileEntry] = {}
+        folder = self._store.folder / release
         for name, entry in personal_inputs.list_training_files(spec, manifest).items():
             if entry is None:
                 raise UsageError(f"the version has no {name}, so it cannot be trained further")
