@@ -30,7 +30,8 @@ def python_of(peer: str) -> Path:
     if peer not in PEERS:
         raise SystemExit(f"there is no peer {peer!r}: expected one of {', '.join(PEERS)}")
     folder = HOME / peer
-    python, done = folder / "bin" / "python", folder / ".installed"
+    python = folder / "bin" / "python"
+    done = folder / ".installed"
     wanted = "\n".join(PEERS[peer])
     if not done.exists() or done.read_text() != wanted:
         sys.stderr.write(f"benchmarks: installing {', '.join(PEERS[peer])} into {folder.relative_to(ROOT)}\n")

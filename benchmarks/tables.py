@@ -33,7 +33,10 @@ class Table:
     """
 
     def __init__(self, name: str, *head: str, order: Sequence[str] = ()) -> None:
-        self._name, self._head, self._order, self._rows = name, head, order, list[Sequence[str]]()
+        self._name = name
+        self._head = head
+        self._order = order
+        self._rows = list[Sequence[str]]()
 
     def __str__(self) -> str:
         return markdown(self._head, self._rows)

@@ -33,7 +33,8 @@ class Tree:
         for process in psutil.process_iter(["ppid"]):  # by id, so parents usually come first
             if process.info["ppid"] in self._known:
                 self._known[process.pid] = process
-        memory, alive = 0, False
+        memory = 0
+        alive = False
         for process in self._known.values():
             with suppress(psutil.NoSuchProcess, psutil.AccessDenied):
                 if process.status() == psutil.STATUS_ZOMBIE:

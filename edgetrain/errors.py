@@ -492,7 +492,8 @@ class WorkUnknown(ApiRefused):
 
     def __init__(self, message: str, run_id: str = "", ticket: str = "") -> None:
         super().__init__(message)
-        self.run_id, self.ticket = run_id, ticket
+        self.run_id = run_id
+        self.ticket = ticket
 
 
 class ApiUnavailable(TransientError):

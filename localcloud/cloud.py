@@ -230,7 +230,8 @@ class EmbeddedCloud:
             StoreUnreadable: it is damaged.
         """
         self._keeper.restore()
-        objects, items = self._s3.restore(), self._tables.restore()
+        objects = self._s3.restore()
+        items = self._tables.restore()
         return Restored(objects=objects, items=items, users=count_people(), jobs=self._jobs.restore())
 
     def restore_stacks(self, data: Restored) -> Restored:

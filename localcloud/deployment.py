@@ -108,7 +108,8 @@ def _selected(assembly: Path, only: Collection[str] | None) -> Mapping[str, Any]
         raise DeploymentFailed(f"{assembly} has no stacks", _stages(assembly, artifacts))
     if only is None:
         return manifest
-    wanted, reached = [], {}
+    wanted = []
+    reached = {}
     for pattern in only:
         matching = [name for name, artifact in stacks.items() if _is_named(name, artifact, pattern)]
         if not matching:
@@ -137,7 +138,8 @@ class _Clients:
     """boto3 clients of one endpoint."""
 
     def __init__(self, endpoint: str, place: Place) -> None:
-        self.endpoint, self.place = endpoint, place
+        self.endpoint = endpoint
+        self.place = place
         self.staging_bucket = _placed(STAGING, place)
         from boto3.session import Session
         from botocore.config import Config

@@ -88,8 +88,10 @@ class QuickBackend(DynamoDbRoutes, DynamoDBBackend):  # type: ignore[misc] # mot
         """Call moto's Query. Queries of an index scan the whole table."""
         if hash_key_dict is None or others.get("index_name"):
             return super().query(table_name, hash_key_dict, *more, **others)
-        table, hash_key = self.get_table(table_name), DynamoType(hash_key_dict)
-        partition, narrowed = copy.copy(table), copy.copy(self)
+        table = self.get_table(table_name)
+        hash_key = DynamoType(hash_key_dict)
+        partition = copy.copy(table)
+        narrowed = copy.copy(self)
         partition.items = {hash_key: table.items[hash_key]} if hash_key in table.items else {}
         narrowed.tables = {table_name: partition}
         return DynamoDBBackend.query(narrowed, table_name, hash_key_dict, *more, **others)
@@ -156,7 +158,8 @@ class QuickBackend(DynamoDbRoutes, DynamoDBBackend):  # type: ignore[misc] # mot
         return failures
 
     def _write(self, action: Action) -> None:
-        name, request = action.table.name, action.request
+        name = action.table.name
+        request = action.request
         if action.kind == "Put":
             self.put_item(name, request["Item"])
         elif action.kind == "Delete":

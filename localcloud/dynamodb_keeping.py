@@ -58,7 +58,8 @@ class TableKeeper:
     def _keep_setting(self, operation: str, request: Request, body: bytes) -> None:
         slot = "" if operation == "CreateTable" else operation
         if not SETTINGS[operation]:
-            slot, self._next = f"{self._next:08d}", self._next + 1
+            slot = f"{self._next:08d}"
+            self._next = self._next + 1
         self._requests.keep(_table_named(json.loads(body)), slot, request, body)
 
     def _keep_item(self, name: str, attributes: Mapping[str, Any]) -> None:

@@ -16,7 +16,10 @@ class Refused(Exception):
 
     def __init__(self, code: str, message: str, status: int = 400, **more: Any) -> None:
         super().__init__(message)
-        self.code, self.message, self.status, self.more = code, message, status, more
+        self.code = code
+        self.message = message
+        self.status = status
+        self.more = more
 
     def reply(self, media_type: str = JSON_1_1) -> Reply:
         """Build the response. Some clients read the code from the body, others from the header."""

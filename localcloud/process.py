@@ -367,7 +367,8 @@ def main(arguments: list[str]) -> int:
     gc.set_threshold(*COLLECTIONS)
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(name)s: %(message)s")
     logging.getLogger("botocore").setLevel(logging.WARNING)
-    data_dir, port = Path(arguments[0]), int(arguments[1])
+    data_dir = Path(arguments[0])
+    port = int(arguments[1])
     settings = Settings.from_json(arguments[2])
     report = int(os.environ.pop(REPORT_FD))
 

@@ -80,7 +80,8 @@ class CloudIntegrations:
             with acting_as(self._role(role)):
                 result = client.invoke(FunctionName=function, Payload=payload)
         except ClientError as error:
-            said, status = error.response["Error"], error.response["ResponseMetadata"]["HTTPStatusCode"]
+            said = error.response["Error"]
+            status = error.response["ResponseMetadata"]["HTTPStatusCode"]
             raise ServiceError(said["Code"], said["Message"], status_code=status) from error
         return FunctionResult(
             result["Payload"].read(), result.get("FunctionError"), result["StatusCode"], result["ExecutedVersion"]

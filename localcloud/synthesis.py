@@ -51,7 +51,8 @@ def read_project(folder: Path, app: str | None = None, context: Mapping[str, str
         raise SynthesisFailed(
             f"{folder / SETTINGS} {missing}", "run this in the folder of a CDK project, or choose an app with --app"
         )
-    looked_up, of_user = _read(folder / LOOKED_UP), _read(_home() / OF_USER)
+    looked_up = _read(folder / LOOKED_UP)
+    of_user = _read(_home() / OF_USER)
     return Project(
         folder=folder,
         app=command,
@@ -119,7 +120,8 @@ def _run(command: str, project: Project, out: Path) -> None:
 
 def _search_path() -> str:
     """Return the PATH, beginning with this Python's environment if the CDK is installed there and no other environment is active."""
-    path, own = os.environ.get("PATH", os.defpath), str(Path(sys.prefix, "bin"))
+    path = os.environ.get("PATH", os.defpath)
+    own = str(Path(sys.prefix, "bin"))
     comes_first = "VIRTUAL_ENV" not in os.environ and find_spec("aws_cdk") is not None
     return os.pathsep.join((own, path) if comes_first else (path, own))
 

@@ -16,7 +16,8 @@ def stripped(text: str) -> str:
     for cell in notebook.cells:
         cell.metadata = {name: value for name, value in cell.metadata.items() if name == "tags"}
         if cell.cell_type == "code":
-            cell.outputs, cell.execution_count = [], None
+            cell.outputs = []
+            cell.execution_count = None
         cell.pop("attachments", None)
     return nbformat.writes(notebook) + "\n"
 

@@ -112,7 +112,8 @@ class ApplicationSettings:
         Raises:
             UsageError: a value is invalid; the message names it and what is expected.
         """
-        target, serving = read_target(app), read_serving_settings(app)
+        target = read_target(app)
+        serving = read_serving_settings(app)
         return cls(
             target=target,
             prefix=read_stack_prefix(app),
@@ -147,7 +148,8 @@ def add_stacks(
 
     Without `setup_files`, the deployment stays empty until `edgetrain setup`.
     """
-    prefix, target = settings.prefix, settings.target
+    prefix = settings.prefix
+    target = settings.target
     storage_stack = StorageStack(
         app, f"{prefix}EdgetrainStorage", own_key=settings.own_key, recovery_days=settings.recovery_days
     )
@@ -245,7 +247,8 @@ def synthesise() -> None:
         nag.check(app)
     else:
         artifacts = build_serving(settings.serving.tasks)
-        archives, setup_files = build_layers(settings.target, PROJECT), _build_setup_files(app, settings.setup)
+        archives = build_layers(settings.target, PROJECT)
+        setup_files = _build_setup_files(app, settings.setup)
         add_stacks(app, settings, archives=archives, artifacts=artifacts, setup_files=setup_files)
     check_assembly(Path(app.synth().directory))
     if policy is None:

@@ -159,7 +159,8 @@ class EdgeStack(Stack):
             audience=[client.client_id],
             devices=authoriser.function,
         )
-        self.api, self.functions = api, {**functions, AUTHORISER: authoriser, **promotion.functions}
+        self.api = api
+        self.functions = {**functions, AUTHORISER: authoriser, **promotion.functions}
         self.functions["WatchFleet"] = create_fleet_watch(
             self, storage=storage, target=target, layers=layers, lambdas=lambdas
         )

@@ -43,7 +43,9 @@ class FederatedStack(Stack):
             memory=memory,
             lambdas=lambdas,
         )
-        self.functions, self.state_machine = rounds.functions, rounds.state_machine
-        self.mask_keeper, self.memory = mask_keeper, memory
+        self.functions = rounds.functions
+        self.state_machine = rounds.state_machine
+        self.mask_keeper = mask_keeper
+        self.memory = memory
         for name, value in rounds.outputs().items():
             CfnOutput(self, name, value=value)

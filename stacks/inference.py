@@ -76,7 +76,8 @@ class InferenceStack(Stack):
         self._add_output(f"{SHARED_ENDPOINT}Endpoint", shared.name)
         endpoints = {}
         for task in serving.tasks:
-            name, first_model = endpoint_id(task), artifacts.first_models.get(task)
+            name = endpoint_id(task)
+            first_model = artifacts.first_models.get(task)
             endpoint = ServedEndpoint(
                 self,
                 name,
@@ -96,7 +97,8 @@ class InferenceStack(Stack):
             self._add_output(f"{name}Endpoint", endpoint.name)
             if name.lower() != task:
                 self._add_output(f"{name}Task", task)
-        self.endpoints, self.shared = endpoints, Endpoint(shared.name, shared.arn, None)
+        self.endpoints = endpoints
+        self.shared = Endpoint(shared.name, shared.arn, None)
         every = (*endpoints.values(), self.shared)
         keep_earlier_outputs(self, (value for one in every for value in (one.name, one.arn)))
 

@@ -51,7 +51,8 @@ def apply_kept_settings(node: Node, *, target: str, prefix: str) -> None:
 
 def _choose_destination(known: Sequence[Destination]) -> Destination | None:
     """Return the deployment in the account and region of the CDK's command line. Without credentials, only one may fit."""
-    account, region = os.environ.get(ACCOUNT_VARIABLE), os.environ.get(REGION_VARIABLE)
+    account = os.environ.get(ACCOUNT_VARIABLE)
+    region = os.environ.get(REGION_VARIABLE)
     fitting = [one for one in known if one.region == region]
     if account:
         return next((one for one in fitting if one.account == account), None)

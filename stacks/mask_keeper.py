@@ -97,7 +97,8 @@ class MaskKeeperStack(Stack):
             timeout=Duration.seconds(limits.LAMBDA_TIMEOUT_SECONDS),
             lambdas=LAMBDAS,
         )
-        key, rounds = self._create_key(keeper.role), self._create_rounds_table()
+        key = self._create_key(keeper.role)
+        rounds = self._create_rounds_table()
         policy = iam.Policy(
             self,
             "MayKeep",

@@ -24,7 +24,8 @@ def look_up(reader: Stack, source: Stack, values: Iterable[str]) -> dict[str, st
     Call it only once for each pair of stacks. The source may replace these resources, or be deleted.
     """
     reader.add_stack_dependency(source, "its parameters are read by name")
-    wanted, found = list(dict.fromkeys(values)), dict[str, str]()
+    wanted = list(dict.fromkeys(values))
+    found = dict[str, str]()
     for start in range(0, len(wanted), VALUES_PER_PARAMETER):
         group = wanted[start : start + VALUES_PER_PARAMETER]
         # Another list of resources gets another name, so that no template selects from a list that it does not know.

@@ -39,7 +39,8 @@ class SetupSettings:
         """
         expected = "an e-mail address like ada@example.org, to which Cognito mails the password"
         operator = read_matching_setting(node, "operator", MAILBOX, expected)
-        has_setup, has_coco = _read_switch(node, "setup", SETUP_VARIABLE), _read_switch(node, "coco", COCO_VARIABLE)
+        has_setup = _read_switch(node, "setup", SETUP_VARIABLE)
+        has_coco = _read_switch(node, "coco", COCO_VARIABLE)
         if node.try_get_context("coco") == "yes" and (not has_endpoints or node.try_get_context("setup") == "no"):
             raise UsageError("coco=yes has no effect with endpoints=no or setup=no: unset it with -c coco=")
         parts: list[Part] = []

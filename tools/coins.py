@@ -40,12 +40,15 @@ def sections(split: str, count: int) -> Iterator[tuple[Image.Image, npt.NDArray[
     """Yield random sections of a split's band, with the boxes [n, 4] of their coins: corners, as fractions."""
     from skimage import data
 
-    photograph, coins = Image.fromarray(data.coins()).convert("RGB"), _coins()
-    (low, high), rng = BANDS[split], np.random.default_rng(list(split.encode()))
+    photograph = Image.fromarray(data.coins()).convert("RGB")
+    coins = _coins()
+    low, high = BANDS[split]
+    rng = np.random.default_rng(list(split.encode()))
     for _ in range(count):
         height = int(rng.integers(100, high - low + 1))
         width = height * 4 // 3
-        left, top = int(rng.integers(photograph.width - width + 1)), int(rng.integers(low, high - height + 1))
+        left = int(rng.integers(photograph.width - width + 1))
+        top = int(rng.integers(low, high - height + 1))
         boxes = (coins - [left, top, left, top]) / [width, height, width, height]
         inside = boxes.clip(0, 1)
         areas = [np.prod(corners[:, 2:] - corners[:, :2], 1) for corners in (inside, boxes)]
@@ -65,7 +68,8 @@ def _coins() -> npt.NDArray[np.int64]:
 
 def main() -> None:
     """Draw what the detector in a folder finds in three test images."""
-    detector, sheet = Detector(Path(sys.argv[1])), Image.new("RGB", (3 * 324 - 4, 240), "white")
+    detector = Detector(Path(sys.argv[1]))
+    sheet = Image.new("RGB", (3 * 324 - 4, 240), "white")
     for number, (image, _) in enumerate(sections("test", 3)):
         pen = ImageDraw.Draw(image)
         for found in detector.detect(np.asarray(image)):

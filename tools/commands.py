@@ -49,7 +49,8 @@ def commands(command: Any, path: tuple[str, ...] = ("edgetrain",)) -> Iterator[t
 
 def _panels(root: Any) -> dict[str, dict[tuple[str, ...], Any]]:
     """Return the commands and groups of each panel by their words. Each stands in the first panel that has it."""
-    left, panels = dict(commands(root, ())), {}
+    left = dict(commands(root, ()))
+    panels = {}
     for panel, names in CONTENTS.items():
         starts = [tuple(name.split()) for name in names]
         panels[panel] = {

@@ -17,7 +17,9 @@ ROUNDS: Final = 10
 MODEL_BYTES: Final = 4_000_000
 CLIENT_SECONDS: Final = 10.0
 #: Seconds from the last update to the next model, to its metrics, and to the next cohort.
-CLOSING, EVALUATING, SELECTING = 2.0, 1.0, 0.5
+CLOSING = 2.0
+EVALUATING = 1.0
+SELECTING = 0.5
 #: Column -> how the names of its lines in a report begin. The last one takes the rest.
 COLUMNS: Final = {
     "clients' training": "Lambda, time of TrainClient",

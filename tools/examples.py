@@ -30,7 +30,8 @@ def section_of(text: str, title: str | None) -> str:
     matching = [found for found in headings if found["title"] == title]
     if len(matching) != 1:
         raise ValueError(f"expected one heading {title!r} among {[found['title'] for found in headings]}")
-    start, level = matching[0].start(), len(matching[0]["level"])
+    start = matching[0].start()
+    level = len(matching[0]["level"])
     ends = (found.start() for found in headings if found.start() > start and len(found["level"]) <= level)
     return text[start : next(ends, None)]
 

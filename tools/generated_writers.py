@@ -12,7 +12,11 @@ from edgetrain.tasks.builtin.femnist import SIDE, Femnist
 
 IMAGE: Final = Path(__file__).parents[1] / "docs" / "images" / "generated-writers.png"
 WRITERS: Final = (3, 5, 11)
-COLUMNS, ROWS, ENLARGED, MARGIN, LINE = 20, 4, 2, 16, 26
+COLUMNS = 20
+ROWS = 4
+ENLARGED = 2
+MARGIN = 16
+LINE = 26
 
 
 def sheet() -> Image.Image:
@@ -21,7 +25,8 @@ def sheet() -> Image.Image:
     block = ROWS * SIDE * ENLARGED + LINE + MARGIN
     size = (COLUMNS * SIDE * ENLARGED + 2 * MARGIN, len(WRITERS) * block + MARGIN)
     image = Image.new("L", size, 255)
-    drawing, font = ImageDraw.Draw(image), ImageFont.load_default(15)
+    drawing = ImageDraw.Draw(image)
+    font = ImageFont.load_default(15)
     for place, number in enumerate(WRITERS):
         x, y = source.writer(number)
         top = MARGIN + place * block

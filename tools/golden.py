@@ -26,7 +26,9 @@ from tools import golden_formats, golden_outliers, golden_predictions, golden_re
 
 FOLDER = Path(__file__).parents[1] / "web" / "tests" / "golden"
 #: Tolerances for models on different CPUs, and for everything else, which differs by the last bits of an exponential.
-OF_THE_MODEL, OF_STEPS, OF_NUMPY = 2e-3, 1e-5, 1e-9
+OF_THE_MODEL = 2e-3
+OF_STEPS = 1e-5
+OF_NUMPY = 1e-9
 SEED = 20
 IMAGES_MIN_SCORE = 0.3
 #: A very small detector: 2 x 2 cells with 3 anchors and 1 with 3, two classes and the background.
@@ -144,8 +146,10 @@ def _raw() -> tuple[Any, Any]:
     draws = np.random.default_rng(SEED)
     encodings = draws.normal(0, 3, (15, 4)).astype(np.float32)
     logits = draws.normal(0, 2, (15, 3)).astype(np.float32)
-    encodings[3, 2:], logits[3] = 1e6, (0, 3, -3)
-    encodings[4, :2], logits[4] = 1e6, (0, 3, 3)
+    encodings[3, 2:] = 1e6
+    logits[3] = (0, 3, -3)
+    encodings[4, :2] = 1e6
+    logits[4] = (0, 3, 3)
     logits[5] = (9, 1, 1)  # a strong background hides nothing, and of equal classes the first counts
     return encodings, logits
 
@@ -175,8 +179,11 @@ def _boxes() -> list[dict[str, Any]]:
 
 
 def _suppression() -> list[dict[str, Any]]:
-    left, near, far = [0.0, 0.0, 0.5, 0.5], [0.05, 0.0, 0.55, 0.5], [0.6, 0.6, 0.9, 0.9]
-    half, empty = [0.0, 0.0, 0.5, 0.25], [0.2, 0.2, 0.2, 0.2]
+    left = [0.0, 0.0, 0.5, 0.5]
+    near = [0.05, 0.0, 0.55, 0.5]
+    far = [0.6, 0.6, 0.9, 0.9]
+    half = [0.0, 0.0, 0.5, 0.25]
+    empty = [0.2, 0.2, 0.2, 0.2]
     usual = {"iou": 0.5, "across_classes": False, "limit": 100}
     rows: list[tuple[str, list[list[float]], list[float], list[int], dict[str, Any]]] = [
         ("nothing", [], [], [], {}),

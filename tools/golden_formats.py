@@ -69,7 +69,8 @@ def masks_cases() -> list[dict[str, Any]]:
 
 def context_cases() -> list[dict[str, Any]]:
     """Return the contexts of seeds in both versions, for both sizes of numbers, with and without noise."""
-    keeper, cases = base64.b64encode(bytes(65)).decode(), []
+    keeper = base64.b64encode(bytes(65)).decode()
+    cases = []
     for version in (1, 2):
         masks = Masks(keeper=keeper, nonce="ab" * 16, fewest=5, weighting="uniform", version=version)
         for size, noise in ((6, None), (8, None), (8, 2**52)):

@@ -34,11 +34,14 @@ INPUTS: Final[list[tuple[tuple[int, ...], dict[str, Any]]]] = [
 
 def list_outlier_cases() -> list[Case]:
     """Return examples of each kind with their notes, and the first one's summaries. The table also comes without a reference."""
-    cases, rng = [], np.random.default_rng(0)
+    cases = []
+    rng = np.random.default_rng(0)
     for shape, preprocessing in INPUTS:
-        spec, test = spec_of(shape, "ab", **preprocessing), rng.integers(10, 20, (50, *shape))
+        spec = spec_of(shape, "ab", **preprocessing)
+        test = rng.integers(10, 20, (50, *shape))
         x = np.stack([9 * test[0] - 120, test[1], np.ones(shape, int), np.zeros(shape, int), test[2] + 14])
-        interface, columns = describe_interface(spec), COLUMNS if TABLE_COLUMNS in preprocessing else None
+        interface = describe_interface(spec)
+        columns = COLUMNS if TABLE_COLUMNS in preprocessing else None
         for reference in (build_reference(spec, test, None), None)[: 2 if columns else 1]:
             monitor = Monitor(interface, columns, reference)
             values = monitor.meter.measure(x)

@@ -32,10 +32,8 @@ NUMBER: Final = Number("A", mean=7.0, gaps=True)
 FLAG: Final = Number("A", mean=0.25)
 WORD: Final = Category("A", ["Straße", "B 1", "1.5", "7", "1e+20", "1e-05", "\u0131", "Σοφός", "none"], gaps=True)
 TEXT: Final = Text("A", 37, gaps=True)
-DAY_FIRST, MONTH_FIRST = (
-    Date("A", PARTS, mean=24.5, day_first=True, gaps=True),
-    Date("A", PARTS, mean=24.5, day_first=False),
-)
+DAY_FIRST = Date("A", PARTS, mean=24.5, day_first=True, gaps=True)
+MONTH_FIRST = Date("A", PARTS, mean=24.5, day_first=False)
 #: A column, and what is typed into its field, separated by `|`.
 TYPED: Final[Sequence[tuple[Column, str]]] = (
     (NUMBER, "81.5| 81,5 |1.234|1,234|1,234.5|1.234,5|1 234,5|1'234|-1e3|+.5|5.|1_000|(4.5)|4.5-|\u22123|\uff11\uff12|TRUE|1e39"),
@@ -164,7 +162,8 @@ def arrays_cases() -> list[Case]:
     for array in (*saved, numbers[0], numbers.reshape(2, 6), numbers.reshape(2, 3, 2), numbers * np.nan):
         np.save(written := io.BytesIO(), array)
         files.append(("x.npy", written.getvalue()))
-    spec, cases = spec_of((2, 3), "ab", x_range=[0, 10]), []
+    spec = spec_of((2, 3), "ab", x_range=[0, 10])
+    cases = []
     for name, body in files:
         try:
             expected = checked_inputs(name, _read(spec, name, body), (2, 3), (0, 10)).ravel().tolist()
@@ -187,7 +186,8 @@ def answers_cases() -> list[Case]:
     )
     cases = []
     for kind, labels, steps, logits in kinds:
-        raw, interface = np.reshape(logits, (1, *steps, -1)), describe_interface(spec_of((1,), labels, kind, steps))
+        raw = np.reshape(logits, (1, *steps, -1))
+        interface = describe_interface(spec_of((1,), labels, kind, steps))
         (answer,) = Answers(
             interface, raw if kind == "regression" else logits_to_probabilities(kind, raw)
         ).to_documents()

@@ -32,7 +32,8 @@ def list_sound_cases() -> list[dict[str, Any]]:
     """Return the windows of a chirp that swells and fades, which the web app's test computes, too."""
     cases = []
     for rate, count in SOUNDS:
-        at, stream = np.arange(count), SoundStream(SOUND, "sound")
+        at = np.arange(count)
+        stream = SoundStream(SOUND, "sound")
         samples = np.cos(1.5 * at * at / count) * np.cos(2 * at / count - 1.2)
         batches = stream.cut_blocks([Block(rate, samples.astype(np.float32))]), stream.finish()
         cases.append({"settings": SOUND.to_json(), "rate": rate, "count": count, "expected": _summarise(batches)})
@@ -86,7 +87,8 @@ def _write_sensors() -> Iterator[tuple[str, str]]:
 
 
 def _write_logs() -> Iterator[tuple[str, str]]:
-    draws, even = np.random.default_rng(79), np.arange(45) / 10
+    draws = np.random.default_rng(79)
+    even = np.arange(45) / 10
 
     def write(times: Any, clock: str = "time", spell: Callable[[float], str] = "{:.4f}".format) -> str:
         rows = (f"{spell(time)},{np.sin(7 * time):.3f},{2 * np.cos(3 * time):.3f}" for time in times)

@@ -172,7 +172,8 @@ def moments_cases(folder: Path) -> list[dict[str, Any]]:
     """Return the norm of each tensor in the update of `CLIENT` if it shares Adam's second moments, whose roots are all `root`."""
     program, base, x, labels = _loaded(folder / PROGRAM)
     settings = ClientSettings(epochs=2, optimizer="adam", learning_rate=0.01, shared_moments=True)
-    (seed, number, client), root = CLIENT, 0.0625
+    seed, number, client = CLIENT
+    root = 0.0625
     tensors = program.spec.exchanged(settings).weights
     model = {tensor.name: np.full(tensor.shape, root, np.float32) for tensor in tensors} | base
     assignment = Assignment(golden_terms(number, settings, seed), client, "ab" * 32)

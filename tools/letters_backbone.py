@@ -19,7 +19,8 @@ from edgetrain.tasks.backbones import letters
 from edgetrain.tasks.builtin.femnist import Femnist
 
 #: Writers for training and for testing.
-WRITERS, TEST_WRITERS = 300, 20
+WRITERS = 300
+TEST_WRITERS = 20
 SEED: Final = 1
 EPOCHS: Final = 8
 LEARNING_RATE: Final = 2e-3

@@ -15,7 +15,8 @@ def standing(page: Path, name: str = "table") -> str:
 
 def put(page: Path, table: str, name: str = "table") -> None:
     """Replace the table that is in the page."""
-    (before, _, after), (begin, end) = _parts(page, name), markers(name)
+    before, _, after = _parts(page, name)
+    begin, end = markers(name)
     page.write_text(f"{before}{begin}\n\n{table}\n\n{end}{after}", encoding="utf-8")
 
 

@@ -84,7 +84,8 @@ def _converted(openapi: Path) -> dict[str, Any]:
     environment = node_environment()
     node = command_of("node", environment) or ["node"]
     with tempfile.TemporaryDirectory() as scratch:
-        options, written = Path(scratch, "options.json"), Path(scratch, "collection.json")
+        options = Path(scratch, "options.json")
+        written = Path(scratch, "collection.json")
         options.write_text(json.dumps(OPTIONS))
         command = [*node, "--import", SEEDED, str(PROGRAM), "-s", str(openapi), "-o", str(written), "-c", str(options)]
         ended = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)

@@ -128,11 +128,13 @@ def _attribute(attribute: griffe.Attribute, meaning: str) -> tuple[str, ...]:
     """Return an attribute's row. Its meaning may also be its docstring, its `#:` comment, or the help of its `Option` or `Field`."""
     above = map(str.strip, reversed(attribute.module.lines[: (attribute.lineno or 1) - 1]))
     comment = " ".join(line[2:] for line in reversed(list(takewhile(lambda line: line.startswith("#:"), above))))
-    name, meaning = f"`{attribute.name}`", meaning or (attribute.docstring.value if attribute.docstring else comment)
+    name = f"`{attribute.name}`"
+    meaning = meaning or (attribute.docstring.value if attribute.docstring else comment)
     if "property" in attribute.labels or not _is_declared(attribute):
         return name, f"`{attribute.annotation}`" if attribute.annotation else "", "", meaning
     statement = ast.parse(attribute.source).body[0]
-    kind, default = getattr(statement, "annotation", None), getattr(statement, "value", None)
+    kind = getattr(statement, "annotation", None)
+    default = getattr(statement, "value", None)
     match kind:
         case ast.Subscript(ast.Name("Annotated"), ast.Tuple([kind, ast.Call(_, [_, ast.Constant(text), *rest])])):
             return name, _code(kind), _text(rest[0]) if rest else "", str(text)
@@ -140,7 +142,8 @@ def _attribute(attribute: griffe.Attribute, meaning: str) -> tuple[str, ...]:
             pass
     if isinstance(default, ast.Call) and ast.unparse(default.func).lower() == "field":
         given = {keyword.arg: keyword.value for keyword in default.keywords}
-        meaning, default = _text(given.get("description")) or meaning, given.get("default")
+        meaning = _text(given.get("description")) or meaning
+        default = given.get("default")
     return name, _code(kind), _code(default), meaning
 
 
@@ -153,7 +156,8 @@ def _text(node: ast.expr | None) -> str:
 
 
 def _signature(name: str, function: griffe.Function) -> str:
-    kinds, parts = griffe.ParameterKind, list[str]()
+    kinds = griffe.ParameterKind
+    parts = list[str]()
     for one in function.parameters:
         if one.name in {"self", "cls"} or one.name.startswith("_"):
             continue

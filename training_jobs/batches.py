@@ -79,9 +79,11 @@ def add_fixed_views(
     planned = [FixedView(GENTLE)] * (MAX_FIXED_VIEWS - 1) if wanted is None else wanted
     strengths = [(number, view.strength) for number, view in enumerate(planned) if view.strength][:room]
     x, y = (np.concatenate([part] * (1 + len(strengths))) if strengths else part for part in (images, objects))
-    rng, starts = np.random.default_rng(seed), [0] * len(planned)
+    rng = np.random.default_rng(seed)
+    starts = [0] * len(planned)
     for copy, (number, strength) in enumerate(strengths, 1):
-        views, start = Views(images, objects, strength), copy * len(images)
+        views = Views(images, objects, strength)
+        start = copy * len(images)
         starts[number] = start
         for row, image in enumerate(images):
             if wanted is not None:

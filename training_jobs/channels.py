@@ -61,7 +61,8 @@ def read_channel(folders: JobFolders, name: str, task: Task) -> Channel:
     if not files:
         raise TrainingJobInvalid(f"channel {name!r} has no .safetensors file in {folder}")
     parts = [_read_examples_file(path, task) for path in files]
-    x, y = np.concatenate([part.x for part in parts]), np.concatenate([part.y for part in parts])
+    x = np.concatenate([part.x for part in parts])
+    y = np.concatenate([part.y for part in parts])
     if not len(x):
         raise TrainingJobInvalid(f"channel {name!r} has no examples")
     weights = [part.sample_weight for part in parts if part.sample_weight is not None]
@@ -153,11 +154,13 @@ def _read_images(task: Task, folder: Path, annotated: list[Path]) -> Channel:
     except DataFileInvalid as error:
         raise TrainingJobInvalid(str(error)) from error
     y = np.concatenate([part.y for part in parts])
-    x, begin = np.empty((len(y), *task.x.shape), np.uint8), 0
+    x = np.empty((len(y), *task.x.shape), np.uint8)
+    begin = 0
     for part in parts:
         for first in range(0, len(part.y), DECODED_AT_ONCE):
             decoded = part.x[first : first + DECODED_AT_ONCE]
-            x[begin : begin + len(decoded)], begin = decoded, begin + len(decoded)
+            x[begin : begin + len(decoded)] = decoded
+            begin = begin + len(decoded)
     clients = [part.client for part in parts for _ in part.y]
     corrected = tuple(number for number, client in enumerate(clients) if client == keys.FEEDBACK_CAMERA)
     return Channel(x, y, collection.labels, corrected)
@@ -169,7 +172,9 @@ def _read_examples_file(path: Path, task: Task) -> Channel:
         tensors: dict[str, Array] = safetensors.numpy.load_file(path)
     except (OSError, safetensors.SafetensorError) as error:
         raise TrainingJobInvalid(f"{path.name} is not a safetensors file: {error}") from error
-    x, y, (wanted,) = tensors.get("x"), tensors.get("y"), task.y
+    x = tensors.get("x")
+    y = tensors.get("y")
+    (wanted,) = task.y
     is_x_valid = (
         x is not None
         and y is not None

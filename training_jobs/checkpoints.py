@@ -45,7 +45,8 @@ class Checkpoints:
     """The checkpoints in a folder: one file for each epoch, with the weights, the optimiser's state and the job's state."""
 
     def __init__(self, folder: Path, job: str) -> None:
-        self._folder, self._job = folder, job
+        self._folder = folder
+        self._job = job
 
     def read_newest(self) -> tuple[State, dict[str, npt.NDArray[Any]]] | None:
         """Return the state and tensors of this job's last complete checkpoint whose best epoch is also stored, or None."""

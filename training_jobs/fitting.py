@@ -35,7 +35,8 @@ from training_jobs.time_limit import TimeIsUp, TimeLimit
 #: The same in all trainings, so that none validates on what another has trained on. An import's seed would leave nothing to draw.
 VALIDATION_SEED: Final = 2**63
 #: The prefixes of the metrics' names, for each evaluated part of the data.
-VALIDATION, TEST = "validation", "test"
+VALIDATION = "validation"
+TEST = "test"
 #: Fraction of corrected examples in an epoch: people correct few images, and the model is wrong in these.
 CORRECTED_SHARE: Final = 0.25
 
@@ -121,7 +122,8 @@ def fit(
             began=began,
         )
         base = BaseVersion(program_weights(first.model))
-    train, held_out_weight = np.arange(len(data.y)), None
+    train = np.arange(len(data.y))
+    held_out_weight = None
     if validation is None:
         train, held_out = split_off_validation(data.x, data.y, hyperparameters)
         validation = data.x[held_out], data.y[held_out]
@@ -150,7 +152,8 @@ def fit(
         *([] if data.sample_weight is None else [data.sample_weight]),
     )
     saved = Checkpoints(checkpoints, job_hash)
-    state, checkpoint = State(job=job_hash), saved.read_newest()
+    state = State(job=job_hash)
+    checkpoint = saved.read_newest()
     limit = TimeLimit(hyperparameters.max_seconds, time.time() if began is None else began)
     if checkpoint is not None:
         state = checkpoint[0]
@@ -220,7 +223,9 @@ def _evaluate_trained_model(
     from edgetrain.tasks.pretrained.table import has_backbone_after_0_5
     from edgetrain.tasks.tuning import round_to_half
 
-    is_detector, min_score, doubt_score = learner.spec.kind == "detection", MIN_SCORE, None
+    is_detector = learner.spec.kind == "detection"
+    min_score = MIN_SCORE
+    doubt_score = None
     if is_detector or has_backbone_after_0_5(learner.model):  # devices and browsers download its file
         round_to_half(learner.tuned)
     tested = learner.evaluate(TEST, data.test_x, data.test_y)

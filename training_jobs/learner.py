@@ -71,7 +71,10 @@ class Learner:
         strategy = tf.distribute.MirroredStrategy(devices) if len(devices) > 1 else tf.distribute.get_strategy()
         replicas = strategy.num_replicas_in_sync
         self._batch_size = hyperparameters.batch_size * replicas
-        self._x, self._y, self._hyperparameters, self._rows = x, y, hyperparameters, rows
+        self._x = x
+        self._y = y
+        self._hyperparameters = hyperparameters
+        self._rows = rows
         steps = hyperparameters.epochs * -(-len(rows) // self._batch_size)
         warm_up = min(WARM_UP_STEPS, steps // 10)
         peak_rate = hyperparameters.learning_rate * replicas
@@ -123,12 +126,14 @@ class Learner:
         """
         from edgetrain.tasks.compiler.variables import program_variables, program_weights
 
-        variables, tuned = program_variables(self.model), {id(variable) for variable in self.tuned}
+        variables = program_variables(self.model)
+        tuned = {id(variable) for variable in self.tuned}
         new = self.spec.model_copy(update={"preprocessing": add_column_names(self.spec, base.index)})
         tensors = [TensorSpec(name=name, shape=array.shape) for name, array in base.weights.items()]
         places = {name: place for place, name in enumerate(variables)}
         tensors.sort(key=lambda tensor: places.get(tensor.name, -1))
-        old, fronts = base.spec or new.model_copy(update={"weights": tuple(tensors), "plan": ()}), None
+        old = base.spec or new.model_copy(update={"weights": tuple(tensors), "plan": ()})
+        fronts = None
         if base.program is not None and old.features and new.features:
             fronts = partial(compute_features, base.program, old), self.features.uncached
         try:
@@ -149,10 +154,8 @@ class Learner:
         from training_jobs.batches import gather_batches, prefetch_batches, shuffle_into_batches
 
         rng = np.random.default_rng([self._hyperparameters.seed, epoch])
-        order, weights = (
-            shuffle_into_batches(self._rows, self._batch_size, rng),
-            [] if self._weights is None else [self._weights],
-        )
+        order = shuffle_into_batches(self._rows, self._batch_size, rng)
+        weights = [] if self._weights is None else [self._weights]
         if self.spec.kind == "detection" and (self._hyperparameters.views or self.spec.features is None):
             return prefetch_batches(len(order), self._make_view_batcher(order, epoch))
         if self.spec.features is None:
@@ -187,7 +190,8 @@ class Learner:
         if self._fixed is None and self.spec.kind != "detection":
             self._fixed = self.features.of(self._x), self._y, np.zeros(1, np.int64)
         if self._fixed is None:
-            seed, mirror = self._hyperparameters.seed, self._hyperparameters.mirror
+            seed = self._hyperparameters.seed
+            mirror = self._hyperparameters.mirror
             wanted = getattr(self.task, "fixed_views", PLAIN_VIEWS if self.spec.has_rounded_features else None)
             x, y, starts = add_fixed_views(self._x, self._y, seed, mirror=mirror, wanted=wanted)
             self._fixed = self.features.of(x, mirrored=mirror), with_mirrored(y) if mirror else y, starts
@@ -201,7 +205,8 @@ class Learner:
     def evaluate(self, part: str, x: Array, y: Array, weights: Array | None = None) -> dict[str, float]:
         """Return the loss and the task's metrics on `x` and `y`, prefixed with `part`. `weights` are those of the labels in the loss."""
         size = self._hyperparameters.batch_size
-        answers, filled = self.predict(x), _pad_to_whole_batches(len(x), size)
+        answers = self.predict(x)
+        filled = _pad_to_whole_batches(len(x), size)
         step = size * max(1, LOSSES_AT_ONCE // size)
         parts = [filled[begin : begin + step] for begin in range(0, len(filled), step)]
         losses = np.concatenate([np.asarray(self._loss.each(y[rows], answers[rows], self._steps)) for rows in parts])
@@ -213,7 +218,8 @@ class Learner:
 
     def predict(self, x: Array) -> Array:
         """Return the model's outputs for `x` in inference mode."""
-        seen, size = self.features.of(x), self._hyperparameters.batch_size
+        seen = self.features.of(x)
+        size = self._hyperparameters.batch_size
         batches = (np.asarray(seen(rows), np.float32) for rows in _pad_to_whole_batches(len(x), size).reshape(-1, size))
         with _disable_fusion():
             return np.concatenate([np.asarray(self._infer(batch)) for batch in batches])[: len(x)]
@@ -288,7 +294,8 @@ def _open_features(front: Any, spec: TaskSpec) -> Features:
 
     if front is None:
         return Features(cast("Any", None), spec)
-    program, folder = export_front(front, spec), os.environ.get(FEATURES_VARIABLE)
+    program = export_front(front, spec)
+    folder = os.environ.get(FEATURES_VARIABLE)
     shared = SharedCache(Path(folder), program) if folder and spec.has_rounded_features else None
     return Features(load(program, usable_cores()), spec, limits.JOB_FEATURES_BYTES, shared)
 

@@ -58,7 +58,9 @@ class _ChannelWriter:
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
-        self._images, self._annotations, self._image_count = PackedList(), PackedList(), 0
+        self._images = PackedList()
+        self._annotations = PackedList()
+        self._image_count = 0
         folder.mkdir(parents=True)
 
     def add(self, part: ClientPart) -> None:

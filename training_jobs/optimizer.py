@@ -23,7 +23,8 @@ class Optimizer(keras.optimizers.Adam):  # type: ignore[misc]
 
     def __init__(self, learning_rate: Any, pretrained: Collection[Any], *, muon: bool = False, **settings: Any) -> None:
         super().__init__(learning_rate, name="tuning_adam", **settings)  # checkpoints have the name
-        self._pretrained, self._muon = {variable_key(self, variable) for variable in pretrained}, muon
+        self._pretrained = {variable_key(self, variable) for variable in pretrained}
+        self._muon = muon
         self._muon_indices: dict[Any, int] = {}
 
     def build(self, variables: Sequence[Any]) -> None:
@@ -42,7 +43,8 @@ class Optimizer(keras.optimizers.Adam):  # type: ignore[misc]
         if key not in self._muon_indices:
             super().update_step(gradient, variable, rate)
             return
-        gradient, momentum = tf.convert_to_tensor(gradient), self._muon_momenta[self._muon_indices[key]]
+        gradient = tf.convert_to_tensor(gradient)
+        momentum = self._muon_momenta[self._muon_indices[key]]
         new_momentum = self.beta_1 * tf.convert_to_tensor(momentum) + (1 - self.beta_1) * gradient
         self.assign(momentum, new_momentum)
         nesterov = tf.reshape(
@@ -58,7 +60,8 @@ def compute_muon_direction(momentum: Any) -> Any:
     rows, columns = momentum.shape
     if rows > columns:
         return tf.transpose(compute_muon_direction(tf.transpose(momentum)))
-    x, (a, b, c) = momentum / (tf.norm(momentum) + MIN_NORM), orthogonal.COEFFICIENTS
+    x = momentum / (tf.norm(momentum) + MIN_NORM)
+    a, b, c = orthogonal.COEFFICIENTS
     for _ in range(orthogonal.ITERATIONS):
         square = tf.matmul(x, x, transpose_b=True)
         x = a * x + (b * square + c * square @ square) @ x

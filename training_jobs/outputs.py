@@ -36,7 +36,8 @@ def save(
     with quiet():
         from edgetrain.tasks.compiler import variables
 
-        folder, spec = folders.model, fitted.spec
+        folder = folders.model
+        spec = fitted.spec
         folder.mkdir(parents=True, exist_ok=True)
         (folder / keys.WEIGHTS_FILE).write_bytes(weights.encode(variables.program_weights(fitted.model)))
         (folder / keys.SPEC_FILE).write_bytes(_encode_json(spec))
@@ -78,7 +79,8 @@ def write_model_formats(folder: Path, fitted: FitResult, log: Callable[[str], No
     from edgetrain.tasks.export.keras_files import explain_saving_errors, freeze_and_compare, write_keras_file
     from edgetrain.tasks.models import append_activation
 
-    model, spec = fitted.model, fitted.spec
+    model = fitted.model
+    spec = fitted.spec
     frozen = freeze_and_compare(model, spec)
     published = frozen.program
     bodies = {keys.MODEL_FILE: published, FROZEN_GRAPH: halve_frozen_graph(model, frozen.graph), **fitted.licences}

@@ -28,7 +28,10 @@ class TimeLimit:
     """Counts the seconds of a job on all its instances; `seconds` is None if there is no limit."""
 
     def __init__(self, seconds: int | None, began: float) -> None:
-        self._seconds, self._began, self._used_earlier, self._longest_epoch = seconds, began, 0.0, 0.0
+        self._seconds = seconds
+        self._began = began
+        self._used_earlier = 0.0
+        self._longest_epoch = 0.0
         self._previous_handler: Any = signal.SIG_DFL
 
     @property
@@ -47,7 +50,8 @@ class TimeLimit:
         Raises:
             TimeIsUp: the epoch cannot be completed.
         """
-        began, self._previous_handler = self.used, signal.signal(signal.SIGTERM, self._interrupt)
+        began = self.used
+        self._previous_handler = signal.signal(signal.SIGTERM, self._interrupt)
         left = threading.TIMEOUT_MAX if self._seconds is None else self._seconds - began
         timer = threading.Timer(left, _thread.interrupt_main, [signal.SIGTERM])  # which only calls a handler in Python
         try:

@@ -61,7 +61,9 @@ def _train(folders: JobFolders, task: Task, wanted: Hyperparameters) -> TrainedM
     """Read the job's channels, train the chosen model, save its files, and return its record."""
     name = chosen_model(task, wanted.model)
     task, channels = _read_data(folders, task.with_model(name))
-    train, test, own = channels[TRAIN], channels[TEST], channels.get(VALIDATION)
+    train = channels[TRAIN]
+    test = channels[TEST]
+    own = channels.get(VALIDATION)
     validated = "" if own is None else f"{len(own.y)} to validate, "
     _say(f"{len(train.y)} examples to train on, {validated}{len(test.y)} to test, model {task.name}/{name}")
     wanted = _with_defaults(wanted, task.training_defaults, len(train.y))

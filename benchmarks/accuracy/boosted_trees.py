@@ -57,7 +57,8 @@ class Split:
 
     def score_reference(self, seed: int) -> float:
         """Return the score of HistGradientBoosting with its defaults, and the same gaps, categories and class weights."""
-        features, pooled = self.learner.features, pool(self.clients)
+        features = self.learner.features
+        pooled = pool(self.clients)
         kind = HistGradientBoostingRegressor if self.learner.objective.has_numbers else HistGradientBoostingClassifier
         reference = kind(random_state=seed, categorical_features=[one.categories > 0 for one in features])
         reference.fit(encode_features(features, pooled.x), pooled.y.ravel(), pooled.weights)
@@ -78,7 +79,8 @@ def make_learner(spec: TaskSpec) -> TreesLearner:
 def pool(batches: Sequence[Batch]) -> Batch:
     """Return all rows as one batch."""
     weights = [one.weights for one in batches if one.weights is not None]
-    x, y = np.concatenate([one.x for one in batches]), np.concatenate([one.y for one in batches])
+    x = np.concatenate([one.x for one in batches])
+    y = np.concatenate([one.y for one in batches])
     return Batch(x, y, np.concatenate(weights) if weights else None)
 
 
@@ -90,7 +92,9 @@ def read_split(folder: Path, table: PublicTable, seed: int) -> Split:
         contextlib.chdir(scratch),
         open_or_generate_task("public", options, seed=seed) as task,
     ):
-        spec, clients, tests = task_spec(task, "trees", ()), list[Batch](), list[Batch]()
+        spec = task_spec(task, "trees", ())
+        clients = list[Batch]()
+        tests = list[Batch]()
         for part in TableSource(task, open_named_tables(options), choose_hold_out(options, seed)):
             weights = None if spec.class_weight is None else np.array(spec.class_weight, np.float32)[part.y.astype(int)]
             (tests if part.held_out else clients).append(Batch(part.x[:], part.y.astype(np.float32), weights))
@@ -101,9 +105,11 @@ def train(
     learner: TreesLearner, clients: Sequence[Batch], seed: int, *, missing: float = 0, keeps_cache: bool = True
 ) -> Iterator[Model]:
     """Yield the model after each round, from each of which another share of the clients is `missing`."""
-    model, random = learner.make_initial_model(), np.random.default_rng(seed)
+    model = learner.make_initial_model()
+    random = np.random.default_rng(seed)
     for step in (Step(number + 1, seed) for number in range(learner.rounds)):
-        present, total = clients, np.zeros(learner.sums, np.int64)
+        present = clients
+        total = np.zeros(learner.sums, np.int64)
         if missing:
             present = [pool([clients[at] for at in random.permutation(len(clients))[round(missing * len(clients)) :]])]
         for batch in present:
@@ -119,7 +125,9 @@ def compare_clients(folder: Path, splits: int, leads: list[float]) -> Table:
         "trees-clients", "table", *rounds, "lead over scikit-learn", "30 % missing", "bytes as pooled", "update"
     )
     for name in SHOWN_TABLES:
-        table, rows, is_same = REAL_CLIENTS[name], list[list[float]](), False
+        table = REAL_CLIENTS[name]
+        rows = list[list[float]]()
+        is_same = False
         for seed in range(splits):
             split = read_split(folder, table, seed)
             models = [*train(split.learner, [pool(split.clients)], seed)]
@@ -136,10 +144,8 @@ def compare_clients(folder: Path, splits: int, leads: list[float]) -> Table:
                 is_same = all(one.tobytes() == models[-1][key].tobytes() for key, one in divided.items())
         *own, reference, missing = np.mean(rows, axis=0)
         leads.append(100 * (own[-1] - reference))
-        changes, size = (
-            (f"{leads[-1]:+.1f}", f"{100 * (missing - own[-1]):+.1f}"),
-            f"≤ {8e-6 * split.learner.sums:.2f} MB",
-        )
+        changes = (f"{leads[-1]:+.1f}", f"{100 * (missing - own[-1]):+.1f}")
+        size = f"≤ {8e-6 * split.learner.sums:.2f} MB"
         shown.add_row(name, *(f"{score:.3f}" for score in own), *changes, "yes" if is_same else "NO", size)
     return shown
 
@@ -173,13 +179,15 @@ def measure_speed(rows: int) -> list[str]:
         "client": ClientSettings(epochs=1, batch_size=1, learning_rate=1),
     }
     learner = make_learner(TaskSpec(task="speed", title="Speed", model="trees", program_batch=1, weights=(), **fields))
-    size, seconds = limits.LEARNER_BATCH_BYTES // x[0].nbytes, []
+    size = limits.LEARNER_BATCH_BYTES // x[0].nbytes
+    seconds = []
     batches = [Batch(x[begin : begin + size], y[begin : begin + size]) for begin in range(0, rows, size)]
     for keeps_cache in (True, False):
         began = time.process_time()
         *_, model = train(learner, batches, 0, keeps_cache=keeps_cache)
         seconds.append(time.process_time() - began)
-    forest, began = learner.read_forest(model), time.process_time()
+    forest = learner.read_forest(model)
+    began = time.process_time()
     trees = int((forest.left[forest.roots] != forest.roots).sum())
     HistGradientBoostingClassifier(max_iter=trees, early_stopping=False).fit(x, y)
     reference = time.process_time() - began
@@ -199,13 +207,15 @@ def measure_speed(rows: int) -> list[str]:
 
 def main() -> None:
     """Print the tables."""
-    parser, parts = argparse.ArgumentParser(description=__doc__), ("clients", "tables", "speed")
+    parser = argparse.ArgumentParser(description=__doc__)
+    parts = ("clients", "tables", "speed")
     parser.add_argument("folder", type=Path)
     parser.add_argument("--parts", nargs="+", choices=parts, default=parts)
     parser.add_argument("--splits", type=int, default=3)
     parser.add_argument("--rows", type=int, nargs="+", default=[250_000, 1_000_000])
     add_write_option(parser, "benchmarks/README.md")
-    arguments, leads = parser.parse_args(), list[float]()
+    arguments = parser.parse_args()
+    leads = list[float]()
     threadpool_limits(1)
     if "clients" in arguments.parts:
         compare_clients(arguments.folder, arguments.splits, leads).show(arguments.write)

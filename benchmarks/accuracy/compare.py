@@ -54,7 +54,9 @@ def main() -> None:
     parser.add_argument("--out", type=Path, default=Path("build/compare"), help="a folder (build/compare)")
     add_write_option(parser, "docs/papers.md")
     options = parser.parse_args()
-    folder, recipe, task = options.out / options.task, RECIPES[options.task], ("--task", options.task)
+    folder = options.out / options.task
+    recipe = RECIPES[options.task]
+    task = ("--task", options.task)
     try:
         data = (*recipe.data, *(writers() if options.task == "femnist" else ()))
     except DatasetUnavailable as error:

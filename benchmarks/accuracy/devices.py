@@ -43,7 +43,8 @@ class Camera:
     def store(self, annotated: Sequence[AnnotatedImage], labels: Sequence[str]) -> None:
         """Write images and their boxes in COCO's layout."""
         self.images.mkdir(parents=True)
-        images, boxes = [], list[dict[str, object]]()
+        images = []
+        boxes = list[dict[str, object]]()
         for image in annotated:
             name = Path(image.name).name
             (self.images / name).write_bytes(image.read())

@@ -79,13 +79,15 @@ def train(name: str, table: OrderedTable) -> Predictor:
 def join_short_periods(rows: pd.DataFrame) -> pd.DataFrame:
     """Return a device's rows with each period continued until it has enough of them to be judged, as a device's day is."""
     joined: dict[object, object] = {}
-    waiting, size = [], 0
+    waiting = []
+    size = 0
     for period, count in rows.groupby(PERIOD).size().items():
         waiting.append(period)
         joined |= dict.fromkeys(waiting, period)
         size += count
         if size >= limits.MIN_COUNTED_ANSWERS:
-            waiting, size = [], 0
+            waiting = []
+            size = 0
     return rows.assign(**{PERIOD: rows[PERIOD].map(joined)})
 
 
@@ -167,7 +169,8 @@ def main() -> None:
     parser.add_argument("--tables", nargs="+", choices=TABLES, default=[*TABLES])
     add_write_option(parser, "benchmarks/README.md")
     options = parser.parse_args()
-    rows, total = [], Findings()
+    rows = []
+    total = Findings()
     for name in options.tables:
         table = TABLES[name](options.folder)
         with TemporaryDirectory() as scratch, chdir(scratch):

@@ -58,7 +58,8 @@ def training(stores: RoundStores, faulty: Collection[str], fault: Fault | None) 
 
 def flip_labels(federation: Federation, index: DataIndex, faulty: Collection[str], labels: int) -> DataIndex:
     """Store a copy of the data set in which the clients in `faulty` have wrong labels: the last for the first, and so on."""
-    dataset_id, clients = f"{index.dataset_id}-{len(faulty)}", []
+    dataset_id = f"{index.dataset_id}-{len(faulty)}"
+    clients = []
     for client in index.clients:
         if client.client in faulty:
             examples = decode(federation.data.get(client.key))
@@ -74,7 +75,8 @@ class _FaultyStore:
     """RunsBucket, as a faulty client uses it."""
 
     def __init__(self, store: Any, fault: Fault) -> None:
-        self._store, self._fault = store, fault
+        self._store = store
+        self._fault = fault
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._store, name)

@@ -89,7 +89,8 @@ def compute_features(folder: Path) -> tuple[npt.NDArray[Any], ...]:
     for begin in range(0, len(images), 8):
         batch = np.stack([example_of(image.path, SHAPE)[0] for image in images[begin : begin + 8]])
         features.append(backbone.predict_on_batch(batch.astype(np.float32)))
-    x, y = np.concatenate(features), np.array([image.label for image in images])
+    x = np.concatenate(features)
+    y = np.array([image.label for image in images])
     return x, y, np.array([image.split is Split.TEST for image in images])
 
 
@@ -109,7 +110,8 @@ def time_model(file: Path, side: int = PRETRAINED_SIDE) -> dict[str, str]:
     """Return the cells with the size of a `model.tflite`, and the median processor time of a call in one thread."""
     with quiet():
         model = FrozenModel(file.read_bytes())
-    image, seconds = np.zeros((side, side, 3), np.float32), []
+    image = np.zeros((side, side, 3), np.float32)
+    seconds = []
     for _ in range(TIMED_CALLS):
         began = time.process_time()
         model.run(image, model.output(None))

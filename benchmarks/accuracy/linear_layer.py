@@ -45,7 +45,9 @@ def read_sets(images: list[Path], tables: Path | None) -> Iterator[tuple[str, Ba
 
 def compute_logits(train: Batch, x: Array) -> Array:
     """Solve a layer, and return its outputs for `x`."""
-    features, classes, step = x.shape[1], int(train.y.max()) + 1, Step(1, 0)
+    features = x.shape[1]
+    classes = int(train.y.max()) + 1
+    step = Step(1, 0)
     spec = TaskSpec(
         task="layer",
         title="Layer",
@@ -65,7 +67,8 @@ def compute_logits(train: Batch, x: Array) -> Array:
 
 def score(probabilities: Array, y: Array) -> tuple[str, str, str]:
     """Return the accuracy, the expected calibration error of the likeliest class, and the log loss."""
-    confidence, is_right = probabilities.max(1), probabilities.argmax(1) == y
+    confidence = probabilities.max(1)
+    is_right = probabilities.argmax(1) == y
     error = np.abs(np.bincount(np.ceil(confidence * BINS).astype(int), confidence - is_right)).sum() / len(y)
     return f"{100 * is_right.mean():.1f}", f"{100 * error:.1f}", f"{log_loss(y, probabilities):.2f}"
 
@@ -75,7 +78,8 @@ def main() -> None:
     parser.add_argument("--images", type=Path, nargs="+", default=[], metavar="FOLDER")
     parser.add_argument("--tables", type=Path, metavar="FOLDER")
     add_write_option(parser, "benchmarks/README.md")
-    options, rows = parser.parse_args(), []
+    options = parser.parse_args()
+    rows = []
     if not (options.images or options.tables):
         parser.error("expected --images or --tables")
     for name, train, test in read_sets(options.images, options.tables):

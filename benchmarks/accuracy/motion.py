@@ -73,9 +73,12 @@ def measure(name: str, folder: Path, folds: Sequence[Sequence[str]], model: str 
     parts = [
         *open_folder(folder, FolderOptions(format="csv", hold_out=HoldOut(0))).source(get_task_lazily(name, print))
     ]
-    x, y = np.concatenate([part.x[:] for part in parts]), np.concatenate([part.y for part in parts])
-    people, statistics = np.concatenate([np.full(len(part.y), part.client) for part in parts]), compute_statistics(x)
-    scores, sizes = [], []
+    x = np.concatenate([part.x[:] for part in parts])
+    y = np.concatenate([part.y for part in parts])
+    people = np.concatenate([np.full(len(part.y), part.client) for part in parts])
+    statistics = compute_statistics(x)
+    scores = []
+    sizes = []
     for fold, result in zip(folds, results, strict=True):
         tested = np.isin(people, fold)
         forest = RandomForestClassifier(random_state=0).fit(statistics[~tested], y[~tested])
@@ -92,7 +95,8 @@ def main() -> None:
     for name in ("--hapt", "--barbell"):
         parser.add_argument(name, type=lambda text: Path(text).resolve(), metavar="FOLDER")
     add_write_option(parser, "benchmarks/README.md")
-    options, rows = parser.parse_args(), []
+    options = parser.parse_args()
+    rows = []
     if not (options.hapt or options.barbell):
         parser.error("expected --hapt or --barbell")
     with TemporaryDirectory() as scratch, chdir(scratch):

@@ -41,7 +41,8 @@ TIMINGS: Final = 2
 def sum_errors(program: TrainingProgram, weights: Tensors, examples: Examples) -> float:
     """Return the sum of the absolute errors, or 100 for each wrong class."""
     spec = program.spec
-    answers, labels = program.infer(weights, examples.x), examples.y[spec.y[0].name]
+    answers = program.infer(weights, examples.x)
+    labels = examples.y[spec.y[0].name]
     if spec.kind == "regression":
         return float(np.abs(answers - labels).sum())
     return 100.0 * np.count_nonzero(decide_classes(answers, spec.thresholds, are_logits=True) != labels)
@@ -61,7 +62,8 @@ def measure_clients(federation: Federation) -> tuple[list[str], float]:
     """Return a row's cells, and the personal models' error relative to the better of shared and alone."""
     program = federation.program
     shared = federation.network or federation.train_shared()
-    totals, keeping = np.zeros(3), 0
+    totals = np.zeros(3)
+    keeping = 0
     for name, client in federation.clients.items():
         alone = federation.train(client.training, stops_early=True)
         made = make_personal_model(
@@ -143,7 +145,8 @@ def main() -> None:
         head = ["data", "processor seconds", "with `--personal`", "increase"]
         show(markdown(head, rows), "personal time", options.write)
         return
-    rows, devices = [], []
+    rows = []
+    devices = []
     ratios = defaultdict[str, list[float]](list)
     for name in options.sets:
         federation = load_federation(SETS[name], options.folder, options.seed)

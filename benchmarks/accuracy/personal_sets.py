@@ -108,7 +108,8 @@ def join(*parts: Examples) -> Examples:
 
 def mark_held_out(program: TrainingProgram, untrained: Examples) -> tuple[Array, Array]:
     """Return which untrained examples choose, and which measure: in a log the later ones of each class, without overlap."""
-    spec, rows = program.spec, np.arange(untrained.size)
+    spec = program.spec
+    rows = np.arange(untrained.size)
     if find_kind(spec) is not LOGS:
         return rows % 3 == 0, rows % 3 > 0
     classes = untrained.y[spec.y[0].name] if spec.kind == "classification" else np.zeros(untrained.size)

@@ -96,8 +96,10 @@ class Cameras(ImageCollection):
     def __init__(self, collection: ImageCollection) -> None:
         from sklearn.cluster import KMeans
 
-        self.labels, self.most_objects = collection.labels, collection.most_objects
-        self.has_validation, self._description = collection.has_validation, collection.description()
+        self.labels = collection.labels
+        self.most_objects = collection.most_objects
+        self.has_validation = collection.has_validation
+        self._description = collection.description()
         images = list(collection)
         with quiet():
             scaled = np.stack([resize(read_image(image.read()).rgb, LOOKED_AT, LOOKED_AT) for image in images])
@@ -195,7 +197,8 @@ def measure(
     if collection.has_validation:
         validation = [image for image in collection if image.validation]
         splits = {f"{folder.name}, validation": validation, **splits}
-    source, classes = ImageSource(TASK, collection, choose_hold_out(DataOptions(), 0)), len(collection.labels)
+    source = ImageSource(TASK, collection, choose_hold_out(DataOptions(), 0))
+    classes = len(collection.labels)
     task = source.fit(TASK, named)
     model = next(iter(task.models()))
     if named is None:
@@ -205,13 +208,15 @@ def measure(
         yield f"{split}: a constant box", format_mean([score(images, constant_boxes(objects), classes)])
     cameras = cache(lambda: Cameras(collection))
     for way in ways:
-        scores, records = {split: list[Score]() for split in splits}, list[Trained]()
+        scores = {split: list[Score]() for split in splits}
+        records = list[Trained]()
         for seed in range(seeds):
             kept = folder / folder_name(way, named, seed)
             if not kept.exists():
                 train_and_keep(way, cameras(), model, seed, kept)
             records.append(Trained(json.loads((kept / RECORD).read_text())["seconds"]))
-            detector, size = Detector(kept), (kept / keys.MODEL_FILE).stat().st_size / 1e6
+            detector = Detector(kept)
+            size = (kept / keys.MODEL_FILE).stat().st_size / 1e6
             for split, images in splits.items():
                 found = [detector.detect(read_image(image.read()).rgb, min_score=0.01) for image in images]
                 scores[split].append(score(images, found, classes))
@@ -261,7 +266,8 @@ def train(
             on_round=round_printer(progress),
         )
         return (folder / "models" / str(result.run.model.key)).parent
-    model, tune = SMALL if way == "small" else model, way == "tuned" or None
+    model = SMALL if way == "small" else model
+    tune = way == "tuned" or None
     return train_locally(
         TASK.name, folder, source=source, model=model, tune_backbone=tune, seed=seed, progress=progress
     ).folder
@@ -269,7 +275,8 @@ def train(
 
 def score(labelled: Sequence[AnnotatedImage], found: Sequence[Sequence[Detection]], classes: int) -> Score:
     """Score detections with pycocotools' own summary."""
-    truths, results = list[dict[str, Any]](), []
+    truths = list[dict[str, Any]]()
+    results = []
     for number, (image, detections) in enumerate(zip(labelled, found, strict=True)):
         for box in image.boxes:
             place = {"bbox": [box.xmin, box.ymin, box.width, box.height], "area": box.width * box.height}

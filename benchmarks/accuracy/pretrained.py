@@ -59,11 +59,13 @@ def measure(model: Path, folder: Path, split: str) -> Figures:
         truth = COCO(folder / "annotations" / f"instances_{split}.json")
         ids = {category["name"]: number for number, category in truth.cats.items()}
         categories = [ids.get(COCO_NAMES.get(label, label.lower())) for label in detector.spec.labels]
-        results, began = [], time.process_time()
+        results = []
+        began = time.process_time()
         for number, image in truth.imgs.items():
             decoded = read_image((folder / split / image["file_name"]).read_bytes())
             for found in detector.detect(decoded.rgb, min_score=MIN_SCORE):
-                left, top = found.xmin * decoded.width, found.ymin * decoded.height
+                left = found.xmin * decoded.width
+                top = found.ymin * decoded.height
                 box = [left, top, found.xmax * decoded.width - left, found.ymax * decoded.height - top]
                 if (category := categories[found.label]) is not None:
                     results.append({"image_id": number, "category_id": category, "bbox": box, "score": found.score})
@@ -94,7 +96,8 @@ def main() -> None:
                 for file, body in files.items():
                     Path(scratch, file).write_bytes(body)
                 got = processes.submit(measure, Path(scratch), options.folder, options.split).result()
-            size, precisions = f"{len(files[keys.MODEL_FILE]) / 1e6:.0f} MB", (f"{got.ap:.3f}", f"{got.ap50:.3f}")
+            size = f"{len(files[keys.MODEL_FILE]) / 1e6:.0f} MB"
+            precisions = (f"{got.ap:.3f}", f"{got.ap50:.3f}")
             rows.append(
                 [f"`{name}`", got.classes, size, *precisions, f"{got.seconds:.2f} s", f"{got.peak_megabytes:.0f} MB"]
             )

@@ -130,7 +130,8 @@ def list_test_rows(table: PublicTable, path: Path, seed: int) -> dict[str, Any]:
     ):
         hold_out = choose_hold_out(options, seed)
         parts = [*TableSource(task, open_named_tables(options), replace(hold_out, share=0))]
-    sides, hold_out = Sides(), replace(hold_out, clients=len(parts))
+    sides = Sides()
+    hold_out = replace(hold_out, clients=len(parts))
     sides.pooled = None if options.clients is None else sum(len(part.y) for part in parts)
     return {part.client: sides.choose_rows(hold_out, part.client, part.x[:], part.y) for part in parts}
 
@@ -233,7 +234,8 @@ def main() -> None:
         table = (TABLES | REAL_CLIENTS | WITH_TEXT)[name]
         if arguments.alpha is not None and "clients" in table.options:
             table = replace(table, options={**table.options, "alpha": arguments.alpha})
-        path, seeds = (arguments.folder / table.path).absolute(), range(arguments.splits)
+        path = (arguments.folder / table.path).absolute()
+        seeds = range(arguments.splits)
         own = np.mean([own_score(table, path, seed, **of_run) for seed in seeds])
         linear, trees, rows = np.mean([pooled_scores(table, path, seed) for seed in seeds], axis=0)
         lead = 100 * (own - (max(linear, trees) if table.has_rare_classes else trees))

@@ -57,10 +57,15 @@ from edgetrain.storage.base import read_record
 from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task
 
-TASK, MODEL, LABELS, CLIENTS = "digits", "mlp", 10, 20
-ROUNDS, LAST = 12, 3
+TASK = "digits"
+MODEL = "mlp"
+LABELS = 10
+CLIENTS = 20
+ROUNDS = 12
+LAST = 3
 #: Dirichlet's alpha, by which each label's examples are divided among the clients.
-UNEVEN_ALPHA, EVEN_ALPHA = 0.3, 100.0
+UNEVEN_ALPHA = 0.3
+EVEN_ALPHA = 100.0
 RULES: Final[dict[str, dict[str, float]]] = {
     "fedavg": {},
     "median": {},
@@ -147,7 +152,8 @@ def measure_costs(rules: list[str]) -> Iterator[Cost]:
         form = number_format.choose_number_format(clients, limits.DEFAULT_MAX_ABS_DELTA, limits.DEFAULT_MAX_EXAMPLES)
         for rule in rules:
             settings = StrategySettings.model_validate({"name": rule, **RULES[rule]})
-            sink, began = Bytes(bytearray()), time.process_time()
+            sink = Bytes(bytearray())
+            began = time.process_time()
             with threadpool_limits(1):
                 if settings.is_robust:
                     combine_updates(updates, UpdateRules(specs, form), get_rule(settings), range(parameters), sink)

@@ -34,8 +34,10 @@ from edgetrain.inputs.examples import InputOrigin
 from edgetrain.models.runtime.frozen_model import FrozenModel
 
 #: A disturbed clip is moved by up to 0.2 s, and has white noise 30 dB below its peak.
-SHIFT, NOISE = RATE // 5, 0.03
-BANDS, CEPSTRA = 40, 13
+SHIFT = RATE // 5
+NOISE = 0.03
+BANDS = 40
+CEPSTRA = 13
 TIMED_CALLS: Final = 30
 
 
@@ -74,7 +76,8 @@ def score_forest(files: list[Sorted], settings: Sound) -> float:
         clips = np.stack([read_clip(one.path, settings) for one in files])
         spectra = log_mel(settings.window, bands=BANDS).predict(clips, verbose=0)
     cepstra = spectra @ np.cos(np.pi / BANDS * np.outer(np.arange(BANDS) + 0.5, np.arange(CEPSTRA)))
-    x, y = np.hstack([cepstra.mean(1), cepstra.std(1)]), [one.label for one in files]
+    x = np.hstack([cepstra.mean(1), cepstra.std(1)])
+    y = [one.label for one in files]
     folds = LeaveOneGroupOut().split(x, groups=[one.client for one in files])
     return float(cross_val_score(RandomForestClassifier(200, random_state=0), x, y, cv=folds).mean())
 
@@ -83,7 +86,8 @@ def time_model(file: Path, settings: Sound) -> dict[str, str]:
     """Return the cells with the size of a `model.tflite`, and its median processor time for a second of sound."""
     with quiet():
         model = FrozenModel(file.read_bytes())
-    sound, seconds = np.random.default_rng(0).random(settings.shape, np.float32), []
+    sound = np.random.default_rng(0).random(settings.shape, np.float32)
+    seconds = []
     for _ in range(TIMED_CALLS):
         began = time.process_time()
         model.run(sound, model.output(None))
@@ -96,7 +100,9 @@ def time_model(file: Path, settings: Sound) -> dict[str, str]:
 
 def measure(folder: Path, scratch: Path) -> dict[str, str]:
     """Return the cells of a folder's column."""
-    files, clean, disturbed = find_layout(folder, FILES, None).files, [], []
+    files = find_layout(folder, FILES, None).files
+    clean = []
+    disturbed = []
     for client in sorted({one.client for one in files}):
         out = scratch / client
         options = ("--audio", str(folder), "--test-clients", client, "--out", str(out), "--no-baselines", "--json")
@@ -120,7 +126,8 @@ def main() -> None:
     parser = argparse.ArgumentParser("python -m benchmarks.accuracy.sounds", description=__doc__)
     parser.add_argument("folders", type=Path, nargs="+", metavar="FOLDER", help="Clips in CLIENT/CLASS.")
     add_write_option(parser, "benchmarks/README.md")
-    options, columns = parser.parse_args(), {}
+    options = parser.parse_args()
+    columns = {}
     for folder in options.folders:
         with tempfile.TemporaryDirectory() as scratch:
             columns[folder.name] = measure(folder.resolve(), Path(scratch))

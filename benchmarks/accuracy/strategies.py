@@ -79,9 +79,12 @@ def ours(settings: StrategySettings, work: dict[str, Float], *, with_flowers_rat
     form = number_format.choose_number_format(
         len(work["examples"]), limits.DEFAULT_MAX_ABS_DELTA, limits.DEFAULT_MAX_EXAMPLES
     )
-    model, state, models = Bytes(bytearray(weights.encode({"w": work["base"]}))), None, []
+    model = Bytes(bytearray(weights.encode({"w": work["base"]})))
+    state = None
+    models = []
     for number, deltas in enumerate(work["deltas"], 1):
-        partial, following = Bytes(bytearray()), Bytes(bytearray())
+        partial = Bytes(bytearray())
+        following = Bytes(bytearray())
         updates = [
             aggregation.Update(f"c{i}", int(n), Bytes(bytearray(weights.encode({"w": delta}))))
             for i, (delta, n) in enumerate(zip(deltas, work["examples"], strict=True))
@@ -94,7 +97,8 @@ def ours(settings: StrategySettings, work: dict[str, Float], *, with_flowers_rat
             [partial], model, specs, summed.weight, form, strategy, following.write,
             state=state, write_state={name: body.write for name, body in written.items()},
         )  # fmt: skip
-        model, state = following, written
+        model = following
+        state = written
         models.append(weights.decode(bytes(model.body))["w"])
     return np.stack(models)
 
@@ -120,7 +124,8 @@ def compare(rounds: int, clients: int, parameters: int, seed: int) -> list[dict[
     )  # those with a server optimiser that Flower has, too
     settings = {name: StrategySettings.model_validate({"name": name}) for name in names}
     with tempfile.TemporaryDirectory(prefix="edgetrain-strategies-") as folder:
-        work_file, out = Path(folder, "work.npz"), Path(folder, "flower.npz")
+        work_file = Path(folder, "work.npz")
+        out = Path(folder, "flower.npz")
         plain = json.dumps({name: strategy.model_dump(exclude_none=True) for name, strategy in settings.items()})
         np.savez(work_file, settings=np.array(plain), **work)  # type: ignore[arg-type]  # the stubs take the names for flags
         command = [str(python_of("flower")), "-m", "benchmarks.accuracy.strategies_flower", str(work_file), str(out)]

@@ -28,7 +28,8 @@ CLASSES = {
 
 def make(name: str, settings: dict[str, float], base: Float) -> Any:
     """Return Flower's strategy with Edgetrain's settings, and with v_0 = tau^2 as in the paper (Flower uses 0)."""
-    eta, common = settings["server_learning_rate"], import_module("flwr.common")
+    eta = settings["server_learning_rate"]
+    common = import_module("flwr.common")
     words: dict[str, Any] = {}
     if name == "fedavgm":
         words = {"server_learning_rate": eta, "server_momentum": settings["momentum"]}
@@ -47,7 +48,8 @@ def make(name: str, settings: dict[str, float], base: Float) -> Any:
 def play(strategy: Any, base: Float, deltas: Float, examples: Float) -> Float:
     """Return the models after each round."""
     common = import_module("flwr.common")
-    g, models = base, []
+    g = base
+    models = []
     for number, of_round in enumerate(deltas, 1):
         replies = [
             (

@@ -62,7 +62,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     if options.list:
         print(*(trial.name for trial in trials), sep="\n")
         return 0
-    store, skipped = Store(options.out), set[str]()
+    store = Store(options.out)
+    skipped = set[str]()
     for trial in () if options.kept else trials:
         try:
             if trial.part not in skipped:

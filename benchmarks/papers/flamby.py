@@ -76,14 +76,16 @@ METHODS: Final = {
 
 def _with_pooled(files: Sequence[Path]) -> Owned:
     """Read the hospitals, and add the pooled client. FLamby scales its rows all together, so each hospital's scaling is undone first."""
-    read, rows = read_heart(files), []
+    read = read_heart(files)
+    rows = []
     for file, (x, _), (test_x, _) in zip(files, read.train.values(), read.test.values(), strict=True):
         table = np.genfromtxt(file, delimiter=",")[:, :10]
         table = table[~np.isnan(table).any(axis=1)]
         raw = np.column_stack([table[:, [0, 1, 3, 4, 5, 7, 8, 9]], table[:, [2]] == [2, 3, 4], table[:, [6]] == [1, 2]])
         scaled = np.concatenate([x, test_x])
         rows.append(_standardised(x, scaled) * raw.std(0, ddof=1) + raw.mean(0))
-    x, y = np.concatenate(rows), np.concatenate([y for _, y in read.train.values()])
+    x = np.concatenate(rows)
+    y = np.concatenate([y for _, y in read.train.values()])
     return Owned({**read.train, POOLED: (_standardised(x, x).astype(np.float32), y)}, read.test)
 
 

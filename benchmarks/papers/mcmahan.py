@@ -20,7 +20,8 @@ SPLITS: Final[dict[Split, tuple[str, int, int]]] = {"iid": ("IID", 87, 120), "sh
 
 def _inputs(split: Split) -> dict[str, Any]:
     data = edgetrain.datasets.load("mnist", clients=1)
-    ((x, y),), (test_x, test_y) = data.clients.values(), data.test
+    ((x, y),) = data.clients.values()
+    test_x, test_y = data.test
     parts = edgetrain.partition(x.reshape(len(x), -1), y, 100, split)
     return {"task": TASKS / "two_nn.py", "data": parts, "test": (test_x.reshape(len(test_x), -1), test_y)}
 

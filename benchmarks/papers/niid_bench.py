@@ -40,7 +40,8 @@ PUBLISHED: Final = {
 
 def divided(labels: npt.NDArray[Any], clients: int, alpha: float, seed: int) -> list[npt.NDArray[np.int64]]:
     """Return each client's rows. Unlike in `edgetrain.partition`, a client with its even share gets nothing of the remaining classes."""
-    rng, owners = np.random.default_rng(seed), np.full(len(labels), clients)
+    rng = np.random.default_rng(seed)
+    owners = np.full(len(labels), clients)
     for label in np.unique(labels):
         rows = rng.permutation(np.flatnonzero(labels == label))
         has_room = np.bincount(owners, minlength=clients)[:clients] < len(labels) / clients
@@ -68,11 +69,13 @@ TRIALS: Final = tuple(map(_trial, PUBLISHED))
 
 def table(store: Store) -> str:
     """Return each strategy's best accuracy. A run that has not ended counts with the rounds that it had."""
-    rows, fedavg = [], store.finished(TRIALS[:1])
+    rows = []
+    fedavg = store.finished(TRIALS[:1])
     for trial, (title, mean, deviation) in zip(TRIALS, PUBLISHED.values(), strict=True):
         own = [MISSING, "", "", ""]
         if (curves := store.read(trial)) is not None:
-            best, rounds = 100 * max(curves.accuracy), len(curves.accuracy)
+            best = 100 * max(curves.accuracy)
+            rounds = len(curves.accuracy)
             same = f"{100 * max(fedavg[0].accuracy[:rounds]):.2f}" if fedavg and rounds < ROUNDS else ""
             own = [f"{best:.2f}", difference(best, mean, 2), str(rounds), same]
         rows.append([title, f"{mean:.2f}", f"{deviation:.2f}", *own])

@@ -39,7 +39,8 @@ def _people() -> dict[str, Any]:
     rows = pd.read_csv(io.StringIO(body), names=names, na_values="?").drop(columns="UNIQUE_ID")
     rows = rows.sample(frac=1, random_state=0)
     is_held_out = rows.groupby("user").cumcount() % 5 == 0
-    train, validation = rows[~is_held_out], rows[is_held_out].drop(columns="user")
+    train = rows[~is_held_out]
+    validation = rows[is_held_out].drop(columns="user")
     return {"task": "activities", "data": train, "test": validation, "client_column": "user", "label_column": "class"}
 
 
@@ -73,7 +74,8 @@ TRIALS: Final = tuple(trial for column in COLUMNS for row in ROWS for trial in t
 
 def table(store: Store) -> str:
     """Return each optimizer's mean accuracy over the last rounds, and its standard deviation over the seeds."""
-    head, rows = ["validation accuracy, %"], {row: [title] for row, (title, _) in ROWS.items()}
+    head = ["validation accuracy, %"]
+    rows = {row: [title] for row, (title, _) in ROWS.items()}
     for column, (title, _, rounds, _) in COLUMNS.items():
         head += [f"{title}, {rounds} rounds", DEVIATION]
         for row, cells in rows.items():

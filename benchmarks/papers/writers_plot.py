@@ -54,7 +54,8 @@ def _ends(axes: Any, rows: Mapping[str, Sequence[Curves]]) -> None:
     for place, (name, runs) in enumerate(rows.items()):
         colour = STYLES[name][0]
         for end, face, shift in ((EARLY, "none", -0.13), (ROUNDS, colour, 0.13)):
-            percents, label = [percent_until(run, end) for run in runs], None if place else span_until(end)
+            percents = [percent_until(run, end) for run in runs]
+            label = None if place else span_until(end)
             axes.scatter(percents, [place + shift] * len(runs), edgecolors=colour, facecolors=face, label=label)
     axes.set_yticks(range(len(rows)), [PERSONAL.get(name, name).replace(", ", ",\n") for name in rows])
     axes.invert_yaxis()

@@ -43,7 +43,10 @@ from edgetrain.tasks.partition import dirichlet
 COHORTS: Final = {20: 10, 100: 50, 1000: 100}
 #: None: a run without privacy.
 EPSILONS: Final = (None, 8.0, 2.0)
-MODEL, ALPHA, CLIP_NORM, DELTA = "mlp", 0.3, 1.0, 1e-5
+MODEL = "mlp"
+ALPHA = 0.3
+CLIP_NORM = 1.0
+DELTA = 1e-5
 #: From this number of clients on, each image is used in nine positions, because there are only 1,437 images.
 MANY: Final = 500
 LAST: Final = 3
@@ -85,7 +88,8 @@ class Clients(ClientSource):
 def digits(clients: int, seed: int) -> list[ClientPart]:
     """Divide the digits, so that clients have few labels. For many clients, each image is also moved by one pixel in all directions."""
     images = Digits().load()
-    x, y = images.x, images.y
+    x = images.x
+    y = images.y
     if clients >= MANY:
         wide = np.pad(x, ((0, 0), (1, 1), (1, 1), (0, 0)))
         x = np.concatenate([wide[:, down : down + 8, right : right + 8] for down in range(3) for right in range(3)])
@@ -132,7 +136,8 @@ def ours(parts: list[ClientPart], setting: Setting) -> float:
 def theirs(parts: list[ClientPart], settings: list[Setting]) -> list[float]:
     """Play the same runs, all with the same clients, in Flower's environment. Returns their accuracies."""
     built = load_or_build(Digits(), MODEL)
-    weights, client = decode(built.files[keys.WEIGHTS_FILE]), built.spec.client
+    weights = decode(built.files[keys.WEIGHTS_FILE])
+    client = built.spec.client
     trained, tested = ([part for part in parts if part.held_out is held_out] for held_out in (False, True))
     played = [
         {

@@ -23,7 +23,10 @@ from benchmarks.privacy.private_tables import TABLES
 
 #: Inputs and labels.
 Rows = tuple[Any, Any]
-CLIP_NORM, SAMPLING_RATE, STEPS, DELTA = 1.0, 0.1, 10, 1e-5
+CLIP_NORM = 1.0
+SAMPLING_RATE = 0.1
+STEPS = 10
+DELTA = 1e-5
 HOSPITALS: Final = ("cleveland", "hungarian", "switzerland", "va")
 #: The first ten columns with round bounds; most hospitals lack the other three. Then the label.
 HEART: Final = {
@@ -81,7 +84,8 @@ def joined(parts: Sequence[Rows]) -> Rows:
 
 def heart(folder: Path) -> Data:
     """Return the four hospitals. Of each, a fifth of the patients are for validation, and a fifth for the test."""
-    rng, parts = np.random.default_rng(0), []
+    rng = np.random.default_rng(0)
+    parts = []
     for hospital in HOSPITALS:
         table = pd.read_csv(folder / "heart" / f"processed.{hospital}.data", header=None, na_values="?")
         table = table.rename(columns=dict(enumerate(HEART))).replace({"cholesterol": {0: np.nan}})
@@ -200,7 +204,8 @@ def measure(name: str, folder: Path) -> None:
     for epsilon, rate in (*rates.items(), (None, best_rate(work, data, model, None))):
         began = time.process_time()
         results = [simulated(work, data, model, epsilon, rate, seed) for seed in range(work.repeats)]
-        seconds, privacy = (time.process_time() - began) / work.repeats, results[0].run.client.example_privacy
+        seconds = (time.process_time() - began) / work.repeats
+        privacy = results[0].run.client.example_privacy
         own = scores_of([[*result.weights.values()] for result in results], data)
         cells = ["none", *own, "", "", f"{rate:g}", "", "", f"{seconds:.1f}", ""]
         if epsilon is not None and privacy is not None:

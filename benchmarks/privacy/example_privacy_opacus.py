@@ -61,7 +61,8 @@ def federate(work: dict[str, Any], clients: list[tuple[Any, Any]], rate: float, 
 def main() -> None:
     """Train for each epsilon, with the noise that Opacus's own accountant finds."""
     torch.set_num_threads(1)
-    work, results = json.load(sys.stdin), []
+    work = json.load(sys.stdin)
+    results = []
     clients = [(torch.tensor(x), torch.tensor(y)) for x, y in work["clients"]]
     for epsilon, rate in work["runs"]:
         noise = get_noise_multiplier(

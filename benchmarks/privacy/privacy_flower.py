@@ -45,7 +45,8 @@ def train(
             gradient[np.arange(len(rows)), y[rows]] -= 1
             gradient /= len(rows)
             for layer in reversed(range(len(inputs))):
-                kernel, bias = weights[2 * layer], weights[2 * layer + 1]
+                kernel = weights[2 * layer]
+                bias = weights[2 * layer + 1]
                 following = (gradient @ kernel.T) * (inputs[layer] > 0)
                 kernel -= settings["learning_rate"] * (inputs[layer].T @ gradient)
                 bias -= settings["learning_rate"] * gradient.sum(axis=0)
@@ -55,7 +56,8 @@ def train(
 
 def play(work: Any, settings: dict[str, Any]) -> list[float]:
     """Return the accuracy after each round."""
-    common, strategies = import_module("flwr.common"), import_module("flwr.server.strategy")
+    common = import_module("flwr.common")
+    strategies = import_module("flwr.server.strategy")
     rng = np.random.default_rng(settings["seed"])
     np.random.seed(settings["seed"])  # Flower draws its noise from it
     weights = [work[f"weight_{i}"] for i in range(sum(name.startswith("weight_") for name in work))]
@@ -64,7 +66,10 @@ def play(work: Any, settings: dict[str, Any]) -> list[float]:
         strategy = strategies.DifferentialPrivacyServerSideFixedClipping(
             strategy, settings["noise"], settings["clip_norm"], settings["clients_per_round"]
         )
-    x, y, starts, accuracies = work["x"], work["y"], work["starts"], []
+    x = work["x"]
+    y = work["y"]
+    starts = work["starts"]
+    accuracies = []
     for number in range(1, settings["rounds"] + 1):
         strategy.current_round_params = weights
         replies = []

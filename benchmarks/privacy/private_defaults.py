@@ -24,7 +24,9 @@ from benchmarks.tables import add_write_option
 from edgetrain import DataOptions
 from edgetrain.datasets.tables.propose import source_from_bounds
 
-EPSILON, OWNERS, RUNS = 3, 5, 3
+EPSILON = 3
+OWNERS = 5
+RUNS = 3
 Bounds = Mapping[str, tuple[float, float]]
 #: Round bounds, as somebody would give them who knows the subject and has not seen the rows.
 HOUSES: Final[Bounds] = {
@@ -100,7 +102,8 @@ def list_speakers(folder: Path) -> list[DataOptions]:
 def list_cases(tables: Path | None, hapt: Path | None, digits: Path | None) -> Iterator[Case]:
     """Yield the cases for which there are data."""
     if tables is not None:
-        houses, wisdm = tables / "houses" / "houses.csv", tables / "activities" / "wisdm.csv"
+        houses = tables / "houses" / "houses.csv"
+        wisdm = tables / "activities" / "wisdm.csv"
         yield Case("house prices, R²", "houses", lambda: write_table(houses, "price", HOUSES), "r2_score")
         yield Case(
             "the same by `tasks new`",

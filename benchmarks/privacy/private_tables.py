@@ -20,7 +20,8 @@ from sklearn.preprocessing import StandardScaler
 
 import edgetrain
 
-CLIENTS, DRAWN = 1000, 100
+CLIENTS = 1000
+DRAWN = 100
 EPSILONS: Final = (None, 8, 2)
 
 

@@ -31,7 +31,8 @@ from edgetrain.tasks.registry import get_task
 LABEL: Final = "ill"
 BUDGETS: Final = (8, 2, 1, 0.5)
 SPLITS: Final = 12
-NETWORK, LINEAR = "heart.py", "heart_linear.py"
+NETWORK = "heart.py"
+LINEAR = "heart_linear.py"
 
 
 def write_split(folder: Path, split: int) -> pd.DataFrame:
@@ -39,7 +40,8 @@ def write_split(folder: Path, split: int) -> pd.DataFrame:
 
     The other fifth is for choosing settings. Split 0 is that of `benchmarks.privacy.example_privacy`.
     """
-    rng, tests = np.random.default_rng(split), []
+    rng = np.random.default_rng(split)
+    tests = []
     for name in HOSPITALS:
         table = pd.read_csv(folder / "heart" / f"processed.{name}.data", header=None, na_values="?")
         table = table.rename(columns=dict(enumerate(HEART))).replace({"cholesterol": {0: np.nan}})

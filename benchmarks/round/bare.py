@@ -91,7 +91,9 @@ def kept(file: str) -> tuple[Trainer, Work]:
 
 def tensors(memory: Any, work: Work) -> list[Float32]:
     """Return views of a flat model, tensor by tensor."""
-    flat, views, at = np.frombuffer(memory, np.float32), [], 0
+    flat = np.frombuffer(memory, np.float32)
+    views = []
+    at = 0
     for weight in work.weights:
         views.append(flat[at : at + weight.size].reshape(weight.shape))
         at += weight.size
@@ -139,7 +141,8 @@ def main(file: str, rounds: int) -> None:
     for view, initial in zip(shared, work.weights, strict=True):
         view[...] = initial
     pipe.recv()
-    seconds, metrics = [], []
+    seconds = []
+    metrics = []
     for cohort in work.cohorts[:rounds].tolist():
         began = time.perf_counter()
         here, there = halves(work, cohort)

@@ -33,7 +33,10 @@ from edgetrain.sdk.runs.documents import RoundDocument
 Examples = tuple[Float32, npt.NDArray[Any]]
 
 TASK: Final = Path(__file__).parents[1] / "papers" / "tasks" / "two_nn.py"
-CLIENTS, COHORT, BATCH, RATE = 100, 10, 10, 0.1
+CLIENTS = 100
+COHORT = 10
+BATCH = 10
+RATE = 0.1
 LAYERS: Final = ((784, 200), (200, 200), (200, 10))
 PIXEL: Final = np.float32(1 / 255)
 
@@ -71,12 +74,14 @@ def simulated(clients: Sequence[Examples], test: Examples, rounds: int) -> Pass:
 def plain(clients: Sequence[Examples], test: Examples, rounds: int) -> Pass:
     """Run the rounds in NumPy. The pixels are scaled beforehand."""
     scaled = [(x * PIXEL, y) for x, y in clients]
-    test_x, rng = test[0] * PIXEL, np.random.default_rng(0)
+    test_x = test[0] * PIXEL
+    rng = np.random.default_rng(0)
     model: list[Float32] = []
     for rows, columns in LAYERS:  # Glorot and Bengio 2010, uniform
         bound = (6 / (rows + columns)) ** 0.5
         model += [rng.uniform(-bound, bound, (rows, columns)).astype(np.float32), np.zeros(columns, np.float32)]
-    used, accuracy = [], 0.0
+    used = []
+    accuracy = 0.0
     for _ in range(rounds):
         trained = [_trained(model, scaled[client], rng) for client in rng.choice(len(scaled), COHORT, replace=False)]
         model = [np.mean(tensors, axis=0) for tensors in zip(*trained, strict=True)]
@@ -93,7 +98,8 @@ def _forward(model: Sequence[Float32], x: Float32) -> tuple[Float32, Float32, Fl
 
 def _trained(base: Sequence[Float32], examples: Examples, rng: np.random.Generator) -> list[Float32]:
     """Return the weights after one epoch. The number of examples is a multiple of the batch's."""
-    model, (x, y) = [tensor.copy() for tensor in base], examples
+    model = [tensor.copy() for tensor in base]
+    x, y = examples
     for rows in rng.permutation(len(x)).reshape(-1, BATCH):
         batch = x[rows]
         first, second, logits = _forward(model, batch)
@@ -112,8 +118,10 @@ def _trained(base: Sequence[Float32], examples: Examples, rng: np.random.Generat
 def measure(rounds: int, passes: int) -> dict[str, Any]:
     """Return the medians of both programs, and the ratio of each pass."""
     data = edgetrain.datasets.load("mnist", clients=1)
-    ((x, y),), (test_x, test_y) = data.clients.values(), data.test
-    x, test = x.reshape(len(x), -1).astype(np.float32), (test_x.reshape(len(test_x), -1).astype(np.float32), test_y)
+    ((x, y),) = data.clients.values()
+    test_x, test_y = data.test
+    x = x.reshape(len(x), -1).astype(np.float32)
+    test = (test_x.reshape(len(test_x), -1).astype(np.float32), test_y)
     clients = [(x[rows], y[rows]) for rows in np.random.default_rng(0).permutation(len(x)).reshape(CLIENTS, -1)]
     theirs, ours = zip(
         *[(plain(clients, test, rounds), simulated(clients, test, rounds)) for _ in range(passes)], strict=True

@@ -50,7 +50,8 @@ STACKS: Final = ("EdgetrainFederated",)
 AT_ONCE: Final = 2
 LOOK_SECONDS: Final = 0.25
 #: The first state of a round, and the one that completes its model. Evaluation is not counted.
-FIRST, LAST = "SelectClients", "CloseRound"
+FIRST = "SelectClients"
+LAST = "CloseRound"
 
 
 class ReferenceTask(Task):
@@ -161,7 +162,9 @@ def deployed_cloud(folder: Path) -> Iterator[tuple[str, Connection]]:
     """Start an embedded cloud on `folder`, and yield its endpoint. The application is deployed if it is missing or has changed."""
     running = start_cloud(folder, 0)
     try:
-        connection, deployed, sources = Connection.embedded(running.endpoint), folder / "deployed.txt", source_hash()
+        connection = Connection.embedded(running.endpoint)
+        deployed = folder / "deployed.txt"
+        sources = source_hash()
         if not deployed.exists() or deployed.read_text() != sources:
             deploy_application(running.endpoint, only=STACKS, progress=_say)
             deployed.write_text(sources)
@@ -174,7 +177,10 @@ def deployed_cloud(folder: Path) -> Iterator[tuple[str, Connection]]:
 def reference_cloud(folder: Path, file: Path) -> Iterator[tuple[Connection, Federation]]:
     """Start such a cloud with the work's program and data. The program is built again whenever the sources have changed."""
     with deployed_cloud(folder) as (endpoint, connection):
-        federation, task, built, sources = connect(connection), task_of(file), folder / "built.txt", source_hash()
+        federation = connect(connection)
+        task = task_of(file)
+        built = folder / "built.txt"
+        sources = source_hash()
         if not built.exists() or built.read_text() != sources:
             _build_apart(endpoint, file)
             built.write_text(sources)
@@ -205,9 +211,11 @@ def play(connection: Connection, federation: Federation, cohorts: npt.NDArray[np
 
 
 def _seconds(history: Sequence[Mapping[str, Any]]) -> list[float]:
-    durations, began = [], 0.0
+    durations = []
+    began = 0.0
     for event in history:
-        entered, left = event.get("stateEnteredEventDetails", {}), event.get("stateExitedEventDetails", {})
+        entered = event.get("stateEnteredEventDetails", {})
+        left = event.get("stateExitedEventDetails", {})
         if entered.get("name") == FIRST:
             began = event["timestamp"].timestamp()
         elif left.get("name") == LAST:

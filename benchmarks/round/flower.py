@@ -66,7 +66,8 @@ class ReferenceAvg(FedAvg):
 
     def __init__(self, work: Work) -> None:
         super().__init__()
-        self._work, self._began = work, 0.0
+        self._work = work
+        self._began = 0.0
         self.seconds: list[float] = []
         self.metrics: list[dict[str, float]] = []
 
@@ -103,7 +104,8 @@ class ReferenceAvg(FedAvg):
 
 def main(file: str, rounds: int) -> None:
     """Run the rounds and print the results."""
-    work, app = Work.read(Path(file)), ServerApp()
+    work = Work.read(Path(file))
+    app = ServerApp()
     strategy = ReferenceAvg(work)
 
     @app.main()

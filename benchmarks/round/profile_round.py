@@ -44,7 +44,8 @@ def profile(file: Path, rounds: int) -> dict[str, Any]:
         played = play(connection, federation, cohorts_of(file, rounds), task_of(file))
         functions = {state: _reported(connection, group) for state, group in log_groups(connection).items()}
         clients = [_client_work(federation, played.run_id, number) for number in range(1, rounds + 1)]
-    whole, states = _median(played.seconds), _states(played)
+    whole = _median(played.seconds)
+    states = _states(played)
     rows = []
     for state, seconds in states.items():
         inside = functions.get(INSIDE.get(state, state), [])
@@ -69,7 +70,8 @@ def _states(played: Played) -> dict[str, list[float]]:
     entered: dict[str, float] = {}
     playing = False
     for event in played.history:
-        begins, ends = event.get("stateEnteredEventDetails"), event.get("stateExitedEventDetails")
+        begins = event.get("stateEnteredEventDetails")
+        ends = event.get("stateExitedEventDetails")
         if begins:
             playing = playing or begins["name"] == FIRST
             entered[begins["name"]] = event["timestamp"].timestamp()
@@ -108,7 +110,9 @@ def show(document: Mapping[str, Any], page: Path | None) -> None:
     whole = document["seconds_per_round"]
     table = Table("profile_round", "", "ms", "share", "in functions, ms", "above them, ms")
     for row in document["states"]:
-        state, seconds, inside = row["state"], row["seconds"], row["in_functions"]
+        state = row["state"]
+        seconds = row["seconds"]
+        inside = row["in_functions"]
         beside = "not counted" if state in AFTER else f"{100 * seconds / whole:.1f} %"
         above = f"{1000 * (seconds - inside):.1f}" if inside else ""
         table.add_row(state, f"{1000 * seconds:.1f}", beside, f"{1000 * inside:.1f}" if inside else "", above)

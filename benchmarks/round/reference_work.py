@@ -26,17 +26,24 @@ from benchmarks.peers import ROOT
 from edgetrain.common.array_types import Float32
 
 HOME: Final = ROOT / "build" / "benchmarks" / "round"
-CNN, RESNET8 = "cnn", "resnet8"
+CNN = "cnn"
+RESNET8 = "resnet8"
 #: Network -> the file of its work.
 WORK_FILES: Final = {CNN: HOME / "W1.npz", RESNET8: HOME / "resnet8.npz"}
 WORK_FILE: Final = WORK_FILES[CNN]
 
 SEED: Final = 7
-CLIENTS, COHORT, MAX_ROUNDS, ALPHA = 100, 10, 100, 0.3
-TEST_IMAGES, SIDE, CLASSES = 359, 28, 10
+CLIENTS = 100
+COHORT = 10
+MAX_ROUNDS = 100
+ALPHA = 0.3
+TEST_IMAGES = 359
+SIDE = 28
+CLASSES = 10
 #: Network -> height, width and channels of its images.
 IMAGES: Final = {CNN: (SIDE, SIDE, 1), RESNET8: (32, 32, 3)}
-BATCH, LEARNING_RATE = 20, 0.1
+BATCH = 20
+LEARNING_RATE = 0.1
 FARTHEST: Final = 2
 #: Height, width, in, out; in, out. The first dense layer's rows are in the order height, width, channel.
 SHAPES: Final = ((5, 5, 1, 32), (32,), (5, 5, 32, 64), (64,), (7 * 7 * 64, 512), (512,), (512, 10), (10,))
@@ -136,7 +143,8 @@ def make(network: str = CNN) -> dict[str, npt.NDArray[np.generic]]:
     images, labels = load_digits(return_X_y=True)
     rng = np.random.default_rng(SEED)
     order = rng.permutation(len(labels))
-    test, train = order[:TEST_IMAGES], order[TEST_IMAGES:]
+    test = order[:TEST_IMAGES]
+    train = order[TEST_IMAGES:]
     side, _, channels = IMAGES[network]
     large = _enlarged(images.reshape(-1, 8, 8) / 16, side).astype(np.float32)
     span = range(-FARTHEST, FARTHEST + 1)
@@ -176,7 +184,8 @@ def _enlarged(images: npt.NDArray[np.float64], to: int) -> npt.NDArray[np.float6
 
 def _moved(images: Float32, down: int, right: int) -> Float32:
     padded = np.pad(images, ((0, 0), (FARTHEST, FARTHEST), (FARTHEST, FARTHEST)))
-    rows, columns = FARTHEST - down, FARTHEST - right
+    rows = FARTHEST - down
+    columns = FARTHEST - right
     return padded[:, rows : rows + images.shape[1], columns : columns + images.shape[2]]
 
 

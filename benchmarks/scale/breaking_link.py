@@ -16,13 +16,16 @@ class BreakingLink:
     """
 
     def __init__(self, url: str, most: int) -> None:
-        self._cloud, self._most, self._server = urlsplit(url).port or 0, most, socket.create_server((HOST, 0))
+        self._cloud = urlsplit(url).port or 0
+        self._most = most
+        self._server = socket.create_server((HOST, 0))
         self._port = self._server.getsockname()[1]
         if len(str(self._port)) != len(str(self._cloud)):
             raise ValueError(
                 f"ports {self._port} and {self._cloud} differ in length, which would change that of messages"
             )
-        self.breaks, self.carried = 0, {"up": 0, "down": 0}
+        self.breaks = 0
+        self.carried = {"up": 0, "down": 0}
         threading.Thread(target=self._accept, daemon=True).start()
 
     def divert(self, text: str) -> str:

@@ -56,7 +56,8 @@ from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task
 
-TASK, MODEL = "digits", "mlp"
+TASK = "digits"
+MODEL = "mlp"
 STACKS: Final = ("EdgetrainFederated", "EdgetrainEdge")
 ROUTES: Final = (
     "POST /device/enrolment",
@@ -139,7 +140,8 @@ def made_up(ticket: Ticket, specs: Sequence[TensorSpec]) -> bytes:
 def enrolled(connection: Connection, url: str, name: str, folder: Path) -> DeviceApi:
     """Enrol a device and return its API."""
     publisher, store = connect_publisher(connection)
-    http, disk = UrllibHttp(), Disk()
+    http = UrllibHttp()
+    disk = Disk()
     code = enrol(store, publisher, name, url, datetime.now(UTC)).code
     return DeviceApi(join(folder, url, code, http, disk), device_key(folder, disk), http)
 
@@ -172,7 +174,8 @@ def measure(size: int, rounds: int) -> dict[str, Any]:
             names = [f"device-{number}" for number in range(size)]
             fleet = list(pool.map(lambda name: enrolled(connection, url, name, folder / name), names))
         joined = time.monotonic() - began
-        alone, together = Times(), Times()
+        alone = Times()
+        together = Times()
         for _ in range(ALONE):
             alone.of("ask for work", lambda: fleet[0].next_task(TASK, AVAILABILITY))
         say(f"{rounds} rounds with all of them")
@@ -185,7 +188,8 @@ def measure(size: int, rounds: int) -> dict[str, Any]:
             "device_wait_seconds": ROUND_SECONDS,
         }
         start_or_resume(federation, run_input)
-        over, began = threading.Event(), time.monotonic()
+        over = threading.Event()
+        began = time.monotonic()
         with ThreadPoolExecutor(size) as pool:
             lives = [pool.submit(live, device, specs, together, over) for device in fleet]
             row = ended(federation, "fleet")

@@ -30,23 +30,30 @@ PAGE: Final = Path(__file__).parents[2] / "docs" / "devices.md"
 REFERENCE: Final = PAGE.parent / "reference" / "devices.md"
 DAY_SECONDS: Final = 86_400
 MONTH_SECONDS: Final = 30 * DAY_SECONDS
-WORK, MODEL = "GetNextTask", "GetDeviceModel"
+WORK = "GetNextTask"
+MODEL = "GetDeviceModel"
 FLEETS: Final = {"wait for work": (WORK,), "run a model": (MODEL,), "do both": (WORK, MODEL)}
 #: Assumed for warm functions.
 SECONDS: Final = {WORK: 0.020, MODEL: 0.010, "AddDeviceReport": 0.025, "AuthoriseDevice": 0.010, "tick": 0.050}
 #: Assumed: the share of cold starts, which AWS puts below this; their billed time; and at least one for each function in this time.
-COLD_SHARE, COLD_SECONDS, WARM_SECONDS = 0.01, 1.5, 600
+COLD_SHARE = 0.01
+COLD_SECONDS = 1.5
+WARM_SECONDS = 600
 #: Assumed for one request: the API's access log with the lines of both functions; the answer; the certificates of a new connection.
-LOG_BYTES, ANSWER_BYTES, HANDSHAKE_BYTES = 1_400, 500, 5_000
+LOG_BYTES = 1_400
+ANSWER_BYTES = 500
+HANDSHAKE_BYTES = 5_000
 #: Read units, write units: a poll for work without its check-in, a poll for a model, and a report.
 UNITS: Final = {WORK: (1.5, 0), MODEL: (1, 0), "AddDeviceReport": (2, 2)}
 #: Assumed: processes of a function that keep a copy of the fleet's sample, and its rows in a read unit.
-PROCESSES, ROWS_IN_UNIT = 5, 14
+PROCESSES = 5
+ROWS_IN_UNIT = 14
 #: The size of a part of a device's counts with 20 columns, and of its row with three days and the history of its steps.
 COUNTS_KB: Final = 6
 WATCH_KB: Final = 21
 #: WatchFleet and RunSchedules, and the mean reads of each while nothing is due.
-TICKS, TICK_QUERIES = 2, 6
+TICKS = 2
+TICK_QUERIES = 6
 #: Read units with which WatchFleet checks one device's health.
 SWEEP_UNITS: Final = 1.1
 PRICES: Final = {
@@ -73,7 +80,8 @@ PRICES: Final = {
 
 def compute_pause(devices: int, route: str, routes: int = 1, *, is_awake: bool = False) -> float:
     """Return the pause that the API requests on a route, in a fleet that polls this many `routes`."""
-    rate, sleep = limits.CHECK_INS_A_SECOND / routes / devices, 0 if is_awake else compute_idle_pause(devices)
+    rate = limits.CHECK_INS_A_SECOND / routes / devices
+    sleep = 0 if is_awake else compute_idle_pause(devices)
     if route == WORK:
         return max(limits.IDLE_PAUSE_SECONDS, sleep, 1 / rate)
     reports = min(rate / 2, 1 / limits.DEVICE_REPORT_SECONDS)
@@ -87,7 +95,8 @@ def estimate_polls(
     # A device adds its jitter to a requested pause, and varies its own interval in both directions.
     is_requested = route == WORK or pause > limits.DEVICE_POLL_SECONDS
     seconds = pause * (1 + limits.DEVICE_JITTER / 2) if is_requested else pause
-    polls, reports = devices / seconds, 0.0
+    polls = devices / seconds
+    reports = 0.0
     calls = {route: polls}
     if route == MODEL:
         between = limits.IDLE_REPORT_SECONDS if is_requested and not is_awake else limits.DEVICE_REPORT_SECONDS
@@ -180,7 +189,8 @@ def table() -> str:
     ]
     for kind, routes in FLEETS.items():
         for devices in (10, 100, 1_000, 100_000) if len(routes) == 1 else (1_000,):
-            idle, awake = price_month(devices, routes), price_month(devices, routes, is_awake=True)
+            idle = price_month(devices, routes)
+            awake = price_month(devices, routes, is_awake=True)
             seconds = idle["every_seconds"]
             every = f"{seconds:.0f} s" if seconds < 120 else f"{seconds / 60:.0f} min"
             lines.append(f"| {devices:,} | {kind} | {every} | {idle['dollars']:,.0f} | {awake['dollars'] / 30:,.2f} |")
@@ -218,7 +228,8 @@ def main() -> None:
         )
     parser.add_argument("--json", action="store_true", help="one JSON document on standard output")
     arguments = parser.parse_args()
-    devices, routes = arguments.devices, FLEETS[arguments.kind or "wait for work"]
+    devices = arguments.devices
+    routes = FLEETS[arguments.kind or "wait for work"]
     requested = price_month(devices, routes)
     often = price_month(devices, routes, is_awake=True, every=limits.IDLE_PAUSE_SECONDS)
     if arguments.json:

@@ -21,8 +21,12 @@ import edgetrain
 from benchmarks.tables import Table, add_write_option, say
 from benchmarks.trees import run_watched
 
-CLIENTS, IMAGES, ROUNDS = 10_000, 500, 30
-ROWS, COLUMNS, COHORT = 20, 8, 100
+CLIENTS = 10_000
+IMAGES = 500
+ROUNDS = 30
+ROWS = 20
+COLUMNS = 8
+COHORT = 100
 FACTORS: Final = (1, 10)
 Figures = Iterator[tuple[str, float]]
 
@@ -36,7 +40,8 @@ def time_call(call: Callable[[], object]) -> float:
 
 def simulate_table(file: Path) -> None:
     """Generate a task for a table, and print the seconds until its first round has ended."""
-    began, ends = time.perf_counter(), list[float]()
+    began = time.perf_counter()
+    ends = list[float]()
     with chdir(file.parent):
         edgetrain.simulate(
             file.stem,
@@ -52,7 +57,8 @@ def simulate_table(file: Path) -> None:
 
 def measure_table(folder: Path, factor: int) -> Figures:
     """Simulate many clients of one table, in another process."""
-    rng, file = np.random.default_rng(0), folder / "many.csv"
+    rng = np.random.default_rng(0)
+    file = folder / "many.csv"
     x = rng.normal(size=(factor * CLIENTS * ROWS, COLUMNS))
     rows = np.column_stack([np.arange(len(x)) // ROWS, x, x.sum(1) > 0])
     head = ",".join(["client", *(f"x{number}" for number in range(COLUMNS)), "label"])
@@ -64,7 +70,8 @@ def measure_table(folder: Path, factor: int) -> Figures:
 
 def measure_cloud(folder: Path, factor: int) -> Figures:
     """Import images, and run many rounds, in a new embedded cloud."""
-    rng, cloud = np.random.default_rng(0), folder / "cloud"
+    rng = np.random.default_rng(0)
+    cloud = folder / "cloud"
     for number in range(factor * IMAGES):
         (place := folder / "images" / str(number % 5)).mkdir(parents=True, exist_ok=True)
         Image.fromarray(rng.integers(0, 256, (24, 32, 3), np.uint8)).resize((640, 480)).save(place / f"{number}.jpg")

@@ -38,7 +38,9 @@ from edgetrain.tasks.partition import Split
 if TYPE_CHECKING:
     import keras
 
-INPUTS, CLASSES, EXAMPLES = 64, 10, 100
+INPUTS = 64
+CLASSES = 10
+EXAMPLES = 100
 LOG_SECONDS: Final = 30
 MEMORY: Final = re.compile(r"Memory Size: (\d+) MB\s+Max Memory Used: (\d+) MB")
 #: The states that handle the model's numbers.

@@ -82,13 +82,16 @@ def measure(folder: Path, megabytes: float, breaks_after: float) -> Measured:
 
 
 def _join(operator: edgetrain.Deployment, folder: Path, name: str, link: BreakingLink) -> None:
-    account, examples, rng = PLACES[name][0], io.BytesIO(), np.random.default_rng(0)
+    account = PLACES[name][0]
+    examples = io.BytesIO()
+    rng = np.random.default_rng(0)
     np.savez(examples, x=rng.normal(size=(100, 4)), y=rng.integers(0, 2, 100))
     s3 = start_account(folder / "cloud", account).client("s3")
     s3.create_bucket(Bucket=name)
     s3.put_object(Bucket=name, Key="large/part.npz", Body=examples.getvalue())
     invitation = operator.sites.invite(name, task=folder / "large.py", account=account)
-    invitation, file = invitation.model_copy(update={"api": link.divert(invitation.api)}), folder / name / "site.toml"
+    invitation = invitation.model_copy(update={"api": link.divert(invitation.api)})
+    file = folder / name / "site.toml"
     edgetrain.new_site(
         invitation, f"s3://{name}/large/", file, epsilon=False, data_dir=folder / "cloud", progress=False
     )

@@ -45,10 +45,14 @@ from edgetrain.server.state.fleet.tickets import DynamoTickets
 from edgetrain.storage.folder import FolderStore
 from edgetrain.storage.rows import TableRows
 
-TASK, RUN, TABLE = "toy", "run", "state"
-MEDIAN_SECONDS, SIGMA = 31, 0.8
+TASK = "toy"
+RUN = "run"
+TABLE = "state"
+MEDIAN_SECONDS = 31
+SIGMA = 0.8
 #: What the state machine needs between two rounds, and the shortest pause between a device's requests for work.
-SERVER_SECONDS, POLL_SECONDS = 15, 20
+SERVER_SECONDS = 15
+POLL_SECONDS = 20
 TENSOR: Final = TensorSpec(name="kernel", shape=(4,), dtype="float32")
 SPEC: Final = TaskSpec(
     task=TASK,
@@ -88,9 +92,14 @@ class Fleet:
             AttributeDefinitions=[{"AttributeName": name, "AttributeType": "S"} for name in ("PK", "SK")],
             BillingMode="PAY_PER_REQUEST",
         )
-        self._wanted, self._size, self._drop_out, self._hands_back = wanted, size, drop_out, hands_back
+        self._wanted = wanted
+        self._size = size
+        self._drop_out = drop_out
+        self._hands_back = hands_back
         self._bucket = cast("Any", Bucket(folder))
-        self._now, self._is_complete, self._tokens = 1e9, False, itertools.count()
+        self._now = 1e9
+        self._is_complete = False
+        self._tokens = itertools.count()
         self._rounds = Rounds(DynamoTickets(dynamodb, TABLE), self, self._bucket, self._bucket, lambda: self._now)
         self._devices = DynamoDevices(TableRows(dynamodb, TABLE))
         #: Each round's seconds and counted updates.
@@ -145,7 +154,8 @@ class Fleet:
             self.rounds.append((self._now - began, self._rounds.tickets.close(TASK, RUN, number)))
 
     def _live(self, number: int) -> Iterator[float]:
-        rng, name = np.random.default_rng(number), f"device-{number}"
+        rng = np.random.default_rng(number)
+        name = f"device-{number}"
         seconds = MEDIAN_SECONDS * rng.lognormal(sigma=SIGMA)
         yield rng.uniform(0, POLL_SECONDS)
         while True:
@@ -206,7 +216,8 @@ def main() -> None:
     arguments = parser.parse_args()
     cohort = {"lambda": 0, "device": arguments.per_round}
     wanted = RunInput.model_validate({"task": TASK, "rounds": arguments.rounds, "cohort": cohort})
-    table, means = Table("lost_devices", "", "s/round", "ratio", "updates a round"), list[float]()
+    table = Table("lost_devices", "", "s/round", "ratio", "updates a round")
+    means = list[float]()
     for name, (drop_out, hands_back) in CASES.items():
         with mock_aws(), tempfile.TemporaryDirectory() as folder:
             fleet = Fleet(Path(folder), wanted, arguments.devices, drop_out, hands_back=hands_back)

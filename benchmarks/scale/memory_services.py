@@ -78,7 +78,8 @@ class SortedTexts:
 
     def list_keys(self, prefix: str, after: str) -> Iterator[str]:
         """Yield the keys with this prefix that follow `after`."""
-        after, last = max(prefix, after), prefix + LAST
+        after = max(prefix, after)
+        last = prefix + LAST
         stored = (self._keys[at] for at in range(bisect_right(self._keys, after), bisect_right(self._keys, last)))
         return merge(stored, self.generated.list_keys(after, last)) if self.generated.numbers else stored
 
@@ -92,7 +93,8 @@ class MemoryServices(Stores):
         self.table = defaultdict[str, SortedTexts](SortedTexts)
         self.objects = SortedTexts()
         self.started: list[str] = []
-        self.requests, self.rows_read = 0, 0
+        self.requests = 0
+        self.rows_read = 0
         self._by_service: dict[str, Any] = {}
         session: Any = boto3.Session("none", "none", region_name="us-east-1")
         for service in ("dynamodb", "s3", "stepfunctions", "kms"):
@@ -108,7 +110,8 @@ class MemoryServices(Stores):
         if service == "s3":
             status, text = self._answer_s3(request.url)
         elif service == "kms":
-            status, text = 200, json.dumps({"Signature": "AAAA"})
+            status = 200
+            text = json.dumps({"Signature": "AAAA"})
         else:
             answer = self._answer_dynamodb if service == "dynamodb" else self._answer_step_functions
             reply = answer(request.headers["X-Amz-Target"].decode().partition(".")[2], json.loads(request.body))
@@ -140,7 +143,8 @@ class MemoryServices(Stores):
     def _query(self, asked: Any) -> dict[str, Any]:
         values = {name: value["S"] for name, value in asked["ExpressionAttributeValues"].items()}
         after = asked["ExclusiveStartKey"]["SK"]["S"] if "ExclusiveStartKey" in asked else values.get(":after", "")
-        items, size = [], 0
+        items = []
+        size = 0
         for sort in self.table[values[":pk"]].list_keys(values.get(":sk", ""), after):
             key = row_key(values[":pk"], sort)
             items.append(self._find_item(key))

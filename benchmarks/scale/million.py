@@ -21,7 +21,8 @@ from edgetrain.server.operations.watch_fleet import watch_fleet
 from edgetrain.server.state.fleet.publisher import Publisher
 from edgetrain.server.state.fleet.rollouts import Rollouts
 
-SMALL, LARGE = 10_000, 1_000_000
+SMALL = 10_000
+LARGE = 1_000_000
 MAX_RATIO: Final = 2
 
 
@@ -35,7 +36,8 @@ class Cost(NamedTuple):
 def measure_call(cloud: MemoryServices, call: Callable[[], object]) -> Cost:
     """Return the rows that a call reads, and its processor seconds."""
     gc.collect()
-    cloud.rows_read, began = 0, time.process_time()
+    cloud.rows_read = 0
+    began = time.process_time()
     call()
     return Cost(cloud.rows_read, time.process_time() - began)
 
@@ -56,7 +58,8 @@ def main() -> None:
     parser = argparse.ArgumentParser("python -m benchmarks.scale.million", description=__doc__)
     add_write_option(parser, "benchmarks/README.md")
     options = parser.parse_args()
-    small, large = measure_jobs(SMALL), measure_jobs(LARGE)
+    small = measure_jobs(SMALL)
+    large = measure_jobs(LARGE)
     rows: list[list[object]] = []
     ratios: list[float] = []
     for job, few in small.items():

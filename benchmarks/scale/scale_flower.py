@@ -50,7 +50,8 @@ class Clock(FedAvg):
 
 def main(clients: int, cohort: int, rounds: int) -> None:
     """Run the rounds and print one JSON document."""
-    app, client = ServerApp(), ClientApp()
+    app = ServerApp()
+    client = ClientApp()
     strategy = Clock(clients, cohort)
 
     @client.train()

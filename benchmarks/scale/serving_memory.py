@@ -48,7 +48,8 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--bound", type=int, default=341, help="MB; the default is that of the smallest endpoint")
     bound = parser.parse_args().bound
-    files, image = objects.pretrained_files(), objects.golden_image()
+    files = objects.pretrained_files()
+    image = objects.golden_image()
     store: Any = {key: body for task in range(max(TASKS)) for key, body in promoted(f"task{task}", files).items()}
 
     def log(*_: Any, **__: Any) -> None:
@@ -56,7 +57,8 @@ def main() -> None:
 
     registry = Registry(store, None, Path())
     models = Models(registry, partial(load_pool, registry, 1), most_bytes=bound * limits.MIB, log=log)
-    client, process = Client(ServingApplication(models, task=None, log=log)), psutil.Process()
+    client = Client(ServingApplication(models, task=None, log=log))
+    process = psutil.Process()
     print("| served tasks | loaded | their estimate, MB | resident, MB |\n| ---: | ---: | ---: | ---: |")
     for count in (0, 1, *TASKS):
         for task in range(count):
@@ -64,7 +66,8 @@ def main() -> None:
             reply = client.post("/invocations", data=image, content_type="image/jpeg", headers=headers)
             if reply.status_code != 200:
                 raise RuntimeError(reply.text)
-        loaded, resident = models.estimate_memory(), process.memory_info().rss
+        loaded = models.estimate_memory()
+        resident = process.memory_info().rss
         print(f"| {count} | {len(loaded)} | {sum(loaded.values()) // limits.MIB} | {resident // limits.MIB} |")
 
 

@@ -80,7 +80,8 @@ class Owners(ClientSource):
 
 def measure(clients: int, cohort: int, rounds: int) -> dict[str, float]:
     """Simulate one run in this process. Return its durations."""
-    began, ends = time.perf_counter(), list[float]()
+    began = time.perf_counter()
+    ends = list[float]()
     simulation = edgetrain.simulate(
         Rows(),
         data=Owners(clients),

@@ -5,7 +5,10 @@ from typing import Any, Final
 import numpy as np
 import numpy.typing as npt
 
-EXAMPLES, NUMBERS, HIDDEN, CLASSES = 20, 8, 16, 4
+EXAMPLES = 20
+NUMBERS = 8
+HIDDEN = 16
+CLASSES = 4
 LEARNING_RATE: Final = 0.1
 
 

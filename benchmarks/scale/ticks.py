@@ -102,7 +102,8 @@ def store_fleet(cloud: MemoryServices, fleet: Numbering, version: int, counts: C
         part = CountsPart(id=name, version=version, counts=counts, ends_day=name != "third")
         row = add_part(row, receive("any", OWN_KEY, part), counts, YESTERDAY)
     assert row is not None
-    drift, judged_at = row.watch.drift, row.judged_at
+    drift = row.watch.drift
+    judged_at = row.judged_at
 
     def share(partition: str, numbers: range, text: str) -> None:
         cloud.table[partition].generated = Generated(numbers, fleet.make_id, lambda _: text)
@@ -122,7 +123,8 @@ def store_fleet(cloud: MemoryServices, fleet: Numbering, version: int, counts: C
         return contracts.ReportRow(device=device, report=report, reported_at=NOW.isoformat()).model_dump_json()
 
     def make_source(number: int) -> str:
-        source, task = fleet.make_id(number), fleet.find_task(number)
+        source = fleet.make_id(number)
+        task = fleet.find_task(number)
         return SourceRow(source=source, task=task, version=version, drift=drift, judged_at=judged_at).model_dump_json()
 
     everyone = range(fleet.devices)
@@ -144,7 +146,8 @@ def store_fleet(cloud: MemoryServices, fleet: Numbering, version: int, counts: C
     )
     reporter = Reporter(device=OWN_KEY, renewed_at=NOW.timestamp())
     for number in range(fleet.tasks):
-        task, own = name_task(number), fleet.list_numbers(number)
+        task = name_task(number)
+        own = fleet.list_numbers(number)
         share(row_keys.dynamo_check_ins(task), own, check_in.model_dump_json())
         share(row_keys.dynamo_reporters(task), own, reporter.model_dump_json())
         for one in (version - 1, version):
@@ -238,7 +241,8 @@ def measure_calls(
     cloud: MemoryServices, call: Callable[[], object], is_done: Callable[[], bool], bound: float
 ) -> list[object]:
     """Repeat a call until its work is done. Return their number, and the most requests, processor seconds and memory of one."""
-    seconds, requests = list[float](), list[int]()
+    seconds = list[float]()
+    requests = list[int]()
     while not seconds or not is_done():
         if len(seconds) == MAX_TICKS:
             raise RuntimeError(f"work is left after {MAX_TICKS} calls")

@@ -58,7 +58,8 @@ def measure(shape: str, methods: list[str], repeats: int, scratch: Path | None) 
         results = []
         for method in methods:
             measured = run(method, folder, repeats)
-            seconds, cpu = measured.pop("seconds"), measured.pop("cpu_seconds")
+            seconds = measured.pop("seconds")
+            cpu = measured.pop("cpu_seconds")
             gigabytes = 4 * count * parameters / 1e9
             rates = {
                 "gb_per_second_first": round(gigabytes / seconds[0], 3),

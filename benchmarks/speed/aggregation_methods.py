@@ -100,8 +100,10 @@ def edgetrain_round(paths: Sequence[Path]) -> Float:
 
     base = paths[0].with_name("base")
     with tempfile.TemporaryDirectory(dir=base.parent) as folder:
-        partial, model = Path(folder, "partial"), Path(folder, "model")
-        sink, out = FileSink(partial), FileSink(model)
+        partial = Path(folder, "partial")
+        model = Path(folder, "model")
+        sink = FileSink(partial)
+        out = FileSink(model)
         form, weight, specs = _tile(paths, sink)
         make_next_model([FileSource(partial)], FileSource(base), specs, weight, form, FedAvg(1.0), out.write)
         begin = len(weights.encode_header(specs))
@@ -164,7 +166,8 @@ def memory_mb(field: str) -> float:
 
 def measure(method: str, folder: Path, repeats: int) -> dict[str, Any]:
     """Return the seconds and CPU seconds of each call, the peak of additional memory, and the largest error."""
-    call, paths = METHODS[method], sorted(folder.glob("update-*"))
+    call = METHODS[method]
+    paths = sorted(folder.glob("update-*"))
     package = {"flower": "flwr", "edgetrain_tile": "edgetrain", "edgetrain_round": "edgetrain"}.get(method, "numpy")
     # Imports count neither as time nor as memory.
     import_module(
@@ -173,11 +176,15 @@ def measure(method: str, folder: Path, repeats: int) -> dict[str, Any]:
         )
     )
     read_only(paths)  # load the page cache
-    before, seconds, cpu, result = memory_mb("VmRSS"), [], [], None
+    before = memory_mb("VmRSS")
+    seconds = []
+    cpu = []
+    result = None
     Path("/proc/self/clear_refs").write_text("5")  # reset the peak
     for _ in range(repeats):
         result = None
-        started, used = time.perf_counter(), time.process_time()
+        started = time.perf_counter()
+        used = time.process_time()
         result = call(paths)
         cpu.append(time.process_time() - used)
         seconds.append(time.perf_counter() - started)

@@ -31,13 +31,16 @@ HEAD: Final = ("network", *BUILD_HEAD, "step, s", f"loss in {STEPS} steps", "`mo
 def measured(name: str, side: int) -> tuple[str, ...]:
     """Return the row of one network: it learns the labels of one batch of noise by heart."""
     with tempfile.TemporaryDirectory(prefix="edgetrain-application-") as scratch:
-        folder, shape = Path(scratch), (side, side, 3)
+        folder = Path(scratch)
+        shape = (side, side, 3)
         call = f"applications.{name}(weights=None, input_shape={shape}, classes={CLASSES})"
         built = compare_build(file_that_calls("keras", call, folder), folder)
         with quiet():
-            program, base = program_in(folder, len(os.sched_getaffinity(0))), weights_in(folder)
+            program = program_in(folder, len(os.sched_getaffinity(0)))
+            base = weights_in(folder)
     rng = np.random.default_rng(0)
-    x, y = 255 * rng.random((SETTINGS.batch_size, *shape), np.float32), {"y": np.arange(SETTINGS.batch_size) % CLASSES}
+    x = 255 * rng.random((SETTINGS.batch_size, *shape), np.float32)
+    y = {"y": np.arange(SETTINGS.batch_size) % CLASSES}
     began = time.monotonic()
     trained = program.train(base, x, y, SETTINGS, rng, deadline=None).weights
     step = (time.monotonic() - began) / STEPS

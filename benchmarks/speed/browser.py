@@ -41,7 +41,8 @@ PACKAGES: Final = ("@tensorflow/tfjs", "@tensorflow/tfjs-backend-wasm")
 X, Y = noise(200, (28, 28, 1), 62)
 #: Passes over the examples in a round; the first one warms up and is not measured.
 PASSES: Final = 4
-OURS, PYTHON = "web app", "Python's LiteRT"
+OURS = "web app"
+PYTHON = "Python's LiteRT"
 BACKENDS: Final = ("wasm", "webgl", "cpu")
 PAGE: Final = Path(__file__).with_name("browser_page.js")
 PATIENCE_MS: Final = 600_000
@@ -124,7 +125,8 @@ def measure(rounds: int) -> dict[str, Any]:
     with tempfile.TemporaryDirectory(prefix="edgetrain-browser-") as scratch:
         folder = Path(scratch)
         lay_out(folder)
-        program, base = program_in(folder), weights_in(folder)
+        program = program_in(folder)
+        base = weights_in(folder)
         with served(folder) as url, browser(chromium) as running:
             page = running.new_page()
             page.set_default_timeout(PATIENCE_MS)

@@ -97,7 +97,8 @@ def main() -> None:
     parser.add_argument("--tables", type=Path, metavar="FOLDER")
     parser.add_argument("--hapt", type=Path, metavar="FOLDER")
     add_write_option(parser, "benchmarks/README.md")
-    given, python = parser.parse_args(), python_of("lightgbm")
+    given = parser.parse_args()
+    python = python_of("lightgbm")
     table = Table("commands", "job", "processor seconds", "the script's", "ratio", "peak MB", "the script's MB")
     with tempfile.TemporaryDirectory(prefix="edgetrain-") as scratch:
         folder = Path(scratch)

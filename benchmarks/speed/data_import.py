@@ -42,7 +42,8 @@ def main() -> None:
     options = parser.parse_args()
     load_or_build(get_task(TASK), MODEL)
     with tempfile.TemporaryDirectory() as scratch:
-        folder, data_dir = Path(scratch) / "leaf", Path(scratch) / "cloud"
+        folder = Path(scratch) / "leaf"
+        data_dir = Path(scratch) / "cloud"
         size = write_leaf(folder, options.megabytes)
         with fresh_cloud(data_dir) as running:
             deploy_application(running.endpoint, only=STACKS)

@@ -54,7 +54,8 @@ class Api:
     def __init__(self, url: str, token: str, body: bytes, media_type: str) -> None:
         parts = urlsplit(url)
         self._connection = http.client.HTTPConnection(parts.netloc)
-        self._path, self._body = f"{parts.path}?{parts.query}", body
+        self._path = f"{parts.path}?{parts.query}"
+        self._body = body
         self._headers = {"Authorization": f"Bearer {token}", "Content-Type": media_type}
 
     def __call__(self) -> Any:

@@ -53,7 +53,8 @@ def _compared(
 ) -> dict[str, Any]:
     """Plan a run and execute it. Return the planned values relative to the recorded ones."""
     options = ("--task", TASK, "--rounds", str(rounds), "--clients-per-round", str(clients), *data_dir, "--json")
-    planned, run_id = json.loads(_command("plan", *options)), f"run-{number}"
+    planned = json.loads(_command("plan", *options))
+    run_id = f"run-{number}"
     _command("federate", *options, "--run-id", run_id)
     facts = read_facts(federation, run_id)
     return {

@@ -39,7 +39,8 @@ def table() -> pd.DataFrame:
     """Return rows with eight numbers, one of them with gaps, two categories, and the label `fails`."""
     random = np.random.default_rng(0)
     rows = pd.DataFrame({f"sensor {number}": random.normal(50, 10, ROWS).round(2) for number in range(8)})
-    rows["line"], rows["shift"] = random.choice([*"ABCDE"], ROWS), random.choice(["early", "late", "night"], ROWS)
+    rows["line"] = random.choice([*"ABCDE"], ROWS)
+    rows["shift"] = random.choice(["early", "late", "night"], ROWS)
     rows["fails"] = np.where(rows["sensor 0"] + 10 * (rows["line"] == "B") > 55, "yes", "no")
     rows.loc[random.random(ROWS) < 0.1, "sensor 7"] = np.nan
     return rows
@@ -68,7 +69,9 @@ def compared(bare: Callable[[], bytes], api: Api, cloud: Tree, requests: int, re
     """Return the figures of one kind of request."""
     assert api() == json.loads(bare()), "the API and the predictor give different answers"
     play([api], WARM_UP)
-    here, there, seconds = 0.0, 0.0, list[float]()
+    here = 0.0
+    there = 0.0
+    seconds = list[float]()
     for _ in range(repeats):
         began = time.process_time()
         play([bare], requests)
@@ -86,7 +89,9 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--requests", type=int, default=40, help="of each kind in a turn")
     parser.add_argument("--repeats", type=int, default=3, help="turns")
-    chosen, rows, results = parser.parse_args(), table(), []
+    chosen = parser.parse_args()
+    rows = table()
+    results = []
     with tempfile.TemporaryDirectory() as scratch, deployed_cloud(Path(scratch)) as cloud, chdir(scratch):
         deployment = Deployment(lambda: cloud.connection, SILENT)
         deployment.import_data(TASK, data=rows, label_column="fails", clients=2)
@@ -94,7 +99,8 @@ def main() -> None:
         deployment.models.promote(TASK)
         for task in (TASK, "objects"):
             deployment.models.download(task, task)
-        tree, token = Tree(cloud.pid, memory=False), cloud.token()
+        tree = Tree(cloud.pid, memory=False)
+        token = cloud.token()
         for name, (task, body, media_type) in bodies(rows.drop(columns="fails")).items():
             bare = partial(answer, Predictor(Path(task)), body, media_type)
             api = Api(f"{cloud.api_url}/predictions?task={task}", token, body, media_type)

@@ -51,7 +51,8 @@ def seconds(work: Callable[[], Any]) -> float:
 
 def restored(work: Callable[[], int], expected: int) -> dict[str, float]:
     """Return the seconds and CPU seconds of restoring the data."""
-    start, used = time.perf_counter(), time.process_time()
+    start = time.perf_counter()
+    used = time.process_time()
     count = work()
     measured = {"restore_seconds": time.perf_counter() - start, "restore_cpu_seconds": time.process_time() - used}
     if count != expected:
@@ -66,7 +67,8 @@ def repeat(work: Callable[[int], Any], count: int) -> None:
 
 def fill(data: Data, count: int, items: int, size: int) -> tuple[float, float]:
     """Write objects and items; return the seconds for each kind."""
-    s3, dynamodb = data.clients.client("s3"), data.clients.client("dynamodb")
+    s3 = data.clients.client("s3")
+    dynamodb = data.clients.client("dynamodb")
     s3.create_bucket(Bucket=BUCKET)
     s3.put_bucket_versioning(Bucket=BUCKET, VersioningConfiguration={"Status": "Enabled"})
     dynamodb.create_table(
@@ -118,7 +120,8 @@ def main(arguments: Sequence[str] | None = None) -> None:
         print(json.dumps(measured))
         return
     for name, of in measured.items():
-        wall, cpu = of["restore_seconds"], of["restore_cpu_seconds"]
+        wall = of["restore_seconds"]
+        cpu = of["restore_cpu_seconds"]
         print(
             f"{of['count']:,} {name}: written {of['written_per_second']:,.0f}/s, back in {wall:.2f} s "
             f"({of['count'] / wall:,.0f}/s), {cpu:.2f} s of the processor ({of['count'] / cpu:,.0f}/s)"

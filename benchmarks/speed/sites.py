@@ -90,7 +90,8 @@ def measure(folder: Path, rounds: int, turns: int) -> dict[str, Any]:
     operator.import_data("digits", data=edgetrain.DataOptions(npz=folder / "parts", test_share=TEST_SHARE))
     with ThreadPoolExecutor(len(PLACES)) as pool:
         sites = dict(zip(PLACES, pool.map(partial(join, operator, folder), PLACES), strict=True))
-    seconds, models = defaultdict[tuple[str, str], list[float]](list), defaultdict[str, set[str | None]](set)
+    seconds = defaultdict[tuple[str, str], list[float]](list)
+    models = defaultdict[str, set[str | None]](set)
 
     def play(way: str) -> None:
         clients: dict[str, Any] = {"clients_per_round": len(PLACES)} if way == "imported" else {"sites": list(PLACES)}

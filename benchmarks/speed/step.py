@@ -111,7 +111,9 @@ def read_arguments(given: Sequence[str] | None = None) -> argparse.Namespace:
     if arguments.rounds < 1 or arguments.fresh < 0:
         parser.error("--rounds: expected at least 1; --fresh: expected at least 0")
     if not (arguments.sizes or arguments.networks or arguments.settings):
-        arguments.sizes, arguments.networks, arguments.settings = list(SIZES), list(GROUPS), True
+        arguments.sizes = list(SIZES)
+        arguments.networks = list(GROUPS)
+        arguments.settings = True
     chosen = {name for entry in (*arguments.sizes, *arguments.networks) for name in GROUPS.get(entry, (entry,))}
     arguments.names = [name for name in NAMES if name in chosen]
     return arguments
@@ -119,7 +121,10 @@ def read_arguments(given: Sequence[str] | None = None) -> argparse.Namespace:
 
 def main() -> None:
     """Measure and print. With `--write`, the page gets each network's rows as soon as they are measured."""
-    arguments, cores, peak, failed = read_arguments(), os.sched_getaffinity(0), Peak(), []
+    arguments = read_arguments()
+    cores = os.sched_getaffinity(0)
+    peak = Peak()
+    failed = []
     versions = {name: metadata.version(name) for name in ("ai-edge-litert", "keras", "numpy")}
     document: dict[str, Any] = {
         "benchmark": "step",

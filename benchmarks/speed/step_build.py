@@ -63,7 +63,8 @@ def build(file: Path, folder: Path) -> dict[str, Any]:
         environment = {name: value for name, value in os.environ.items() if name != "AWS_ENDPOINT_URL"}
         environment["XDG_CACHE_HOME"] = empty
         options = "--out", folder, "--cloud", "local", "--data-dir", Path(empty, "cloud"), "--json"
-        started, used = time.perf_counter(), _seconds_of_children()
+        started = time.perf_counter()
+        used = _seconds_of_children()
         built = output_of("edgetrain", "tasks", "build", file, *options, environment=environment)
         cost = {"seconds": time.perf_counter() - started, "cpu_seconds": _seconds_of_children() - used}
     return {
@@ -79,7 +80,8 @@ def compare_build(file: Path, folder: Path) -> dict[str, Any]:
     Raises:
         ProcessFailed: one of them failed.
     """
-    built, keras = build(file, folder), output_of("benchmarks.speed.step_first", "keras", file)
+    built = build(file, folder)
+    keras = output_of("benchmarks.speed.step_first", "keras", file)
     return built | {"keras": keras, "ratio_build": round(built["build"]["cpu_seconds"] / keras["cpu_seconds"], 3)}
 
 

@@ -6,7 +6,8 @@ from typing import Any, Final
 
 PEERS: Final = ("tensorflow", "torch")
 #: The ends of the workers' names.
-ONE, ALL = "on one core", "on all cores"
+ONE = "on one core"
+ALL = "on all cores"
 #: Client -> its seconds in each round.
 Times = Mapping[str, Sequence[float]]
 
@@ -16,7 +17,8 @@ def step_figures(times: Mapping[str, Times], steps: int) -> dict[str, Any]:
 
     A peer that is faster with one thread than with several may use one on all cores, too.
     """
-    cpu, elapsed = times["cpu_seconds"], times["seconds"]
+    cpu = times["cpu_seconds"]
+    elapsed = times["seconds"]
     one = {kind: _fastest(cpu, f"{kind} {ONE}/") for kind in ("program", *PEERS)}
     every = {"program": _fastest(elapsed, f"program {ALL}/")} | {peer: _fastest(elapsed, f"{peer} ") for peer in PEERS}
     return {

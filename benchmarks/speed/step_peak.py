@@ -47,11 +47,13 @@ class Peak:
 
     def __init__(self) -> None:
         with tempfile.TemporaryDirectory(prefix="edgetrain-peak-") as folder:
-            source, library = Path(folder, "peak.c"), Path(folder, "peak.so")
+            source = Path(folder, "peak.c")
+            library = Path(folder, "peak.so")
             source.write_text(SOURCE)
             subprocess.run([sys.executable, "-m", "ziglang", "cc", *FLAGS, source, "-o", library], check=True)
             self._loop = ctypes.CDLL(str(library)).multiply_add
-        self._loop.argtypes, self._loop.restype = [ctypes.c_long], ctypes.c_long
+        self._loop.argtypes = [ctypes.c_long]
+        self._loop.restype = ctypes.c_long
         self.best = 0.0
 
     def measure(self) -> None:

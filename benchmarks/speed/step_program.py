@@ -33,7 +33,8 @@ def weights_in(folder: Path) -> Weights:
 
 def noise(examples: int, shape: tuple[int, ...], classes: int, ids: int | None = None) -> tuple[Any, Any]:
     """Return the same random `x` and `y` every time. `x` has whole numbers below `ids`, or else numbers from 0 to 1."""
-    rng, size = np.random.default_rng(SEED), (examples, *shape)
+    rng = np.random.default_rng(SEED)
+    size = (examples, *shape)
     x = rng.integers(0, ids, size).astype(np.float32) if ids else rng.random(size, np.float32)
     return x, rng.integers(0, classes, examples).astype(np.int32)
 
@@ -50,9 +51,11 @@ def digest(trained: Weights) -> str:
 
 def load(work: Work, threads: int) -> Loaded:
     """Return the network's client, its engine, and the largest difference between a trained weight and TensorFlow's."""
-    program, examples = program_in(Path(work.folder), threads), np.load(work.examples)
+    program = program_in(Path(work.folder), threads)
+    examples = np.load(work.examples)
     client = partial(train, program, weights_in(Path(work.folder)), examples["x"], examples["y"])
-    trained, apart = client(), None
+    trained = client()
+    apart = None
     if work.trained.exists():
         pairs = zip(trained.values(), np.load(work.trained).values(), strict=True)
         apart = max(float(np.abs(ours - theirs).max()) for ours, theirs in pairs)

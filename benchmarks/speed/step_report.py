@@ -63,7 +63,8 @@ def first_step_table(rows: Rows) -> Table:
     table = Table("step", "network", "Edgetrain, s", "Keras, s", "Edgetrain, peak MB", "Keras, peak MB", order=ORDER)
     for row in rows:
         both = row["first_step"], row["keras"]
-        seconds, memory = (f"{run['seconds']:.2f}" for run in both), (f"{run['peak_mb']:,.0f}" for run in both)
+        seconds = (f"{run['seconds']:.2f}" for run in both)
+        memory = (f"{run['peak_mb']:,.0f}" for run in both)
         table.add_row(f"`{row['network']}`", *seconds, *memory)
     return table
 

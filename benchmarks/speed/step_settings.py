@@ -43,17 +43,21 @@ VARIANTS: Final = {
 
 def compare_settings(folder: Path) -> list[dict[str, Any]]:
     """Measure all variants alternately with the program in `folder`, on as many examples of noise as the steps need."""
-    program, base, rng = program_in(folder), weights_in(folder), np.random.default_rng(0)
+    program = program_in(folder)
+    base = weights_in(folder)
+    rng = np.random.default_rng(0)
     x = rng.random((STEPS * BATCH, *program.spec.x.shape), np.float32)
     y = {"y": rng.integers(0, len(program.spec.labels), len(x)).astype(np.int32)}
     constant = {name: np.asarray(rng.normal(0, 1e-3, array.shape), np.float32) for name, array in base.items()}
     turns = {}
     for name, variant in VARIANTS.items():
-        settings, correction = SGD.changed(variant.changes), Correction(constant) if variant.is_corrected else None
+        settings = SGD.changed(variant.changes)
+        correction = Correction(constant) if variant.is_corrected else None
         train = partial(program.train, base, x, y, settings, rng, deadline=None, correction=correction)
         train()  # not measured: allocates memory
         turns[name] = partial(timed, train)
-    cpu, engine = alternately(turns, ROUNDS)["cpu_seconds"], engine_of(program.spec)
+    cpu = alternately(turns, ROUNDS)["cpu_seconds"]
+    engine = engine_of(program.spec)
     return [
         {
             "setting": name,

@@ -58,7 +58,8 @@ class TensorFlowClient:
 def load(work: Work, *, is_reference: bool) -> Loaded:
     """Return the network's client. The reference also writes the examples and its trained weights, and counts the work."""
     keras.utils.clear_session()
-    model, base = runpy.run_path(work.file)["model"](), weights_in(Path(work.folder))
+    model = runpy.run_path(work.file)["model"]()
+    base = weights_in(Path(work.folder))
     ids = ids_of(model)
     x, y = noise(work.steps * BATCH, model.input_shape[1:], model.output_shape[-1], ids[0].rows if ids else None)
     train = partial(TensorFlowClient(model, list(program_variables(model).values())).train, base, x, y)

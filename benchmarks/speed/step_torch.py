@@ -25,7 +25,8 @@ class TorchClient:
         self._format = memory_format
         self.parameters = sum(parameter.numel() for parameter in learned)
         self.has_images = isinstance(next(self._with_weights()), nn.Conv2d)
-        x, self._y = torch.from_numpy(examples["x"]), torch.from_numpy(examples["y"]).long()
+        x = torch.from_numpy(examples["x"])
+        self._y = torch.from_numpy(examples["y"]).long()
         if self.has_images:
             x = x.reshape(len(x), -1, *x.shape[-2:]).permute(0, 3, 1, 2).contiguous(memory_format=memory_format)
         self._x = x.long() if isinstance(next(self._with_weights()), nn.Embedding) else x
@@ -51,7 +52,8 @@ class TorchClient:
 
 def load(work: Work) -> Loaded:
     """Return a client for each memory format that the network has."""
-    examples, clients = np.load(work.examples), {}
+    examples = np.load(work.examples)
+    clients = {}
     for name, memory_format in FORMATS.items():
         client = TorchClient(work.name, memory_format, examples)
         client.train()

@@ -62,7 +62,8 @@ def timed(work: Callable[[], object]) -> tuple[float, float]:
     """Return the elapsed seconds and the processor seconds of `work` in this process, without garbage collection."""
     gc.disable()
     try:
-        started, used = time.perf_counter(), time.process_time()
+        started = time.perf_counter()
+        used = time.process_time()
         work()
         return time.perf_counter() - started, time.process_time() - used
     finally:
@@ -106,7 +107,8 @@ def _reply(document: Mapping[str, Any]) -> None:
     Raises:
         SystemExit: they do not stop.
     """
-    deadline, used = time.monotonic() + PATIENCE, REST
+    deadline = time.monotonic() + PATIENCE
+    used = REST
     while used > REST / 10:
         if time.monotonic() > deadline:
             raise SystemExit(f"threads still spin {PATIENCE:g} s after their work")
@@ -120,7 +122,9 @@ class Worker:
     """A process that runs `serve`. `digests` are those of its turns with the current network."""
 
     def __init__(self, name: str, process: "subprocess.Popen[str]") -> None:
-        self.name, self._process, self.digests = name, process, set[str | None]()
+        self.name = name
+        self._process = process
+        self.digests = set[str | None]()
 
     def load(self, work: Work) -> tuple[dict[str, Turn], dict[str, Any]]:
         """Return a turn for each of the worker's clients, named `WORKER/CLIENT`, and its facts about the network."""

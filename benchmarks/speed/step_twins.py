@@ -20,7 +20,8 @@ class Sum(nn.Module):  # type: ignore[misc]
 
     def __init__(self, *inner: Layer, skip: Layer = None) -> None:
         super().__init__()
-        self.inner, self.skip = nn.Sequential(*inner), nn.Identity() if skip is None else skip
+        self.inner = nn.Sequential(*inner)
+        self.skip = nn.Identity() if skip is None else skip
 
     def forward(self, x: Any) -> Any:
         return self.inner(x) + self.skip(x)
@@ -39,7 +40,8 @@ class Excite(nn.Module):  # type: ignore[misc]
 
     def __init__(self, channels: int) -> None:
         super().__init__()
-        squeeze, excite = nn.Conv2d(channels, channels // 4, 1), nn.Conv2d(channels // 4, channels, 1)
+        squeeze = nn.Conv2d(channels, channels // 4, 1)
+        excite = nn.Conv2d(channels // 4, channels, 1)
         self.gate = nn.Sequential(nn.AdaptiveAvgPool2d(1), squeeze, relu(), excite, nn.Hardsigmoid())
 
     def forward(self, x: Any) -> Any:
@@ -51,8 +53,10 @@ class Attention(nn.Module):  # type: ignore[misc]
 
     def __init__(self, width: int, heads: int, dropout: float = 0.0) -> None:
         super().__init__()
-        self.heads, self.dropout = heads, dropout
-        self.project, self.join = nn.Linear(width, 3 * width), nn.Linear(width, width)
+        self.heads = heads
+        self.dropout = dropout
+        self.project = nn.Linear(width, 3 * width)
+        self.join = nn.Linear(width, width)
 
     def forward(self, x: Any) -> Any:
         query, key, value = self.project(x).unflatten(2, (3, self.heads, -1)).permute(2, 0, 3, 1, 4)
@@ -137,7 +141,8 @@ def resnet(widths: tuple[int, ...], blocks: int, norm: Norm) -> list[Layer]:
     stack = [normalised(conv(3, inputs), norm), relu()]
     for filters in (width for width in widths for _ in range(blocks)):
         stride = filters // inputs
-        first, second = conv(inputs, filters, 3, stride), conv(filters, filters)
+        first = conv(inputs, filters, 3, stride)
+        second = conv(filters, filters)
         skip = None if stride == 1 else normalised(conv(inputs, filters, 1, stride), norm)
         stack += [Sum(normalised(first, norm), relu(), normalised(second, norm), skip=skip), relu()]
         inputs = filters
@@ -145,7 +150,8 @@ def resnet(widths: tuple[int, ...], blocks: int, norm: Norm) -> list[Layer]:
 
 
 def separable(inputs: int, filters: int, stride: int, activation: Callable[[], Layer]) -> list[Layer]:
-    depthwise, pointwise = conv(inputs, inputs, 3, stride, groups=inputs, bias=True), nn.Conv2d(inputs, filters, 1)
+    depthwise = conv(inputs, inputs, 3, stride, groups=inputs, bias=True)
+    pointwise = nn.Conv2d(inputs, filters, 1)
     return [normalised(depthwise), activation(), normalised(pointwise), activation()]
 
 
@@ -157,7 +163,8 @@ def keywords() -> list[Layer]:
 
 
 def mobilenet() -> list[Layer]:
-    relu6, inputs = partial(nn.ReLU6, inplace=True), 8
+    relu6 = partial(nn.ReLU6, inplace=True)
+    inputs = 8
     stack = [normalised(conv(3, inputs, 3, 2, bias=True)), relu6()]
     for filters, stride in ((16, 1), (32, 2), (32, 1), (64, 2), (64, 1), (128, 2), *[(128, 1)] * 5, (256, 2), (256, 1)):
         stack += separable(inputs, filters, stride, relu6)
@@ -175,7 +182,8 @@ def vgg() -> list[Layer]:
 
 
 def mobilenet_v3() -> list[Layer]:
-    swish, inputs = partial(nn.Hardswish, inplace=True), 16
+    swish = partial(nn.Hardswish, inplace=True)
+    inputs = 16
     stack = [Apply(lambda x: 2 * x - 1), normalised(conv(3, inputs, 3, 2)), swish()]
     blocks: tuple[tuple[int, int, int, int, Callable[[], Layer], bool], ...] = (
         (3, 16, 16, 2, relu, True),

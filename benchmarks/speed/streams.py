@@ -48,7 +48,9 @@ def main() -> None:
     parser.add_argument("--rate", type=float, default=50, help="a log's rows in a second (50)")
     options = parser.parse_args()
     pieces, seconds = split_recording(options.file, options.rate)
-    body, repeats, pause = b"".join(pieces), round(options.hours * 3600 / seconds), seconds / len(pieces)
+    body = b"".join(pieces)
+    repeats = round(options.hours * 3600 / seconds)
+    pause = seconds / len(pieces)
     command = [*EDGETRAIN, "device", "run", "--task", options.task, "--input", "-"]
     with subprocess.Popen(command, bufsize=0, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         assert process.stdin is not None
@@ -58,11 +60,13 @@ def main() -> None:
         started = wait_until_idle(device)
         for _ in range(repeats):
             process.stdin.write(body)
-        fast, live = wait_until_idle(device), pieces[: round(options.live_seconds / pause)]
+        fast = wait_until_idle(device)
+        live = pieces[: round(options.live_seconds / pause)]
         for piece in live:
             process.stdin.write(piece)
             time.sleep(pause)
-        ended, memory = wait_until_idle(device), [*device.memory]
+        ended = wait_until_idle(device)
+        memory = [*device.memory]
         process.stdin.close()
         assert process.wait() == 0, "the device did not answer all its input"
     figures = {

@@ -78,7 +78,8 @@ class Device:
     """A running `device run`. `lines` has the time of each line, and `memory` the resident bytes after every hundredth."""
 
     def __init__(self, process: "subprocess.Popen[bytes]") -> None:
-        self.process, self._popen = psutil.Process(process.pid), process
+        self.process = psutil.Process(process.pid)
+        self._popen = process
         self.lines: list[float] = []
         self.memory: list[int] = []
         threading.Thread(target=self._read, daemon=True).start()
@@ -123,19 +124,26 @@ def running(*options: str, piped: bytes = b"") -> Iterator[Device]:
 def compare(device: Device, model: Callable[[], None], turns: int) -> dict[str, float]:
     """Return the medians of the turns, and the longest pause between two lines."""
     device.wait_for(lambda: len(device.lines) > 20)
-    rows, gaps = [], []
+    rows = []
+    gaps = []
     for _ in range(turns):
         device.process.suspend()
-        calls, began, spent = 0, time.perf_counter(), time.thread_time()
+        calls = 0
+        began = time.perf_counter()
+        spent = time.thread_time()
         while (seconds := time.perf_counter() - began) < TURN_SECONDS:
             model()
             calls += 1
-        alone, model_seconds = calls / seconds, (time.thread_time() - spent) / calls
+        alone = calls / seconds
+        model_seconds = (time.thread_time() - spent) / calls
         device.process.resume()
         time.sleep(0.5)  # it skips the frames that have queued up
-        first, began, before = len(device.lines), time.perf_counter(), device.seconds()
+        first = len(device.lines)
+        began = time.perf_counter()
+        before = device.seconds()
         time.sleep(TURN_SECONDS)
-        lines, seconds = device.lines[first:], time.perf_counter() - began
+        lines = device.lines[first:]
+        seconds = time.perf_counter() - began
         whole, own, training = (after - start for after, start in zip(device.seconds(), before, strict=True))
         gaps += [later - earlier for earlier, later in itertools.pairwise(lines)]
         rows.append(
@@ -178,7 +186,9 @@ def first_version(folder: Path, data: Path) -> Interpreter:
 def measure(folder: Path, frames: int, turns: int) -> dict[str, Any]:
     """Return the figures for each source, and the memory. The cloud's data are in `folder`."""
     os.environ.update(EDGETRAIN_DATA_DIR=str(folder / "cloud"), EDGETRAIN_DEVICE_DIR=str(folder / "device"))
-    frame, data, rates = make_image(), folder / "examples", {}
+    frame = make_image()
+    data = folder / "examples"
+    rates = {}
     model = first_version(folder / "device", data).invoke
     with camera(frame) as url:
         for name, source in {"pipe": "-", "snapshots": f"{url}/snapshot"}.items():

@@ -10,14 +10,16 @@ import numpy as np
 PIXELS: Final = 784
 WRITERS_A_FILE: Final = 100
 #: LEAF's FEMNIST: about 226 samples a writer.
-MEAN, DEVIATION = 226, 89
+MEAN = 226
+DEVIATION = 89
 
 
 def write_leaf(folder: Path, megabytes: float, seed: int = 0) -> int:
     """Fill `train/` and `test/` until `train/` has this size; return the bytes of both."""
     rng = np.random.default_rng(seed)
     rows = [json.dumps(row) for row in _images(rng, 200)]  # texts of a few images are reused, so that writing is fast
-    size, number = 0, 0
+    size = 0
+    number = 0
     while size < megabytes * 1e6:
         writers = [f"f{number + offset:05d}" for offset in range(WRITERS_A_FILE)]
         number += WRITERS_A_FILE

@@ -28,7 +28,8 @@ class Application(Group):
     def format_help(self, ctx: Any, formatter: Any) -> None:
         """Print the table of contents, which may also name a command of a group, and leave the options to the epilogue."""
         shown = copy.copy(self)
-        shown.params, shown.add_help_option = [], False
+        shown.params = []
+        shown.add_help_option = False
         shown.commands = {
             name: TyperCommand(name, help=line, rich_help_panel=panel)
             for panel, commands in self.contents.items()
@@ -56,7 +57,8 @@ class Application(Group):
         """Run a command line, with `--verbose` at any position."""
         words = list(sys.argv[1:] if args is None else args)
         own = words[: words.index("--")] if "--" in words else words
-        verbose, as_json = VERBOSE in own, JSON in own
+        verbose = VERBOSE in own
+        as_json = JSON in own
         words = [word for word in own if word != VERBOSE] + words[len(own) :]
         before = advice.RUNNING.set(None)
         was_verbose = console.IS_VERBOSE.set(verbose)

@@ -6,7 +6,9 @@ from edgetrain import errors
 from edgetrain.common.installation import install_command
 from edgetrain.errors import EdgetrainError, ExtraMissing
 
-DONE, FAILED, USERS_MISTAKE = 0, 1, 2
+DONE = 0
+FAILED = 1
+USERS_MISTAKE = 2
 
 #: Errors that a user can fix by changing the command or its input.
 USER_MISTAKES: tuple[type[EdgetrainError], ...] = (

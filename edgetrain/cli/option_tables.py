@@ -83,7 +83,8 @@ def read_input(file: Path | None) -> dict[str, Any]:
 
 
 def _expanded(command: Command, whole: str, table: Mapping[str, Any], combine: Callable[..., Any]) -> Command:
-    signature, added = inspect.signature(command), [_parameter(name, annotation) for name, annotation in table.items()]
+    signature = inspect.signature(command)
+    added = [_parameter(name, annotation) for name, annotation in table.items()]
 
     @wraps(command)
     def run(**values: Any) -> None:
@@ -104,7 +105,8 @@ def _has_opposite(annotation: Any) -> bool:
 
 def _parameter(name: str, annotation: Any) -> inspect.Parameter:
     """Return Typer's form of an option. Its type is the first that Python takes, or text if a command line has no such values."""
-    option, first = option_of(annotation), get_args(get_args(annotation)[0])[0]
+    option = option_of(annotation)
+    first = get_args(get_args(annotation)[0])[0]
     assert option is not None, name  # noqa: S101
     is_typed = first in (int, float, bool, Path, list[str]) or (isinstance(first, type) and issubclass(first, Enum))
     settings: dict[str, Any] = {"parser": share} if option.is_share else {"min": option.least}

@@ -23,7 +23,8 @@ def format_changed(context: Any, document: Mapping[str, Any], changes: Mapping[s
         values[kept] = next(one for one in candidates if not Path(one).exists())
     rest = {name: value for name, value in document.items() if name not in changes}
     values["input_file"] = "-" if rest else None
-    options, words = {option.name: option for option in context.command.params}, ["edgetrain", context.info_name]
+    options = {option.name: option for option in context.command.params}
+    words = ["edgetrain", context.info_name]
     for name, value in values.items():
         if isinstance(value, bool):
             words += (options[name].opts if value else options[name].secondary_opts)[:1]

@@ -14,14 +14,16 @@ class Steps:
     """Prints the steps of a command, with their durations, to standard error."""
 
     def __init__(self, total: int, *, clock: Callable[[], float] = time.monotonic) -> None:
-        self._total, self._clock = total, clock
+        self._total = total
+        self._clock = clock
         self._number = 0
 
     @contextmanager
     def step(self, title: str, *, draws: bool = False) -> Iterator[Say]:
         """Start the next step. Yields a function that prints a line below its title. `draws`: the step has its own live output."""
         self._number += 1
-        where, began = console.stderr(), self._clock()
+        where = console.stderr()
+        began = self._clock()
         where.print(f"[{self._number}/{self._total}] {title}", style="bold", soft_wrap=True)
         with where.status(where.render_str(f"{title} ...")) if where.is_interactive and not draws else nullcontext():
             yield lambda text: where.print(f"{INDENT}{text}", soft_wrap=True)

@@ -17,7 +17,8 @@ def pack(files: Mapping[str, bytes]) -> bytes:
     ):
         for name, body in sorted(files.items()):
             entry = tarfile.TarInfo(name)
-            entry.size, entry.mode = len(body), 0o644
+            entry.size = len(body)
+            entry.mode = 0o644
             archive.addfile(entry, io.BytesIO(body))
     return packed.getvalue()
 

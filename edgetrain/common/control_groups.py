@@ -17,7 +17,8 @@ def groups_of(controller: str, membership: Path = MEMBERSHIP, groups: Path = GRO
     for line in _text(membership).splitlines():
         _, controllers, path = line.split(":", 2)
         if not controllers or controller in controllers.split(","):
-            root, own = groups / controller if controllers else groups, Path(path.lstrip("/"))
+            root = groups / controller if controllers else groups
+            own = Path(path.lstrip("/"))
             yield from (root / group for group in (own, *own.parents))
 
 

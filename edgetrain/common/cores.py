@@ -69,7 +69,8 @@ def check_cores(cores: object) -> None:
 
 def cores_in_words(*most: int | None) -> str:
     """Return `usable_cores` as `2 cores`, or as `1 of 4 cores` if one of `most` lowers them."""
-    used, available = usable_cores(*most), usable_cores()
+    used = usable_cores(*most)
+    available = usable_cores()
     if used < available:
         return f"{used} of {available} cores"
     return f"{used} cores" if used > 1 else f"{used} core"

@@ -23,7 +23,8 @@ NUMBERS_AT_ONCE: Final = 1 << 17
 
 def hash_rows(x: Rows) -> Keys:
     """Return a quick hash of each example's numbers as float32, whatever their type and shape."""
-    width, found = math.prod(x.shape[1:]), np.empty(len(x), np.uint64)
+    width = math.prod(x.shape[1:])
+    found = np.empty(len(x), np.uint64)
     step = max(1, NUMBERS_AT_ONCE // max(1, width))
     for begin in range(0, len(x), step):
         bits = np.ascontiguousarray(x[begin : begin + step], np.float32).view(np.uint32)
@@ -38,7 +39,9 @@ def _make_factors(width: int) -> Keys:
 
 def has_few_combinations(x: Array, examples: int) -> bool:
     """Return whether inputs like these are often equal by chance among this many examples, as in a table of a few categories."""
-    combinations, taken, categories = 1, np.zeros(len(x), np.bool_), 0
+    combinations = 1
+    taken = np.zeros(len(x), np.bool_)
+    categories = 0
     for column in x.reshape(len(x), -1).T:
         values = np.unique(column)
         if len(values) == len(x) and (values % 1).any():  # measurements
@@ -46,9 +49,12 @@ def has_few_combinations(x: Array, examples: int) -> bool:
         if values[:3].tolist() != [0, 1]:
             combinations *= len(values)
         elif taken[column == 1].any():  # the one-hot columns of the next category begin
-            combinations, taken, categories = combinations * (categories + (not taken.all())), column == 1, 1
+            combinations = combinations * (categories + (not taken.all()))
+            taken = column == 1
+            categories = 1
         else:
-            taken, categories = taken | (column == 1), categories + 1
+            taken = taken | (column == 1)
+            categories = categories + 1
         if combinations > MAX_COMBINATIONS * examples:
             return False
     return combinations * (categories + (not taken.all())) <= MAX_COMBINATIONS * examples

@@ -20,7 +20,8 @@ def compute_client_interval(
 
     `clients` has each row's client, and `score` gets a mask of rows. More clients than `max_groups` are left out in groups.
     """
-    whole, half = float(score(np.ones(len(clients), bool))), compute_margin(score, clients, max_groups)
+    whole = float(score(np.ones(len(clients), bool)))
+    half = compute_margin(score, clients, max_groups)
     return max(0.0, whole - half), min(most, whole + half)
 
 

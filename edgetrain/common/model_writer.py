@@ -59,7 +59,8 @@ class ModelWriter:
         dtype: str = "float32",
         versions: Mapping[int, int] | None = None,
     ) -> None:
-        self._dtype, self._versions = dtype, versions or {}
+        self._dtype = dtype
+        self._versions = versions or {}
         self._tensors: list[Any] = []
         self._operators: list[Any] = []
         self._codes: list[int] = []

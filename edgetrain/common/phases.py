@@ -43,13 +43,16 @@ class Display:
 
     def __init__(self, note: Callable[[str], None], task: str, before: "Display | None" = None) -> None:
         """`before`: the display of an earlier part of this build, which has ended."""
-        self._note, self._task, self._began = note, printable(task), monotonic()
+        self._note = note
+        self._task = printable(task)
+        self._began = monotonic()
         self.phase: str | None = None
         self.seconds: float = 0.0 if before is None else before.seconds
         self._began -= self.seconds
         #: The time of the last line in a log.
         self.last: float = 0.0 if before is None else before.last
-        self._lock, self._drawn = threading.RLock(), ""
+        self._lock = threading.RLock()
+        self._drawn = ""
         is_watched = getattr(note, MARK, False) and sys.stderr.isatty() and os.environ.get("TERM") != "dumb"
         self.is_live = is_watched and os.isatty(STANDARD_ERROR)
 
@@ -130,13 +133,15 @@ def shown(
     if note is None or _CURRENT.display is not None:
         yield note or (lambda _: None)
         return
-    display, ended = Display(note, task, _CURRENT.before), threading.Event()
+    display = Display(note, task, _CURRENT.before)
+    ended = threading.Event()
 
     def tick() -> None:
         while not ended.wait(TICK_SECONDS):
             display.tick()
 
-    _CURRENT.display, thread = display, threading.Thread(target=tick, name=THREAD, daemon=True)
+    _CURRENT.display = display
+    thread = threading.Thread(target=tick, name=THREAD, daemon=True)
     thread.start()
     began = monotonic()
     try:
@@ -147,7 +152,8 @@ def shown(
         display.clear()
         if _CURRENT.reading is not None:
             _CURRENT.reading.leave_out(monotonic() - began)
-        _CURRENT.display, _CURRENT.before = None, display if is_continued and display.phase else None
+        _CURRENT.display = None
+        _CURRENT.before = display if is_continued and display.phase else None
 
 
 @contextmanager

@@ -40,11 +40,14 @@ class Pieces:
 
     def part(self, offset: int, size: int) -> bytes:
         """Return `size` bytes from `offset` on, or fewer at the end."""
-        found, place = [], bisect_right(self._starts, offset) - 1
+        found = []
+        place = bisect_right(self._starts, offset) - 1
         while size > 0 and place < len(self._buffers):
             begin = offset - self._starts[place]
             found.append(self._buffers[place][begin : begin + size])
-            offset, size, place = offset + len(found[-1]), size - len(found[-1]), place + 1
+            offset = offset + len(found[-1])
+            size = size - len(found[-1])
+            place = place + 1
         return b"".join(found)
 
 
@@ -79,7 +82,8 @@ def sha256_of_file(path: Path) -> str:
 
 def verified(pieces: Iterable[bytes], size: int | None, sha256: str, error: Exception) -> Iterator[bytes]:
     """Yield the pieces. Raise `error` if they have another size (if one is given) or SHA-256, at the latest after the last one."""
-    digest, come = hashlib.sha256(), 0
+    digest = hashlib.sha256()
+    come = 0
     for piece in pieces:
         digest.update(piece)
         come += len(piece)
@@ -94,7 +98,8 @@ class PiecesFile(io.RawIOBase):
     """Pieces as a file for reading. It is seekable, so that a request can be retried."""
 
     def __init__(self, pieces: Parted) -> None:
-        self._pieces, self._position = pieces, 0
+        self._pieces = pieces
+        self._position = 0
 
     def readable(self) -> bool:
         """Return True."""

@@ -10,7 +10,8 @@ import numpy as np
 @contextmanager
 def random_state_kept() -> Iterator[None]:
     """Restore Python's and NumPy's global generators after the block. Otherwise the caller's next Keras model would always be the same."""
-    pythons, numpys = random.getstate(), np.random.get_state()
+    pythons = random.getstate()
+    numpys = np.random.get_state()
     try:
         yield
     finally:

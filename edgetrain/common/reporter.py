@@ -92,7 +92,8 @@ class _Reworded:
             reword = REWORDING.get() or first
             reporter.note(text if reword is None else reword(text))
 
-        self.note, self._reporter = note, reporter
+        self.note = note
+        self._reporter = reporter
 
     def counting(self, title: str) -> AbstractContextManager[Counter]:
         """See `Reporter`."""

@@ -127,5 +127,6 @@ class Measures:
 
     def take(self) -> tuple[Measure, ...]:
         """Return all values recorded since the last call, in order, and forget them."""
-        taken, self._found = tuple(self._found), []
+        taken = tuple(self._found)
+        self._found = []
         return taken

@@ -301,7 +301,8 @@ class RunInput(Contract):
 
     def fitted_to(self, clients: int | None, defaults: RunDefaults | None = None) -> Self:
         """Return the input with at most this many clients in a round and the task's own defaults, in the fields that were not given."""
-        given, fitted = self.model_fields_set, dict[str, Any]()
+        given = self.model_fields_set
+        fitted = dict[str, Any]()
         if defaults and defaults.max_device_examples and self.devices and "max_device_examples" not in given:
             fitted["max_device_examples"] = defaults.max_device_examples
         if defaults is not None and defaults.dp_sgd is not None:
@@ -335,7 +336,8 @@ class RunInput(Contract):
 
     def _fill_dp_sgd(self, clients: int | None, dp_sgd: DpSgd) -> Self:
         """Return the input with these defaults. Each setting that was given replaces its default."""
-        client, given = dp_sgd.make_client_settings(), self.client.model_dump(exclude_none=True)
+        client = dp_sgd.make_client_settings()
+        given = self.client.model_dump(exclude_none=True)
         if "epochs" in given:
             del client["steps"]
         fitted: dict[str, Any] = {"client": client | given}

@@ -191,7 +191,8 @@ class TaskSpec(Contract):
 
     @model_validator(mode="after")
     def _describes_its_examples(self) -> Self:
-        has_both, has_neither = self.x != NO_INPUT and "y" in self.model_fields_set, self.x == NO_INPUT and not self.y
+        has_both = self.x != NO_INPUT and "y" in self.model_fields_set
+        has_neither = self.x == NO_INPUT and not self.y
         if not (has_neither if self.reads_own_data else has_both):
             raise ValueError("expected x and y, unless a trainer reads its own data: then neither")
         return self

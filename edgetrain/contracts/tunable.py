@@ -9,7 +9,8 @@ from pydantic import Field
 from edgetrain.contracts.base import Contract, optional
 
 #: The variables of a trainer's file.
-TUNABLE, TRAIN_METRICS = "tunable", "train_metrics"
+TUNABLE = "tunable"
+TRAIN_METRICS = "train_metrics"
 NAME_PATTERN: Final = r"^[A-Za-z_][A-Za-z0-9_-]{0,63}$"
 MAX_NAMES: Final = 30
 OwnName = Annotated[str, Field(pattern=NAME_PATTERN)]

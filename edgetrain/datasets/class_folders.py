@@ -59,8 +59,11 @@ class ClassFolders(RecordingSource):
             is_new = one.label in new
             self._counts.add(not is_new, {one.label: 1} if is_new else {}, is_test=one.split is Split.TEST)
         layout = replace(layout, files=[one for one in layout.files if one.label not in new])
-        self._task, self._options, self._damaged = task, options, layout.damaged
-        self.has_owners, self._left_out = layout.has_owners, layout.remarks.sentences()
+        self._task = task
+        self._options = options
+        self._damaged = layout.damaged
+        self.has_owners = layout.has_owners
+        self._left_out = layout.remarks.sentences()
         self.notes = self._left_out
         self._by_client = defaultdict[str, list[Sorted]](list)
         for one in layout.files:
@@ -110,13 +113,15 @@ class ClassFolders(RecordingSource):
 
     def __iter__(self) -> Iterator[ClientPart]:
         """Yield the parts, client by client."""
-        seen, sides = Remarks(), Sides(self.earlier_sides)
+        seen = Remarks()
+        sides = Sides(self.earlier_sides)
         self._earlier = self.restore_settings(find_encoding_settings(self._task))
         self._untraced = [*self._earlier]
         if not self.has_owners:
             sides.pooled = sum(map(len, self._by_client.values()))
         for client, files in sorted(self._by_client.items()):
-            y, tested = self._number_classes(files), self._choose_test(sides, client, files)
+            y = self._number_classes(files)
+            tested = self._choose_test(sides, client, files)
             for held_out in np.unique(tested).tolist():
                 rows = np.flatnonzero(tested == held_out)
                 part = self._read_part(client, [files[row] for row in rows], y[rows], seen, held_out=held_out)
@@ -143,7 +148,8 @@ class ClassFolders(RecordingSource):
         contents = [self.hash_file(one.path) for one in files]
         if not isinstance(hold_out, ImportHoldOut):
             return hold_out.mark_by_content(client, len(files), contents)
-        draws, earlier = draw_by_content(contents, hold_out.seed), np.full(len(files), UNKNOWN)
+        draws = draw_by_content(contents, hold_out.seed)
+        earlier = np.full(len(files), UNKNOWN)
         for settings in (find_settings(self._task), *self._earlier) if len(self.earlier_sides) else ():
             found = [self._find_side(one.path, settings, client if is_apart else None) for one in files]
             earlier = np.minimum(earlier, found)
@@ -153,7 +159,9 @@ class ClassFolders(RecordingSource):
 
     def _find_side(self, path: Path, settings: InputSettings | None, owner: str | None) -> int:
         """Return the side that a file had when it was cut with these settings, also if it has grown since."""
-        varying, constant = list[int](), list[int]()  # silence may be in other files, too
+        # silence may be in other files, too
+        varying = list[int]()
+        constant = list[int]()
         for batch in self._cut_file(path, settings):
             for example, key in zip(batch.x, hash_rows(batch.x).tolist(), strict=True):
                 (varying if np.ptp(example) else constant).append(key)
@@ -167,7 +175,9 @@ class ClassFolders(RecordingSource):
         """Return the examples of these files, whose classes are `y`; None if they have none."""
         where = f"the {self.files.noun} of {client or 'the test split'}"
         is_training = self._options.trains and not held_out and client not in self.test_clients
-        examples, size, room = list[Array](), 0, usable_memory() // COPIES
+        examples = list[Array]()
+        size = 0
+        room = usable_memory() // COPIES
         for one in files:
             examples.append(self.encode_file(one.path, seen, is_training=is_training))
             if (size := size + examples[-1].nbytes) > room:
@@ -175,7 +185,8 @@ class ClassFolders(RecordingSource):
                     f"{where} give more than {room // 10**6:,} MB of examples, which is all that fits into this machine's "
                     "memory: move some to another folder"
                 )
-        counts, persons = [*map(len, examples)], None
+        counts = [*map(len, examples)]
+        persons = None
         if not any(counts):
             return None
         if self._options.owner is not None:

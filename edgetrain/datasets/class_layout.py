@@ -167,7 +167,8 @@ def _choose_labelling(
     search: LabelSearch, clients: int | None, owner: str | None, classes: Classes | None
 ) -> Labelling:
     """Return the labels of the folders, unless the search finds better ones. Refuse a detector's data."""
-    folder, found = search.folder, search.files
+    folder = search.folder
+    found = search.files
     if owner is not None:
         has_owners = classes is not None and are_classes_second(folder, {(*one.folders,) for one in found}, classes)
     elif clients is None and not search.are_logs and all(one.split is None for one in found):
@@ -236,7 +237,8 @@ def _skip_damaged(
     files: list[Sorted], wanted: ClassFiles, folder: Path, remarks: Remarks
 ) -> tuple[list[Sorted], list[str]]:
     """Return the files that can be read, and the names of the others."""
-    intact, damaged = [], []
+    intact = []
+    damaged = []
     for file in files:
         if (damage := wanted.find_damage(file.path)) is None:
             intact.append(file)

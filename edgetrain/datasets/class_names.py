@@ -17,7 +17,8 @@ KEPT_APART: Final = "Classes that differ only in spelling, and stay apart becaus
 def note_spellings(labels: Iterable[str], classes: Classes, remarks: Remarks, noun: str) -> None:
     """Add remarks about the files' labels that differ from each other only by `plain`. `noun` is what the files are called."""
     counts = Counter(labels)
-    spellings, in_task = Counter(map(plain, counts)), Counter(map(plain, classes.names))
+    spellings = Counter(map(plain, counts))
+    in_task = Counter(map(plain, classes.names))
     for label, count in counts.items():
         if spellings[plain(label)] == 1 or (number := classes.number_of(label)) is None:
             continue

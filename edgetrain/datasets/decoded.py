@@ -39,4 +39,5 @@ class Decoded:
 
     def forget_unused(self) -> None:
         """End a reading, and forget the images that it has not asked for."""
-        self._earlier, self._current = self._current, {}
+        self._earlier = self._current
+        self._current = {}

@@ -41,7 +41,8 @@ def choose_source(
     options: "DataOptions", task: Task, seed: int, reporter: Reporter, frames: Mapping[str, Any] | None = None
 ) -> ClientSource:
     """Return the source that the options name, or that of these DataFrames. See `DataOptions.data` for the errors."""
-    hold_out, classes = choose_hold_out(options, seed), parse_classes(options)
+    hold_out = choose_hold_out(options, seed)
+    classes = parse_classes(options)
     if classes and not task.takes_labels() and {*classes} != {*task.labels}:
         raise UsageError(
             f"--classes is {listed(classes)}, but task {task.name} has {listed(task.labels)}: expected the same, or none. "

@@ -60,7 +60,8 @@ def find_class_growth(task: Task, folder: Folder, files: ClassFiles) -> Growth:
 
 def find_array_growth(task: Task, labels: Iterable[Array]) -> Growth:
     """Return the new classes in arrays of labels."""
-    counts, alike = Counter[str](), defaultdict[object, list[Array]](list)
+    counts = Counter[str]()
+    alike = defaultdict[object, list[Array]](list)
     for y in labels if task.kind == "classification" and not any(one.shape for one in task.y) else ():
         alike[y.dtype.kind, y.shape[1:]].append(np.atleast_1d(y))
     for arrays in alike.values():  # only all clients together show where their numbers begin
@@ -69,7 +70,8 @@ def find_array_growth(task: Task, labels: Iterable[Array]) -> Growth:
 
 
 def _compare_labels(task: Task, counts: Mapping[str, int]) -> Growth:
-    classes, known = Classes(task.labels), Counter[str]()
+    classes = Classes(task.labels)
+    known = Counter[str]()
     for label, count in counts.items():
         if (number := classes.number_of(label)) is not None:
             known[task.labels[number]] += count
@@ -87,16 +89,24 @@ def merge_counts(counts: Mapping[str, int]) -> dict[str, int]:
 
 def find_table_growth(task: Task, tables: Tables, known_columns: Collection[str] = ()) -> Growth:
     """Return what is new in tables; for a task without `columns`, only classes. `known_columns` are new only if the options keep them."""
-    options, own, has_classes = tables.options, columns_of(task), task.kind == "classification"
+    options = tables.options
+    own = columns_of(task)
+    has_classes = task.kind == "classification"
     label = options.label_column or (task.label_column if has_classes else None)
-    form, inputs = Form.create(task.name, task.kind, task.labels, label, own), own.columns if own else ()
+    form = Form.create(task.name, task.kind, task.labels, label, own)
+    inputs = own.columns if own else ()
     roles = (*form.learned, *(one.name for one in inputs), *options.ignored, options.client_column or "", SAMPLE_WEIGHT)
-    kept, texts = {*map(plain, (*options.kept, *options.texts))}, {*map(plain, options.texts)}
+    kept = {*map(plain, (*options.kept, *options.texts))}
+    texts = {*map(plain, options.texts)}
     new = _NewColumns({"", *map(plain, roles)} | ({*map(plain, known_columns)} - kept), kept, texts)
-    labels, present, categories = Counter[str](), Counter[str](), defaultdict[str, Counter[str]](Counter)
-    header, rows = dict[str, None](), 0
+    labels = Counter[str]()
+    present = Counter[str]()
+    categories = defaultdict[str, Counter[str]](Counter)
+    header = dict[str, None]()
+    rows = 0
     for _, table in tables.read(form.adapt_reading(options.reading), Remarks()):
-        rows, place = rows + len(table), table.place(form.learned[0], label_remedy())
+        rows = rows + len(table)
+        place = table.place(form.learned[0], label_remedy())
         header |= dict.fromkeys(table.names)
         if has_classes:
             numbers, unknown = number_classes(table, place, Classes(task.labels))
@@ -125,8 +135,11 @@ class _NewColumns:
     """Surveys the columns whose plain names are not `known`. Any table may lack any of them."""
 
     def __init__(self, known: Collection[str], kept: Collection[str], texts: Collection[str]) -> None:
-        self._known, self._kept, self._texts = known, kept, texts
-        self._surveys, self._unlike_label = dict[str, ColumnSurvey](), set[str]()
+        self._known = known
+        self._kept = kept
+        self._texts = texts
+        self._surveys = dict[str, ColumnSurvey]()
+        self._unlike_label = set[str]()
 
     def add(self, table: Table, label: int, client_column: str | None) -> None:
         owner = None if client_column is None else table.place(client_column, "one for --client-column")
@@ -141,7 +154,9 @@ class _NewColumns:
 
     def propose(self, growth: Growth, rows: int, *, has_trees: bool) -> Growth:
         """Return the growth with these columns, for tables with this many rows in all."""
-        columns, unclear, left_out = list[Column](), dict[str, str](), dict[str, str]()
+        columns = list[Column]()
+        unclear = dict[str, str]()
+        left_out = dict[str, str]()
         buckets = choose_buckets(rows * len(self._texts))
         max_categories = choose_max_categories(self._surveys.values(), rows, has_trees=has_trees)
         for key, survey in self._surveys.items():

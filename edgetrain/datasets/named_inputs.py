@@ -47,7 +47,8 @@ def choose_columns(task: Task, where: str, names: Sequence[str], earlier: Sequen
     """
     if (own := columns_of(task)) is not None:
         return own
-    declared, given = input_names(task), [*map(plain, names)]
+    declared = input_names(task)
+    given = [*map(plain, names)]
     for order in (declared, earlier):
         if sorted(order) == sorted(names) or (sorted(map(plain, order)) == sorted(given) == sorted({*given})):
             return Columns(*map(Number, order))
@@ -76,7 +77,8 @@ class Inputs:
         """
         if not is_named(x):
             return convert_to_array(f"{where}: x", x)
-        names, what = list_column_names(x), "columns" if is_frame(x) else "inputs"
+        names = list_column_names(x)
+        what = "columns" if is_frame(x) else "inputs"
         if not names:
             raise DataFileInvalid(f"{where} has no {what}: expected at least one")
         self.columns = self.columns or choose_columns(self.task, where, names, self.earlier)
@@ -102,7 +104,8 @@ class Inputs:
 
     def example(self, where: str, x: Any, y: Any, *weights: Any) -> Arrays:
         """Return `x`, `y` and perhaps weights as arrays. Raises as `convert` does, and if the label or a clock is an input."""
-        examples, heads = self.convert(where, x), self.task.output_heads
+        examples = self.convert(where, x)
+        heads = self.task.output_heads
         labels = convert_given_labels(where, y, heads, len(examples) if examples.ndim else 0, convert_labels)
         if heads and any(list_head_labels(one, len(labels)) is not None for one in weights):
             raise DataFileInvalid(
@@ -127,9 +130,12 @@ class MemorySource(ArraySource):
         self, inputs: Inputs, clients: Mapping[str, Sequence[Any]], hold_out: HoldOut, *, are_owners: bool
     ) -> None:
         arrays = {name: inputs.example(f"client {name}", *part) for name, part in clients.items()}
-        columns, task = inputs.columns, inputs.task
+        columns = inputs.columns
+        task = inputs.task
         is_table = columns is not None and all(x.shape[1:] == (columns.width,) for x, *_ in arrays.values())
-        self._inputs, self._columns, self.has_owners = inputs, columns if is_table else None, are_owners
+        self._inputs = inputs
+        self._columns = columns if is_table else None
+        self.has_owners = are_owners
         super().__init__(task, arrays, hold_out, self._columns.names if self._columns and not columns_of(task) else ())
 
     def __iter__(self) -> Iterator[ClientPart]:

@@ -60,7 +60,8 @@ class ClientExamples:
         """Return the examples with these of the training examples as their test set, which takes no weights."""
         y = {name: values[~held] for name, values in self.y.items()}
         test_y = {name: self.y[name][held] for name in self.test_y}
-        persons, test_persons = take_rows(self.persons, ~held), take_rows(self.persons, held)
+        persons = take_rows(self.persons, ~held)
+        test_persons = take_rows(self.persons, held)
         return replace(
             self,
             x=self.x[~held],
@@ -94,7 +95,8 @@ class ClientExamples:
             firsts = np.sort(np.unique(self.test_persons[newest], return_index=True)[1])
             count = max([count, *(firsts[:min_people] + 1)])
         rows = np.sort(newest[:count])
-        test_y, persons = {name: y[rows] for name, y in self.test_y.items()}, take_rows(self.test_persons, rows)
+        test_y = {name: y[rows] for name, y in self.test_y.items()}
+        persons = take_rows(self.test_persons, rows)
         return replace(self, test_x=self.test_x[rows], test_y=test_y, test_persons=persons, test_files=files[rows])
 
 
@@ -129,7 +131,8 @@ def read_client(folder: Folder, spec: TaskSpec, words: Words) -> ClientExamples:
             raise DataFileInvalid(
                 ". ".join([f"{folder.path} has no examples to train on: expected at least one", *notes])
             )
-        training, test = parts["train"], parts.get("test")
+        training = parts["train"]
+        test = parts.get("test")
         if test is None and not folder.options.validates:
             test = parts.pop("validation", None)
         x = training.x[:]
@@ -138,7 +141,8 @@ def read_client(folder: Folder, spec: TaskSpec, words: Words) -> ClientExamples:
         notes.append(f"Task {spec.task} does not name its columns: all sites need them in the same order")
     if "validation" in parts:
         notes.append(f"Validation images, which are neither trained nor tested on: {len(parts['validation'].y):,}")
-    name, weights = spec.y[0].name, {} if training.sample_weight is None else {SAMPLE_WEIGHT: training.sample_weight}
+    name = spec.y[0].name
+    weights = {} if training.sample_weight is None else {SAMPLE_WEIGHT: training.sample_weight}
     return ClientExamples(
         x,
         {name: _cast_labels(training.y), **weights},

@@ -98,7 +98,9 @@ class Folder:
     def __init__(self, path: Path, options: FolderOptions, frames: Mapping[str, Any] | None = None) -> None:
         if not frames:
             refuse_pipe(path)
-        self.path, self.options, self.frames = path, options, frames
+        self.path = path
+        self.options = options
+        self.frames = frames
 
     # --- what it holds
 
@@ -193,7 +195,8 @@ class Folder:
         Raises:
             UsageError: the task takes another kind.
         """
-        chosen, declared = self.format(task), find_declared_kind(task)
+        chosen = self.format(task)
+        declared = find_declared_kind(task)
         readers = list_readers(chosen)
         if declared is not None and declared in readers:
             return declared

@@ -392,14 +392,16 @@ class DataOptions:
         """
         from edgetrain.inputs.registry import list_formats
 
-        given, sources = self.given(), {*list_formats(), *WITHOUT_FILES}
+        given = self.given()
+        sources = {*list_formats(), *WITHOUT_FILES}
         kinds = [name for name in given if name in sources and (name != "images" or self.coco is None)]
         if len(kinds) > 1:
             raise UsageError(f"{' and '.join(map(flag, kinds))} cannot be combined: expected only one of them")
         kind = kinds[0] if kinds else None
         named = flag(kind) if kind else "the data that comes with the task"
         if isinstance(self, DetectedOptions):
-            kind, named = self.format, list_formats()[self.format].contents
+            kind = self.format
+            named = list_formats()[self.format].contents
         elif self.files is not None:
             return detect_format(self, lambda: None).source()
         for name in given:

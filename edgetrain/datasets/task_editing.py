@@ -46,7 +46,8 @@ class TaskFile(SourceFile):
 
     def add_known_columns(self, names: Sequence[str]) -> None:
         """Add names to `known_columns`, which files of earlier versions lack."""
-        known, node = {*self.list_known_columns()}, self.find_value(KNOWN_COLUMNS)
+        known = {*self.list_known_columns()}
+        node = self.find_value(KNOWN_COLUMNS)
         names = [name for name in dict.fromkeys(names) if name not in known]
         if node is None:
             self.add_lines(format_known_columns(names))
@@ -93,7 +94,8 @@ class TaskFile(SourceFile):
 
     def _weigh_classes(self, task: Task, growth: Growth) -> None:
         """Give each new class the total weight of the most frequent one, or the weight 1 if examples were not counted."""
-        node, weights = self.find_value("class_weight"), class_weight_of(task)
+        node = self.find_value("class_weight")
+        weights = class_weight_of(task)
         if not (growth.classes and isinstance(weights, tuple) and isinstance(node, ast.Dict | ast.List | ast.Tuple)):
             return
         most, weight = max(zip((growth.counts.get(name, 0) for name in task.labels), weights, strict=True))

@@ -47,7 +47,8 @@ class EndpointChoice:
 
 def count_peak(deployed: Allocation, wanted: EndpointChoice, *, with_rollback: bool = True) -> Usage:
     """Return the most that the update takes at once. A rollback restores the old shares while the new endpoints still exist."""
-    now, concurrency = dict(deployed), 0
+    now = dict(deployed)
+    concurrency = 0
     for phase in [wanted.allocate()] if with_rollback else wanted.list_phases():
         larger = {name: max(share, now.get(name, 0)) for name, share in phase.items()}
         concurrency = max(concurrency, sum((now | larger).values()))

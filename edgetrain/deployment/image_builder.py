@@ -13,7 +13,8 @@ from edgetrain.errors import BuildFailed
 #: BuildKit's option for Docker's media types. Docker and Finch take it, and Podman refuses it.
 BUILD_OUTPUT: Final = "type=image,oci-mediatypes=false"
 #: Podman's setting for the same. The CDK has no option for it, so it has to be in the environment of the CDK's command line.
-PODMAN_FORMAT_VARIABLE, PODMAN_FORMAT = "BUILDAH_FORMAT", "docker"
+PODMAN_FORMAT_VARIABLE = "BUILDAH_FORMAT"
+PODMAN_FORMAT = "docker"
 ANSWER_SECONDS: Final = 20
 
 

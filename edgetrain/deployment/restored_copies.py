@@ -8,7 +8,8 @@ from typing import Final
 from edgetrain.common.whole_files import replace_file
 
 #: An empty file, and the record of its inode's change time, which no program that copies files can set.
-STAMP, STAMP_TIME = "started", "started.time"
+STAMP = "started"
+STAMP_TIME = "started.time"
 #: Exists from the first start of a copy until the operator deletes it.
 REMINDER: Final = "restored"
 

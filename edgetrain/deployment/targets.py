@@ -66,7 +66,8 @@ def make_target(name: str, architecture: str | None = None) -> Target:
 def aws_target(architecture: Architecture) -> Target:
     """Return the target for Lambda on AWS."""
     machine = MACHINES[architecture]
-    oldest, newest = MIN_MANYLINUX[1], MAX_MANYLINUX[1]
+    oldest = MIN_MANYLINUX[1]
+    newest = MAX_MANYLINUX[1]
     platforms = [f"manylinux_2_{minor}_{machine}" for minor in range(newest, oldest - 1, -1)]
     return Target(
         name="aws",

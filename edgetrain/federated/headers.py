@@ -53,7 +53,8 @@ class MemorySource:
     """A `ByteSource` in memory."""
 
     def __init__(self, body: bytes) -> None:
-        self._body, self.size = memoryview(body), len(body)
+        self._body = memoryview(body)
+        self.size = len(body)
 
     def read_into(self, offset: int, buffer: memoryview) -> None:
         """Fill `buffer` with the bytes from `offset` on."""
@@ -64,7 +65,8 @@ class CachedSource:
     """A small `ByteSource` that is read whole at the first request, and then kept in memory."""
 
     def __init__(self, source: ByteSource) -> None:
-        self._source, self.size = source, source.size
+        self._source = source
+        self.size = source.size
         self._body: memoryview | None = None
 
     def read_into(self, offset: int, buffer: memoryview) -> None:
@@ -129,7 +131,8 @@ def check_tensors(header: Header, expected: Sequence[TensorSpec], *, client: str
     by_name = {tensor.name: tensor for tensor in header.tensors}
     wanted = {spec.name for spec in expected}
     if by_name.keys() != wanted:
-        missing, extra = sorted(wanted - by_name.keys())[:5], sorted(by_name.keys() - wanted)[:5]
+        missing = sorted(wanted - by_name.keys())[:5]
+        extra = sorted(by_name.keys() - wanted)[:5]
         raise UpdateNamesDiffer(f"tensors missing: {missing}; not of the model: {extra}", client=client)
     for spec in expected:
         tensor = by_name[spec.name]
@@ -183,7 +186,9 @@ def _parse_header(text: bytes, data_begin: int, size: int, client: str) -> Heade
 
 def _parse_layout(name: str, entry: Any, data_begin: int) -> TensorLayout:
     """Return a tensor's type, shape and byte range in the file from its safetensors header entry, and raise if that is invalid."""
-    dtype, shape, (begin, end) = entry["dtype"], entry["shape"], entry["data_offsets"]
+    dtype = entry["dtype"]
+    shape = entry["shape"]
+    begin, end = entry["data_offsets"]
     if len(shape) > limits.MAX_DIMENSIONS:  # their product would be an unbounded number
         raise ValueError(f"{name[:100]}: {len(shape)} dimensions, expected at most {limits.MAX_DIMENSIONS}")
     numbers = [*shape, begin, end]

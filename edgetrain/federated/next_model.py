@@ -106,10 +106,8 @@ def make_next_model(
     @cache
     def compute_group_mean(group: str) -> npt.NDArray[np.float64]:
         name = group + AUXILIARY + ONLY
-        place, shape = (
-            dict(locate_tensors(specs, 0, parameters))[name],
-            next(spec.shape for spec in specs if spec.name == name),
-        )
+        place = dict(locate_tensors(specs, 0, parameters))[name]
+        shape = next(spec.shape for spec in specs if spec.name == name)
         rests = np.empty(place.stop - place.start, dtype)
         _add_partial_sums(partials, place.start, rests, np.empty_like(rests))
         exact = join_rests_and_wholes(rests, get_wholes(name, place.start, len(rests)), number_format)
@@ -125,7 +123,8 @@ def make_next_model(
         state_arrays.read(start, params[:count])
         for name, span in locate_tensors(specs, start, stop):
             for low in range(span.start, span.stop, block_size):
-                block, averaged = slice(low, min(low + block_size, span.stop)), None
+                block = slice(low, min(low + block_size, span.stop))
+                averaged = None
                 if name in shifts:
                     block_wholes = get_wholes(name, start + low, block.stop - low)
                     averaged = _average_statistic(
@@ -184,7 +183,9 @@ class StateArrays:
         Raises:
             ValueError: `sources` (None in the first round) or `writes` do not match the strategy's arrays or the model's size.
         """
-        self._strategy, self._sources, self._writes = strategy, sources, writes
+        self._strategy = strategy
+        self._sources = sources
+        self._writes = writes
         names = set(state_names(strategy))
         if names != writes.keys() or (sources is not None and names != sources.keys()):
             raise ValueError(f"expected the strategy's state: {', '.join(sorted(names)) or 'none'}")

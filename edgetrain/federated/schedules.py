@@ -31,7 +31,9 @@ def compute_rate_factor(schedule: Schedule | None, round_number: int, rounds: in
 def _compute_decay(schedule: Schedule, round_number: int, rounds: int) -> float:
     """Return the factor on the learning rate in a round: by a cosine from 1 to `final`, or by `gamma` after `every` rounds each time."""
     done = min(round_number - 1, rounds)
-    final, gamma, every = schedule.final or 0.0, schedule.gamma or 1.0, schedule.every or 1
+    final = schedule.final or 0.0
+    gamma = schedule.gamma or 1.0
+    every = schedule.every or 1
     if schedule.name == "cosine":
         return final + (1 - final) * (1 + cos(pi * done / rounds)) / 2
     return float(gamma ** (done // every))

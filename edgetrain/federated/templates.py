@@ -28,7 +28,9 @@ def fill_template(template: bytes, spec: TaskSpec, weights: Mapping[str, npt.NDA
         raise ProgramInvalid(
             f"task.json of {spec.task} places {len(places)} weights: expected each of {len(shapes)} once"
         )
-    rest, pieces, length = memoryview(template), list[Any](), 0
+    rest = memoryview(template)
+    pieces = list[Any]()
+    length = 0
     for place in places:
         array = weights.get(place.name)
         if array is None or array.shape != shapes[place.name]:
@@ -41,7 +43,8 @@ def fill_template(template: bytes, spec: TaskSpec, weights: Mapping[str, npt.NDA
             )
         body = np.ascontiguousarray(array.transpose(place.axes), LITTLE_ENDIAN)
         pieces += [rest[:between], body]
-        rest, length = rest[between:], place.offset + body.nbytes
+        rest = rest[between:]
+        length = place.offset + body.nbytes
     return b"".join([*pieces, rest])
 
 

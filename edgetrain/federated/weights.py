@@ -142,7 +142,8 @@ class ParameterReader:
         runs: list[tuple[int, int, int]] = []
         first = 0
         for spec in specs:
-            tensor, end = by_name[spec.name], first + spec.size
+            tensor = by_name[spec.name]
+            end = first + spec.size
             if runs and runs[-1][2] + 4 * (first - runs[-1][0]) == tensor.begin:
                 runs[-1] = (runs[-1][0], end, runs[-1][2])
             else:
@@ -153,9 +154,11 @@ class ParameterReader:
 
     def read(self, start: int, into: npt.NDArray[np.float32]) -> None:
         """Fill `into` with the parameters from `start` on."""
-        stop, view = start + len(into), into.data.cast("B")
+        stop = start + len(into)
+        view = into.data.cast("B")
         for first, end, offset in self.runs:
-            low, high = max(first, start), min(end, stop)
+            low = max(first, start)
+            high = min(end, stop)
             if low < high:
                 self.source.read_into(offset + 4 * (low - first), view[4 * (low - start) : 4 * (high - start)])
 

@@ -116,7 +116,9 @@ class InputEncoder:
     """
 
     def __init__(self, interface: ModelInterface, form: Form | None) -> None:
-        self.interface, self.form, self.kind = interface, form, find_served_kind(interface)
+        self.interface = interface
+        self.form = form
+        self.kind = find_served_kind(interface)
 
     def group_files(self, files: Sequence[Path]) -> list[list[Path]]:
         """Return those of a folder's files that the model takes, by format, with the preferred one first."""

@@ -76,14 +76,16 @@ def up(
     from edgetrain.sdk.models.pretrained import register_first_detector
     from edgetrain.sdk.schedules.acting import pause_schedules
 
-    folder, reporter = choose_data_dir(data_dir), choose_reporter(progress)
+    folder = choose_data_dir(data_dir)
+    reporter = choose_reporter(progress)
     before = process.status(folder)
     running = before or start_on_port(partial(process.start, folder), folder, port, reporter.note)
     connection = Connection.embedded(running.endpoint)
     try:
         if before is None and (warning := warn_if_restored(folder, lambda: pause_schedules(connection))) is not None:
             reporter.note(warning)
-        only, context = [stacks] if isinstance(stacks, str) else stacks, keeper_context(folder, None, reporter.note)
+        only = [stacks] if isinstance(stacks, str) else stacks
+        context = keeper_context(folder, None, reporter.note)
         deploy_embedded(running.endpoint, reporter.note, only, context=context)
         if stacks is None:
             register_first_detector(connect_federation(connection), reporter.note)

@@ -37,7 +37,8 @@ class Session:
     """A connection to a cloud, and where its notes go."""
 
     def __init__(self, connect: "Callable[[], Connection]", reporter: Reporter) -> None:
-        self._connect, self.reporter = connect, reporter
+        self._connect = connect
+        self.reporter = reporter
         self.imported: dict[str, Task] = {}
 
     @cached_property

@@ -155,7 +155,8 @@ def measure_version(
             shutil.copy(program_folder / keys.PROGRAM_FILE, folder)
 
         def measure_with(classes: Mapping[str, int | None] | None) -> Measured:
-            clients, owners = index.test_row_clients, index.test_row_owners
+            clients = index.test_row_clients
+            owners = index.test_row_owners
             spec = test_spec.with_thresholds(model_spec.thresholds)
             return measure(folder, spec, inputs, y, clients, classes, owners, deadline, stored_x=x)
 

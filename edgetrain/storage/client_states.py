@@ -45,7 +45,8 @@ class ClientStates:
         """Store the state that goes with an update, before that leaves. Of earlier rounds, only the state after `last` stays."""
         made = CountedUpdate(round=round_number, sha256=digest_of(update).hex())
         self.store.put_once(self._key(made), safetensors.numpy.save(state))
-        prefix, needed = keys.client_states(self.client, self.run_id), None if last is None else self._key(last)
+        prefix = keys.client_states(self.client, self.run_id)
+        needed = None if last is None else self._key(last)
         first = keys.client_state(self.client, self.run_id, round_number, "").removesuffix(".safetensors")
         self.store.delete([one for one in self.store.versions(prefix) if one.key < first and one.key != needed])
 

@@ -73,7 +73,9 @@ class StepFunctionsExecutions:
     def __init__(
         self, client: "SFNClient", state_machine_arn: str, *, clock: Callable[[], float] = time.monotonic
     ) -> None:
-        self._client, self._state_machine, self._clock = client, state_machine_arn, clock
+        self._client = client
+        self._state_machine = state_machine_arn
+        self._clock = clock
         #: Executions started by this object that Step Functions has not shown yet, by ARN, with their start times.
         self._unseen: dict[str, tuple[float, Execution]] = {}
 
@@ -86,7 +88,8 @@ class StepFunctionsExecutions:
             if code_of(error) == "ExecutionAlreadyExists":
                 return None
             raise
-        arn, now = reply["executionArn"], self._clock()
+        arn = reply["executionArn"]
+        now = self._clock()
         started = Execution(arn, "RUNNING", input=document, started_at=_utc(reply["startDate"]))
         young = {execution: entry for execution, entry in self._unseen.items() if now - entry[0] < UNSEEN_SECONDS}
         self._unseen = {**young, arn: (now, started)}

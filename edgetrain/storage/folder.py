@@ -227,8 +227,12 @@ class FileWriter:
 
     def __init__(self, fresh: io.FileIO, path: str, key: str, know: Callable[[str, str], None]) -> None:
         """`fresh` is overwritten from its beginning, and gets the name `path`. `know` receives the key and the stored file's SHA-256."""
-        self._path, self._key, self._know = path, key, know
-        self._file, self._fresh, self._digest = fresh, str(fresh.name), hashlib.sha256()
+        self._path = path
+        self._key = key
+        self._know = know
+        self._file = fresh
+        self._fresh = str(fresh.name)
+        self._digest = hashlib.sha256()
 
     def write(self, piece: bytes | bytearray | memoryview) -> None:
         """See `ObjectWriter`."""

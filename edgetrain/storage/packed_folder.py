@@ -30,7 +30,8 @@ class PackedFolder(PrivateFolder):
 
     def __init__(self, folder: Path) -> None:
         super().__init__(folder)
-        self._path, self._lock = f"{folder}.sqlite", threading.Lock()
+        self._path = f"{folder}.sqlite"
+        self._lock = threading.Lock()
         #: By process, because a connection must not be used after a fork.
         self._connections: dict[int, sqlite3.Connection] = {}
         self._packed: set[str] = set()

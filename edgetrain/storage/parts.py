@@ -37,7 +37,9 @@ class StoredParts:
     """The parts below a prefix that follow each other without a gap from the file's first byte, as they are now."""
 
     def __init__(self, store: PartsStore, prefix: str) -> None:
-        self._store, self._prefix, self._starts = store, prefix, [0]
+        self._store = store
+        self._prefix = prefix
+        self._starts = [0]
         sizes = {found.key: found.size for found in store.listing(prefix)}
         while size := sizes.get(part_key(prefix, self._starts[-1])):
             self._starts.append(self._starts[-1] + size)
@@ -52,7 +54,8 @@ class StoredParts:
 
     def part(self, offset: int, size: int) -> bytes:
         """Return `size` bytes from `offset` on, or fewer at the end. Raises `ObjectNotFound` if the parts were deleted meanwhile."""
-        found, end = [], min(offset + size, len(self))
+        found = []
+        end = min(offset + size, len(self))
         while offset < end:
             number = bisect_right(self._starts, offset) - 1
             start = self._starts[number]

@@ -40,7 +40,9 @@ class TableRows:
     """One table. Reads are strongly consistent. Each method raises `TransientError` if a retry may succeed."""
 
     def __init__(self, client: "DynamoDBClient", table: str, *, sleep: Callable[[float], None] = time.sleep) -> None:
-        self._client, self._table, self._sleep = client, table, sleep
+        self._client = client
+        self._table = table
+        self._sleep = sleep
 
     # --- rows
 
@@ -190,11 +192,14 @@ class TableRows:
         return _held(_name(partition, sort), self._client.update_item, TableName=self._table, Key=key, **request)
 
     def _query(self, partition: str, prefix: str, after: str = "") -> dict[str, Any]:
-        condition, values = "PK = :pk", {":pk": {"S": partition}}
+        condition = "PK = :pk"
+        values = {":pk": {"S": partition}}
         if prefix:
-            condition, values = f"{condition} AND begins_with(SK, :sk)", {**values, ":sk": {"S": prefix}}
+            condition = f"{condition} AND begins_with(SK, :sk)"
+            values = {**values, ":sk": {"S": prefix}}
         elif after:
-            condition, values = f"{condition} AND SK > :after", {**values, ":after": {"S": after}}
+            condition = f"{condition} AND SK > :after"
+            values = {**values, ":after": {"S": after}}
         return {
             "TableName": self._table,
             "KeyConditionExpression": condition,

@@ -48,7 +48,8 @@ class RangedObject:
         want = len(buffer)
         if not want:
             return
-        what, span = f"s3://{self.bucket}/{self.key}", f"{offset}-{offset + want - 1}"
+        what = f"s3://{self.bucket}/{self.key}"
+        span = f"{offset}-{offset + want - 1}"
         with translated(what):
             version = _version(None if self.version_id == NO_VERSION else self.version_id)
             reply = self.client.get_object(Bucket=self.bucket, Key=self.key, Range=f"bytes={span}", **version)
@@ -197,10 +198,8 @@ class S3ObjectStore:
 
         The signature covers all of these, including the length, so S3 refuses other bytes. Without `sha256` any content is accepted.
         """
-        headers, params = (
-            {"If-None-Match": "*"},
-            {"Bucket": self.bucket, "Key": key, "ContentLength": size, "IfNoneMatch": "*"},
-        )
+        headers = {"If-None-Match": "*"}
+        params = {"Bucket": self.bucket, "Key": key, "ContentLength": size, "IfNoneMatch": "*"}
         if sha256 is not None:
             params["ChecksumSHA256"] = headers["x-amz-checksum-sha256"] = base64.b64encode(
                 bytes.fromhex(sha256)
@@ -233,7 +232,8 @@ class S3Writer:
     PART_BYTES = limits.PART_BYTES
 
     def __init__(self, store: S3ObjectStore, key: str) -> None:
-        self._store, self._key = store, key
+        self._store = store
+        self._key = key
         self._upload: str | None = None
         self.restart()
 
@@ -306,7 +306,8 @@ class S3Writer:
 
     def abort(self) -> None:
         """Discard the parts that were sent."""
-        upload, self._upload = self._upload, None
+        upload = self._upload
+        self._upload = None
         if upload is not None:
             with translated(self._what):
                 self._store.client.abort_multipart_upload(**self._target, UploadId=upload)

@@ -144,7 +144,8 @@ class Task(ABC):
 
     def changed(self, **attributes: Any) -> Self:
         """Return the same task with other attributes."""
-        kind, other = type(self), copy(self)
+        kind = type(self)
+        other = copy(self)
         names = {"__module__": kind.__module__, "__qualname__": kind.__qualname__}
         other.__class__ = type(kind.__name__, (kind,), names | attributes)
         return other

@@ -102,7 +102,8 @@ def built_model(task: Task, name: str) -> BuiltModel:
         if model.compiled and not isinstance(task, ShortTask):
             task = with_compiled(task, model, ending)
         ready = remove_final_activation(whole, task.kind)
-    ready.loss, ready.own_metrics = loss_for(task, ready, ending), metrics_for(task, ending)
+    ready.loss = loss_for(task, ready, ending)
+    ready.own_metrics = metrics_for(task, ending)
     return BuiltModel(task, model, ready)
 
 
@@ -120,7 +121,8 @@ def load_examples(task: Task) -> Examples:
             raise _wrong(task, "load", type(loaded).__name__, "Examples(x, y, test_x, test_y)")
         if task.kind == "detection":
             return loaded
-        x, test_x = np.asarray(loaded.x), np.asarray(loaded.test_x)
+        x = np.asarray(loaded.x)
+        test_x = np.asarray(loaded.test_x)
         y = convert_task_labels(task, f"task {task.name}", loaded.y, x)
         test_y = convert_task_labels(task, f"task {task.name}, test set", loaded.test_y, test_x)
     return Examples(

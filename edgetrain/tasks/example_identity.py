@@ -63,17 +63,20 @@ class RowIdentifier:
 
     def __init__(self, owner: str = "") -> None:
         self._owner = owner.encode()
-        self._inputs, self._examples = Counter[int](), Counter[bytes]()
+        self._inputs = Counter[int]()
+        self._examples = Counter[bytes]()
 
     def identify(self, x: Array, y: Array, examples: int) -> Identities:
         """Identify the next part of a data set that has about this many `examples`."""
-        inputs, repeats = hash_rows(x), np.zeros(len(x), np.int64)
+        inputs = hash_rows(x)
+        repeats = np.zeros(len(x), np.int64)
         _, firsts, groups, counts = np.unique(inputs, return_index=True, return_inverse=True, return_counts=True)
         is_common = counts[groups] >= max(MIN_COMMON_COUNT, MIN_COMMON_SHARE * len(x))
         is_common |= len(x) > 0 and has_few_combinations(x if len(firsts) == len(x) else x[firsts], examples)
         if not is_common.any():
             return Identities(inputs, inputs, repeats)
-        rows, keys = np.flatnonzero(is_common), inputs.copy()
+        rows = np.flatnonzero(is_common)
+        keys = inputs.copy()
         self._inputs.update(inputs[rows].tolist())
         numbered: dict[int, bytes] = {}
         for row, key, label in zip(rows.tolist(), inputs[rows].tolist(), hash_rows(y[rows]).tolist(), strict=True):
@@ -81,7 +84,8 @@ class RowIdentifier:
             count = self._examples[example]
             self._examples[example] = count + 1
             if self._owner or self._inputs[key] > 1:
-                repeats[row], numbered[row] = count, example + count.to_bytes(8)
+                repeats[row] = count
+                numbered[row] = example + count.to_bytes(8)
         keys[[*numbered]] = hash_contents(numbered.values(), self._owner)
         return Identities(keys, inputs, repeats)
 

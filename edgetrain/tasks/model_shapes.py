@@ -72,7 +72,8 @@ def shapes_of(model: Any) -> ModelShapes:
         made = " and ".join(map(str, answers))
         raise TaskInvalid(f"the model's output for an example {example} is {made}: expected known dimensions")
     names = name_numbers(name_outputs(model), answers) if len(answers) > 1 else ()
-    answer, named = (len(names),) if names else answers[0], tuple(inputs) if len(inputs) > 1 else ()
+    answer = (len(names),) if names else answers[0]
+    named = tuple(inputs) if len(inputs) > 1 else ()
     return ModelShapes(example, answer, find_final_activation(model), named, names, *_numbers_of(model))
 
 

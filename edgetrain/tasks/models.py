@@ -110,7 +110,8 @@ def restore_activations_temporarily(model: Any) -> Iterator[None]:
         yield
     finally:
         for layer in changed:
-            vars(layer)[REMOVED_ACTIVATION], layer.activation = layer.activation, activations.linear
+            vars(layer)[REMOVED_ACTIVATION] = layer.activation
+            layer.activation = activations.linear
 
 
 def find_final_activation(model: Any) -> str | None:
@@ -195,7 +196,8 @@ def _trace_last_operators(function: Callable[..., Any], arguments: Sequence[Any]
         for at, tensor in enumerate(arguments)
     ]
     traced = Traced.of(lambda *tensors: list(tree.flatten(function(*tensors))), inputs)
-    kinds, ends = [], [output.op for output in reversed(traced.outputs)]
+    kinds = []
+    ends = [output.op for output in reversed(traced.outputs)]
     while ends:
         last = ends.pop()
         if last.type in JOINING_OPERATORS:

@@ -17,7 +17,11 @@ FRAME: Final = 400
 #: Energies more than so many powers of ten below an example's largest are raised to that.
 DECADES: Final = 8.0
 #: The fixed features: bands of their spectrogram, samples between its frames, cepstra, kernels, and the taps of each.
-BANDS, STEP, CEPSTRA, KERNELS, TAPS = 32, 320, 10, 384, 8
+BANDS = 32
+STEP = 320
+CEPSTRA = 10
+KERNELS = 384
+TAPS = 8
 #: The background's logit for silence, where the other classes have 0.
 BACKGROUND_LOGIT: Final = 12.0
 
@@ -87,7 +91,8 @@ class MuteSilence(layers.Layer):  # type: ignore[misc]
 
     def __init__(self, below_db: float = DEFAULT_SILENCE_DB, edge: int = 0, **options: Any) -> None:
         super().__init__(**options)
-        self.below_db, self.edge = below_db, edge
+        self.below_db = below_db
+        self.edge = edge
 
     def call(self, features: Any, sound: Any) -> Any:
         """Return the features, with zeros for silent examples."""

@@ -68,7 +68,8 @@ class Forwarder:
     # --- Lambda
 
     def _of_function(self, request: Request) -> Reply | None:
-        named, region = FUNCTION.match(request.path), region_of(request)
+        named = FUNCTION.match(request.path)
+        region = region_of(request)
         place = None if named is None else function_place(named["function"], region)
         if named is None or place is None or place.account == ACCOUNT:
             return None

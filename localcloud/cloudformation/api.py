@@ -154,7 +154,8 @@ class CloudFormationApi:
 
     def _download(self, url: str) -> str:
         parts = urlsplit(url)
-        host, path = parts.hostname or "", unquote(parts.path).lstrip("/")
+        host = parts.hostname or ""
+        path = unquote(parts.path).lstrip("/")
         bucket = host.split(".s3", 1)[0] if ".s3" in host else ""
         if not bucket:
             bucket, _, path = path.partition("/")

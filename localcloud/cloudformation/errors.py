@@ -25,4 +25,6 @@ class ResourceFailed(Exception):
 
     def __init__(self, logical_id: str, kind: str, reason: str) -> None:
         super().__init__(f"{logical_id} ({kind}): {reason}")
-        self.logical_id, self.kind, self.reason = logical_id, kind, reason
+        self.logical_id = logical_id
+        self.kind = kind
+        self.reason = reason

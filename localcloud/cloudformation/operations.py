@@ -151,7 +151,8 @@ class Stacks:
         )
 
     def _update(self, stack: Stack, wanted: Wanted, rollout: Rollout, *, disables_rollback: bool) -> None:
-        before, resources = stack.wanted, dict(stack.resources)
+        before = stack.wanted
+        resources = dict(stack.resources)
         stack.enter("UPDATE_IN_PROGRESS", "User Initiated")
         if reason := self._explain_imports(stack, rollout.list_dropped_exports()):  # before any resource changes
             stack.enter("UPDATE_ROLLBACK_IN_PROGRESS", reason)

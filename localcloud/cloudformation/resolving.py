@@ -180,7 +180,8 @@ class Resolver:
         return str(self.resolve(text)).split(str(delimiter))
 
     def _select(self, argument: list[Any]) -> Any:
-        index, values = int(self.resolve(argument[0])), self.resolve(argument[1])
+        index = int(self.resolve(argument[0]))
+        values = self.resolve(argument[1])
         if not 0 <= index < len(values):
             raise invalid(f"Template error: Fn::Select cannot select nonexistent value at index {index}")
         return values[index]

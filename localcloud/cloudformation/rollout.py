@@ -103,7 +103,8 @@ class Rollout:
             self._stack.resources[logical_id] = self._made[logical_id]
         outputs = self._outputs()
         self._check_exports(outputs)
-        self._stack.outputs, self._stack.imports = outputs, self._imports
+        self._stack.outputs = outputs
+        self._stack.imports = self._imports
         self._stack.resolved_parameters = self.parameters
         self._exports.replace(self._stack, outputs)
 

@@ -91,7 +91,8 @@ class Stack:
 
     def enter(self, status: str, reason: str | None = None) -> None:
         """Set the status, and add an event for it."""
-        self.status, self.reason = status, reason
+        self.status = status
+        self.reason = reason
         self.add_event(self.name, self.stack_id, STACK, status, reason)
 
     def add_event(self, logical_id: str, physical_id: str, kind: str, status: str, reason: str | None = None) -> None:
@@ -189,7 +190,8 @@ def changes_of(stack: Stack, wanted: Wanted, immutable: Callable[[str], Collecti
 def _properties(
     before: Mapping[str, Any], declared: Mapping[str, Any], immutable: Collection[str]
 ) -> Iterable[PropertyChange]:
-    old, new = before.get("Properties", {}), declared.get("Properties", {})
+    old = before.get("Properties", {})
+    new = declared.get("Properties", {})
     for name in sorted({*old, *new}):
         if old.get(name) != new.get(name):
             spelled = json.dumps(new.get(name))

@@ -30,7 +30,8 @@ class Cache:
     """Responses by (distribution id, path)."""
 
     def __init__(self, *, clock: Clock = time.monotonic, capacity: int = CAPACITY) -> None:
-        self._clock, self._capacity = clock, capacity
+        self._clock = clock
+        self._capacity = capacity
         self._kept: OrderedDict[tuple[str, str], Kept] = OrderedDict()
         self._bytes = 0
         #: Incremented by every invalidation: a response requested before an invalidation is not stored after it.

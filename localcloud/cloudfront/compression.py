@@ -7,7 +7,8 @@ from functools import lru_cache
 from typing import Final
 
 #: Sizes in bytes between which CloudFront compresses.
-MIN_BYTES, MAX_BYTES = 1_000, 10_000_000
+MIN_BYTES = 1_000
+MAX_BYTES = 10_000_000
 STATUSES: Final = (200, 403, 404)
 LEVEL: Final = 6
 #: Types from CloudFront's list that occur on a web site.

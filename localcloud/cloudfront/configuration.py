@@ -126,7 +126,8 @@ def _behaviour(declared: Mapping[str, Any], origins: Mapping[str, Origin]) -> Be
         raise ValueError(
             f"cache policy {policy} is not known to the embedded cloud: expected CachingOptimized or CachingDisabled"
         )
-    origin, forwards = origins[target], declared.get("OriginRequestPolicyId")
+    origin = origins[target]
+    forwards = declared.get("OriginRequestPolicyId")
     if origin.api is not None and forwards != FORWARDS_ALL_BUT_HOST:
         raise ValueError(
             f"origin request policy {forwards} is not known to the embedded cloud: expected AllViewerExceptHostHeader"

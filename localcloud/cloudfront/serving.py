@@ -62,7 +62,8 @@ class WebApplication:
             answer, headers = self._answer(request)
         except Exception:
             logger.exception("%s %s failed", request.method, request.path)
-            answer, headers = _page(500, FAILED), {}
+            answer = _page(500, FAILED)
+            headers = {}
         request.skip_body()
         shown = {**answer.headers, **headers, "x-amz-cf-id": request_id(), "x-amz-cf-pop": "LOCAL"}
         if answer.status not in {204, 304}:

@@ -50,7 +50,8 @@ def _is_unchanged(request: Request, headers: Mapping[str, str]) -> bool:
     if wanted:
         tags = [part.strip().removeprefix("W/") for part in wanted.split(",")]
         return "*" in tags or headers.get("etag", "").removeprefix("W/") in tags
-    since, changed = request.header("if-modified-since"), headers.get("last-modified", "")
+    since = request.header("if-modified-since")
+    changed = headers.get("last-modified", "")
     if not since or not changed:
         return False
     try:

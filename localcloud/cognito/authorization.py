@@ -96,7 +96,8 @@ def _error_of(client: Client, parameters: Mapping[str, str]) -> str | None:
         return "unauthorized_client"
     if parameters.get("identity_provider", "COGNITO") != "COGNITO":
         return "invalid_request"
-    challenge, method = parameters.get("code_challenge"), parameters.get("code_challenge_method")
+    challenge = parameters.get("code_challenge")
+    method = parameters.get("code_challenge_method")
     if (challenge is None) != (method is None) or method not in {None, "S256"}:
         return "invalid_request"
     if challenge is not None and not CHALLENGE.fullmatch(challenge):

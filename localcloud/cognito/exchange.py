@@ -129,7 +129,8 @@ class Exchange:
                 break
         else:
             return _not_shown("invalid_token", 401)
-        client, user = find_client(str(claims["client_id"])), user_by_sub(pool, str(claims["sub"]))
+        client = find_client(str(claims["client_id"]))
+        user = user_by_sub(pool, str(claims["sub"]))
         if client is None or user is None or claims.get("origin_jti") in self._state.revoked:
             return _not_shown("invalid_token", 401)
         if OPENID not in str(claims.get("scope", "")).split():
@@ -147,7 +148,8 @@ def authenticated(request: Request, form: Mapping[str, str], status: int = 400) 
     Raises:
         OAuthError: `invalid_client`, with `status`.
     """
-    client_id, secret = form.get("client_id"), form.get("client_secret")
+    client_id = form.get("client_id")
+    secret = form.get("client_secret")
     header = request.header("authorization")
     if header:
         named, secret = _basic(header, status)

@@ -100,7 +100,8 @@ class Login:
         wanted: str | None = step.wanted
         try:
             if wanted == NEW_PASSWORD:
-                new, again = form.get("new_password", ""), form.get("new_password_again", "")
+                new = form.get("new_password", "")
+                again = form.get("new_password_again", "")
                 set_password(self._clients, pool, user, new, again)
                 wanted = second_factor(pool, user)
                 if wanted is not None:

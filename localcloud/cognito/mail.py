@@ -18,7 +18,9 @@ def write_mail(folder: Path, to: str, subject: str, html: str) -> None:
     """Write an e-mail that only its owner can read. Names sort by time, and a file appears only when it is complete."""
     now = datetime.now(UTC)
     message = EmailMessage()
-    message["From"], message["To"], message["Date"] = SENDER, to, format_datetime(now)
+    message["From"] = SENDER
+    message["To"] = to
+    message["Date"] = format_datetime(now)
     message["Subject"] = " ".join(subject.split())
     message.set_content(html, subtype="html", cte="8bit")
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)

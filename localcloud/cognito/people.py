@@ -102,7 +102,8 @@ def check_code(code: str, clock: Clock) -> bool:
     """
     from localcloud.moto_internals import COGNITO_TOTP_MFA_SECRET, TOTP_TIME_STEP, cognito_totp
 
-    app, now = cognito_totp(COGNITO_TOTP_MFA_SECRET), int(clock())
+    app = cognito_totp(COGNITO_TOTP_MFA_SECRET)
+    now = int(clock())
     shown = [app.generate(now + step * TOTP_TIME_STEP) for step in (-1, 0, 1)]
     return any(hmac.compare_digest(digest, code.encode()) for digest in shown)
 

@@ -98,7 +98,8 @@ class Client:
         settings = self.record.extended_config
         name, value, unit = LIVES[token]
         if settings.get(name):
-            value, unit = int(settings[name]), settings.get("TokenValidityUnits", {}).get(token, unit)
+            value = int(settings[name])
+            unit = settings.get("TokenValidityUnits", {}).get(token, unit)
         return value * UNITS[unit]
 
     def authenticates(self, secret: str | None) -> bool:

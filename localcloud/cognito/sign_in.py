@@ -44,7 +44,8 @@ class SignIn:
     """The sign-in page and the OAuth endpoints of all pools. The client id in a request determines the pool."""
 
     def __init__(self, state: SignInState, clients: Loopback) -> None:
-        login, exchange = Login(state, clients), Exchange(state)
+        login = Login(state, clients)
+        exchange = Exchange(state)
         self._for_people: dict[str, Endpoint] = {
             "/oauth2/authorize": login.authorize,
             "/login": login.login,

@@ -36,7 +36,8 @@ def state_of(record: Any, known: Mapping[int, Any], ignored: Set[str]) -> State:
     seen: dict[int, Any] = {}
 
     def take(record: Any) -> None:
-        owner, copied = type(record).__name__, dict[str, Any]()
+        owner = type(record).__name__
+        copied = dict[str, Any]()
         state.now.append(vars(record))
         state.then.append(copied)
         for name, value in list(vars(record).items()):

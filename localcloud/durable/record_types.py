@@ -41,7 +41,8 @@ class NotKept(Exception):
 
 
 def _to_pem(key: Any) -> str:
-    encoding, form = serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8
+    encoding = serialization.Encoding.PEM
+    form = serialization.PrivateFormat.PKCS8
     return str(key.private_bytes(encoding, form, serialization.NoEncryption()).decode())
 
 

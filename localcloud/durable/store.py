@@ -140,7 +140,8 @@ class Store:
             if self._settled >= wanted:  # another thread has written our changes, too
                 return
             with self._lock:
-                changes, last = self._waiting, self._made
+                changes = self._waiting
+                last = self._made
                 self._waiting = []
             try:
                 self._write(changes)

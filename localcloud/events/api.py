@@ -48,7 +48,8 @@ class EventsApi:
         }
 
     def answer(self, request: Request) -> Reply:
-        operation, asked = request.header("x-amz-target").removeprefix(TARGET), json_of(request)
+        operation = request.header("x-amz-target").removeprefix(TARGET)
+        asked = json_of(request)
         try:
             if about := next((NOT_HERE[word] for word in NOT_HERE if word in operation), None):
                 raise Refused(INVALID, f"{operation} is not supported: the embedded cloud has no {about}")
@@ -97,7 +98,8 @@ class EventsApi:
             detail = None
         if not isinstance(detail, dict):
             return _failed("MalformedDetail", "Detail is malformed.")
-        bus, at = entry.get("EventBusName") or DEFAULT_BUS, entry.get("Time")
+        bus = entry.get("EventBusName") or DEFAULT_BUS
+        at = entry.get("Time")
         if find_bus(bus) is None:
             raise Refused("ResourceNotFoundException", f"Event bus {bus} does not exist.")
         event_id = self._events.send(

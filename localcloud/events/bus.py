@@ -65,7 +65,8 @@ class Events:
 
     def look(self) -> None:
         """Start the targets of schedules that have become due since the last call."""
-        now, since = self._clock(), max(self._looked, self._clock() - PRECISION)
+        now = self._clock()
+        since = max(self._looked, self._clock() - PRECISION)
         self._looked = now
         for rule in enabled_rules(DEFAULT_BUS):
             due = None if rule.schedule is None else rule.schedule.latest(now, self._schedules.since(rule.arn))

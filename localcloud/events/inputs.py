@@ -68,7 +68,9 @@ def at_path(event: Any, path: str) -> Any:
 
 def _filled(template: str, variables: Mapping[str, Any]) -> str:
     """Fill in a template's variables: verbatim within quotation marks, as JSON elsewhere. A missing variable is empty."""
-    pieces, end, is_quoted = [], 0, False
+    pieces = []
+    end = 0
+    is_quoted = False
     for match in PLACEHOLDER.finditer(template):
         before = template[end : match.start()]
         is_quoted ^= len(re.findall(r'(?<!\\)"', before)) % 2 == 1

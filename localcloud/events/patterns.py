@@ -94,7 +94,8 @@ def _pattern(written: Any, where: str) -> Pattern:
 def _values(written: list[Any], where: str) -> Values:
     if not written:
         raise PatternInvalid(f"{where!r} is an empty list")
-    tests, if_absent = [], False
+    tests = []
+    if_absent = False
     for condition in written:
         if isinstance(condition, list):
             raise PatternInvalid(f"{where!r} has a list in its list")

@@ -40,7 +40,8 @@ def enabled_rules(bus: str) -> Iterator[Rule]:
     event_bus = find_bus(bus)
     for rule in [] if event_bus is None else list(event_bus.rules.values()):
         if rule.state == ENABLED:
-            pattern, schedule = rule.event_pattern.dump(), rule.scheduled_expression
+            pattern = rule.event_pattern.dump()
+            schedule = rule.scheduled_expression
             yield Rule(
                 arn=rule.arn,
                 pattern=read_pattern(pattern) if pattern else None,

@@ -113,7 +113,8 @@ def _numbers(text: str, least: int, most: int, field: str, names: tuple[str, ...
             raise ScheduleInvalid(f"{field} has {part!r}, which is not supported")
         step = int(written["step"] or 1)
         if written["first"] == "*":
-            first, last = least, most
+            first = least
+            last = most
         else:
             first = _number(written["first"], least, most, field, names)
             until = written["last"]
@@ -147,7 +148,8 @@ def _of_week(text: str) -> Callable[[date], bool]:
         wanted = _number(last[1], 1, 7, "day of week", DAYS)
         return lambda day: _weekday(day) == wanted and day.day + 7 > _length(day)
     if counted := re.fullmatch(rf"({DAY_OF_WEEK})#([1-5])", text, re.IGNORECASE):
-        wanted, which = _number(counted[1], 1, 7, "day of week", DAYS), int(counted[2])
+        wanted = _number(counted[1], 1, 7, "day of week", DAYS)
+        which = int(counted[2])
         return lambda day: _weekday(day) == wanted and (day.day - 1) // 7 + 1 == which
     numbers = _numbers("7" if text == "L" else text, 1, 7, "day of week", DAYS)
     return lambda day: _weekday(day) in numbers

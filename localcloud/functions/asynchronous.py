@@ -64,7 +64,8 @@ class EventQueue:
         """End the threads after their current events. Further calls have no effect."""
         with self._changed:
             self._closed = True
-            dropped, self._due = len(self._due), []
+            dropped = len(self._due)
+            self._due = []
             self._changed.notify_all()
         if dropped:
             LOGGER.warning("%d asynchronous invocations were waiting and are dropped", dropped)

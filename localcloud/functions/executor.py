@@ -181,7 +181,8 @@ class Executor:
         try:
             with self._concurrency.one(configuration), self._slots.one():
                 process, init = self._process(configuration)
-                lives, began = False, time.monotonic()
+                lives = False
+                began = time.monotonic()
                 try:
                     result, lives = perform(
                         process, request_id=request_id, payload=payload, client_context=client_context, init=init

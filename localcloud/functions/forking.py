@@ -45,8 +45,10 @@ class ForkServer:
     """A process that forks on request. It runs `localcloud.functions.bootstrap`."""
 
     def __init__(self, command: Sequence[str | Path], opt: Path, variables: Mapping[str, str]) -> None:
-        self._lock, self._counting = threading.Lock(), threading.Lock()
-        self._opt, self._fitting = opt, {opt: True}
+        self._lock = threading.Lock()
+        self._counting = threading.Lock()
+        self._opt = opt
+        self._fitting = {opt: True}
         self.needs = 0  # processes not yet waited for, including those about to start
         self._orders, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         with theirs, pipes() as made:
@@ -126,7 +128,8 @@ class ForkServers:
             PoolClosed: the servers are closed.
         """
         first = at_start(variables, opt)
-        kind, command = (runtime, frozenset(first.items())), (runtime.python, runtime.bootstrap)
+        kind = (runtime, frozenset(first.items()))
+        command = (runtime.python, runtime.bootstrap)
         with self._lock:
             known = [(folder, server) for (other, folder), server in self._servers.items() if other == kind]
         home = next((folder for folder, server in known if server.fits(opt)), opt)

@@ -133,7 +133,8 @@ class LogWriter:
             with self._changed:
                 self._changed.wait_for(lambda: self._pending or self._closed)
                 self._changed.wait_for(lambda: self._hurry or self._closed, timeout=GATHER_SECONDS)
-                batch, self._pending = self._pending, {}
+                batch = self._pending
+                self._pending = {}
                 if not batch:
                     return
                 self._writing = True

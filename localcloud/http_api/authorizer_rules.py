@@ -17,7 +17,8 @@ def authorizer_problem(settings: Mapping[str, Any]) -> str | None:
         return None
     if kind != "REQUEST":
         return f"authorizerType is {kind}: expected JWT or REQUEST"
-    version, uri = settings.get("authorizerPayloadFormatVersion"), settings.get("authorizerUri") or ""
+    version = settings.get("authorizerPayloadFormatVersion")
+    uri = settings.get("authorizerUri") or ""
     if version != PAYLOAD:
         return f"authorizerPayloadFormatVersion is {version}: the embedded cloud only supports {PAYLOAD}"
     if not INVOCATIONS.fullmatch(uri):

@@ -200,7 +200,8 @@ def _cors(settings: Mapping[str, Any] | None) -> Cors | None:
 
 
 def _throttle(settings: Mapping[str, Any]) -> Throttle:
-    rate, burst = settings.get("throttlingRateLimit"), settings.get("throttlingBurstLimit")
+    rate = settings.get("throttlingRateLimit")
+    burst = settings.get("throttlingBurstLimit")
     return Throttle(None if rate is None else float(rate), None if burst is None else int(burst))
 
 

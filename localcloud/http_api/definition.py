@@ -151,5 +151,6 @@ class Stage:
 
     def throttle_of(self, key: str) -> Throttle:
         """Return a route's limits. Missing values are the stage's."""
-        own, rest = self.throttles.get(key, Throttle()), self.default_throttle
+        own = self.throttles.get(key, Throttle())
+        rest = self.default_throttle
         return Throttle(rest.rate if own.rate is None else own.rate, rest.burst if own.burst is None else own.burst)

@@ -56,7 +56,9 @@ class _Ended(Exception):
 
     def __init__(self, status: int, reason: str = "", headers: Mapping[str, str] | None = None) -> None:
         super().__init__(reason)
-        self.status, self.reason, self.headers = status, reason, headers or {}
+        self.status = status
+        self.reason = reason
+        self.headers = headers or {}
 
 
 @dataclass
@@ -115,7 +117,8 @@ class HttpApis:
         if stage_and_path is None:
             return _finished(gateway_reply(404), call, None)
         stage, rest = stage_and_path
-        progress, started = _Progress(), time.perf_counter()
+        progress = _Progress()
+        started = time.perf_counter()
         try:
             reply = self._reply(call, request, stage, rest, progress)
         except Exception:
@@ -208,7 +211,8 @@ class HttpApis:
                     now=time.time(),
                 )
         except Refused as refused:
-            progress.caller, progress.values["authorizer.error"] = refused.known, refused.reason
+            progress.caller = refused.known
+            progress.values["authorizer.error"] = refused.reason
             challenge = {"www-authenticate": refused.challenge} if refused.challenge else {}
             raise _Ended(refused.status, headers=challenge) from refused
         raise _Ended(500, f"route {route.key.text} is authorised by {route.authorization}, which is not supported")
@@ -286,7 +290,8 @@ def _read(request: Request) -> bytes:
     Raises:
         _Ended: 413, if the body is too large.
     """
-    pieces, size = [], 0
+    pieces = []
+    size = 0
     for piece in request.chunks():
         size += len(piece)
         if size <= limits.HTTP_API_PAYLOAD_BYTES:

@@ -165,10 +165,12 @@ def source_value(source: str, asked: Asked) -> str:
     location = SOURCE.fullmatch(source)
     if location is None:
         return ""
-    name, values = location["name"], dict[str, Any]()
+    name = location["name"]
+    values = dict[str, Any]()
     match location["where"]:
         case "request.header":
-            name, values = name.lower(), dict(asked.call.headers)
+            name = name.lower()
+            values = dict(asked.call.headers)
         case "request.querystring":
             values = dict(query_parameters(asked.call.query))
         case "stageVariables":
@@ -195,7 +197,8 @@ def read_answer(payload: bytes, *, is_simple: bool) -> Answer:
         if not isinstance(answer.get("isAuthorized"), bool):
             raise Malformed(f"isAuthorized is {answer.get('isAuthorized')!r}: expected true or false")
         return Answer(answer["isAuthorized"], context)
-    document, principal = answer.get("policyDocument"), answer.get("principalId")
+    document = answer.get("policyDocument")
+    principal = answer.get("principalId")
     if not isinstance(document, dict) or not isinstance(principal, str):
         raise Malformed(
             "the response has no policyDocument or principalId, which are required if simple responses are disabled"

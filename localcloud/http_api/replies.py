@@ -51,7 +51,8 @@ def read_answer(payload: bytes) -> Reply:
     if not isinstance(answer, dict) or "statusCode" not in answer:
         return Reply.of(200, answer.encode() if isinstance(answer, str) else payload, JSON)
     headers = _headers(answer.get("headers"))
-    status, body = _status(answer["statusCode"]), _body(answer)
+    status = _status(answer["statusCode"])
+    body = _body(answer)
     kind = headers.pop("content-type", TEXT)
     cookies = answer.get("cookies") or []
     if not isinstance(cookies, list) or not all(isinstance(cookie, str) and _one_line(cookie) for cookie in cookies):

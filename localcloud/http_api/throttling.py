@@ -17,14 +17,16 @@ class Bucket:
         self._rate = float("inf") if limits.rate is None else limits.rate
         if limits.burst is None and limits.rate is not None:
             self._burst = max(1.0, limits.rate)
-        self._tokens, self._at = self._burst, clock()
+        self._tokens = self._burst
+        self._at = clock()
         self._lock = threading.Lock()
 
     def take(self) -> bool:
         """Take a token, if available."""
         with self._lock:
             now = self._clock()
-            passed, self._at = now - self._at, now
+            passed = now - self._at
+            self._at = now
             if self._rate == float("inf"):
                 self._tokens = self._burst
             else:

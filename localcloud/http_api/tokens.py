@@ -46,7 +46,10 @@ class Refused(Exception):
 
     def __init__(self, status: int, challenge: str, reason: str, known: Mapping[str, Any] | None = None) -> None:
         super().__init__(reason)
-        self.status, self.challenge, self.reason, self.known = status, challenge, reason, known or {}
+        self.status = status
+        self.challenge = challenge
+        self.reason = reason
+        self.known = known or {}
 
 
 def authorise(

@@ -145,7 +145,8 @@ class Authoriser:
         if self._observe is not None:
             names = tuple(statement.name for statement in decision.statements)
             who = caller.principal
-            arn, inputs = who.arn or who.service, (question, caller.permissions)
+            arn = who.arn or who.service
+            inputs = (question, caller.permissions)
             self._observe(Observed(arn, who.role_arn, need.action, need.resource, decision.allowed, names, inputs))
         return decision
 
@@ -178,7 +179,8 @@ class Authoriser:
 
     def _take(self, role_arn: str, service: str, source_arn: str = "") -> Role:
         """Return the role if it trusts the service. The result is cached until IAM changes. Raises as `role_of_service`."""
-        taken, key = self._taken, (role_arn, service, source_arn)
+        taken = self._taken
+        key = (role_arn, service, source_arn)
         if key not in taken:
             context = {"aws:sourceaccount": ACCOUNT, **({"aws:sourcearn": source_arn} if source_arn else {})}
             self.require(Caller(Principal(service=service), Permissions()), Need("sts:AssumeRole", role_arn, context))

@@ -58,7 +58,8 @@ class ObservationFile:
         path.write_text("")
 
     def __call__(self, observed: Observed) -> None:
-        line, digest = dict(vars(observed)), b""
+        line = dict(vars(observed))
+        digest = b""
         inputs = line.pop("inputs")
         identity = Observed(**line)
         if self._replayable and inputs is not None:

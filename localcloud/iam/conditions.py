@@ -96,7 +96,8 @@ class Condition:
             return self._holds_without_value()
         values = (value,) if isinstance(value, str) else value
         negated = self.operator in NEGATED
-        test, wanted = TESTS[NEGATED.get(self.operator, self.operator)], self._wanted(context)
+        test = TESTS[NEGATED.get(self.operator, self.operator)]
+        wanted = self._wanted(context)
         met = (any(_meets(test, candidate, pattern) for pattern in wanted) != negated for candidate in values)
         if self.quantifier == FOR_ALL or (negated and not self.quantifier):
             return all(met)

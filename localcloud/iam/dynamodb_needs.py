@@ -61,7 +61,8 @@ def table_arn(named: str) -> str:
 
 
 def _need(action: str, request: Mapping[str, Any], hash_key: HashKey, more: Values) -> Need:
-    table, index = request["TableName"], request.get("IndexName")
+    table = request["TableName"]
+    index = request.get("IndexName")
     arn = table_arn(table) + (f"/index/{index}" if index else "")
     leading = _leading(request, hash_key(table, index))
     context: dict[str, str | tuple[str, ...]] = dict(more)
@@ -105,7 +106,8 @@ def _leading(request: Mapping[str, Any], name: str | None) -> tuple[str, ...]:
             return (_text(request[member][name]),)
     if name in request.get("KeyConditions", {}):
         return tuple(_text(value) for value in request["KeyConditions"][name].get("AttributeValueList", []))
-    names, values = request.get("ExpressionAttributeNames", {}), request.get("ExpressionAttributeValues", {})
+    names = request.get("ExpressionAttributeNames", {})
+    values = request.get("ExpressionAttributeValues", {})
     equalities = FIXED.findall(request.get("KeyConditionExpression", ""))
     return tuple(_text(values[value]) for key, value in equalities if names.get(key, key) == name and value in values)
 

@@ -56,7 +56,8 @@ class Identities:
 
     def forget(self) -> None:
         """Discard cached roles and users."""
-        self._roles, self._users = {}, {}
+        self._roles = {}
+        self._users = {}
 
     def role(self, arn: str) -> Role | None:
         """Return the role with an ARN, or None."""

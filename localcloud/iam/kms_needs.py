@@ -10,7 +10,8 @@ from localcloud.place import ACCOUNT, REGION
 def kms_needs(operation: str, asked: Mapping[str, Any]) -> list[Need]:
     """Return the permissions that a request needs."""
     if operation == "ReEncrypt":
-        source, target = asked.get("SourceEncryptionContext"), asked.get("DestinationEncryptionContext")
+        source = asked.get("SourceEncryptionContext")
+        target = asked.get("DestinationEncryptionContext")
         return [
             Need("kms:ReEncryptFrom", _key(asked, "SourceKeyId"), _context(source)),
             Need("kms:ReEncryptTo", _key(asked, "DestinationKeyId"), _context(target)),

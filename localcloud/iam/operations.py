@@ -110,7 +110,8 @@ def _described(model: str) -> list[Any]:
 
 def _pattern(path: str) -> "re.Pattern[str]":
     """Convert a path with parameters to a regular expression. A parameter with a plus matches slashes, too."""
-    parts, end = [], 0
+    parts = []
+    end = 0
     for match in PARAMETER.finditer(path):
         parts += [re.escape(path[end : match.start()]), f"(?P<{match[1]}>{'.+' if match[2] else '[^/]+'})"]
         end = match.end()

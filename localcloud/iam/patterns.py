@@ -44,7 +44,8 @@ def filled(pattern: str, context: Context) -> str | None:
 
     def value(match: "re.Match[str]") -> str:
         nonlocal missing
-        name, default = match[1], match[2]
+        name = match[1]
+        default = match[2]
         known = name if name in LITERALS else context.get(name.lower(), default)
         if not isinstance(known, str):
             missing = True

@@ -109,7 +109,8 @@ class Requests:
         return [*main, *_tagged(prefix, operation, main), *_passed(prefix, operation)]
 
     def _main(self, prefix: str, operation: Operation) -> list[Need]:
-        asked, name = operation.parameters, operation.name
+        asked = operation.parameters
+        name = operation.name
         action = RENAMED.get(f"{prefix}:{name}", f"{prefix}:{name}")
         if prefix == "states" and "taskToken" in asked:
             return [Need(action, self._machine_of_token(str(asked["taskToken"])) or "*")]
@@ -174,7 +175,8 @@ def function_place(function: str, region: str = REGION) -> Place:
 
 def function_arn(function: str, region: str = REGION) -> str:
     """Return a function's ARN, given its name or ARN, with any qualifier. `region` is that of the request."""
-    place, name = function_place(function, region), function.rsplit("function:", 1)[-1]
+    place = function_place(function, region)
+    name = function.rsplit("function:", 1)[-1]
     return f"arn:{PARTITION}:lambda:{place.region}:{place.account}:function:{name}"
 
 

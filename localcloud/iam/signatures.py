@@ -85,7 +85,8 @@ def _read_signature(request: Request) -> Signature:
     else:
         fields = ("Credential", "SignedHeaders", "Signature", "Date")
         credential, names, value, time = (request.query.get(f"X-Amz-{name}", "") for name in fields)
-    scope, headers = CREDENTIAL.fullmatch(credential), tuple(names.split(";"))
+    scope = CREDENTIAL.fullmatch(credential)
+    headers = tuple(names.split(";"))
     expected = "expected Credential, SignedHeaders with host, Signature, and X-Amz-Date on the credential's day"
     malformed = Rejected(refusals.malformed_signature(expected, is_presigned=not header))
     if not (scope and value and "host" in headers and TIME.fullmatch(time) and time.startswith(scope[1])):

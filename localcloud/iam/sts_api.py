@@ -112,7 +112,8 @@ class StsApi:
 
     def _policies(self, form: Mapping[str, str]) -> tuple[Policy, ...]:
         """Return the session policies: an inline document and managed policies, whose permissions are combined."""
-        arns, index = [], 1
+        arns = []
+        index = 1
         while (arn := form.get(f"PolicyArns.member.{index}.arn")) is not None:
             arns.append(arn)
             index += 1
@@ -134,7 +135,8 @@ class StsApi:
 
 def _tags(form: Mapping[str, str], before: Session | None) -> tuple[dict[str, str], frozenset[str]]:
     """Return the new session's tags, and the transitive ones among them. Inherited tags are always transitive."""
-    tags, keys = tags_of(form), [form[name] for name in form if re.fullmatch(r"Tags\.member\.\d+\.Key", name)]
+    tags = tags_of(form)
+    keys = [form[name] for name in form if re.fullmatch(r"Tags\.member\.\d+\.Key", name)]
     if len(keys) > MAX_TAGS:
         raise _invalid(str(len(keys)), "tags", f"Member must have length less than or equal to {MAX_TAGS}")
     if len({key.lower() for key in keys}) != len(keys):

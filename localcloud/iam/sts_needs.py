@@ -16,7 +16,8 @@ def sts_needs(operation: str, asked: Mapping[str, Any]) -> list[Need]:
         return []
     if operation != ASSUMING:
         return [Need(f"sts:{operation}")]
-    role, tags = str(asked.get("RoleArn", "")), tags_of(asked)
+    role = str(asked.get("RoleArn", ""))
+    tags = tags_of(asked)
     context: dict[str, str | tuple[str, ...]] = {"sts:rolesessionname": str(asked.get("RoleSessionName", ""))}
     if "ExternalId" in asked:
         context["sts:externalid"] = str(asked["ExternalId"])
@@ -31,7 +32,8 @@ def sts_needs(operation: str, asked: Mapping[str, Any]) -> list[Need]:
 
 def listed(asked: Mapping[str, Any], name: str) -> list[str]:
     """Read a list of the query protocol: `Name.member.1`, ..."""
-    values, index = [], 1
+    values = []
+    index = 1
     while (value := asked.get(f"{name}.member.{index}")) is not None:
         values.append(str(value))
         index += 1
@@ -40,7 +42,8 @@ def listed(asked: Mapping[str, Any], name: str) -> list[str]:
 
 def tags_of(asked: Mapping[str, Any]) -> dict[str, str]:
     """Read session tags."""
-    tags, index = {}, 1
+    tags = {}
+    index = 1
     while (key := asked.get(f"Tags.member.{index}.Key")) is not None:
         tags[str(key)] = str(asked.get(f"Tags.member.{index}.Value", ""))
         index += 1

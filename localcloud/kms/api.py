@@ -40,7 +40,8 @@ def _check_policy(request: Request, asked: Mapping[str, Any]) -> None:
     Raises:
         PolicyMalformed: the policy is invalid, or would lock out its author.
     """
-    policy, known = Policy.parse(asked["Policy"], "KeyPolicy"), authorised(request)
+    policy = Policy.parse(asked["Policy"], "KeyPolicy")
+    known = authorised(request)
     if known is None or asked.get("BypassPolicyLockoutSafetyCheck"):
         return
     question = Question("kms:PutKeyPolicy", "*", {"kms:calleraccount": ACCOUNT}, policy, needs_resource_policy=True)

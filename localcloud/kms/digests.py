@@ -32,17 +32,20 @@ def answer_digest(operation: str, asked: Mapping[str, Any]) -> Reply:
     Raises:
         Refused: with KMS's reason.
     """
-    key, algorithm = find_key(str(asked["KeyId"])), str(asked["SigningAlgorithm"])
+    key = find_key(str(asked["KeyId"]))
+    algorithm = str(asked["SigningAlgorithm"])
     if key is None:
         raise Refused("NotFoundException", f"Key '{asked['KeyId']}' does not exist")
     if algorithm not in HASHES or algorithm not in (key.signing_algorithms or ()):
         raise Refused("InvalidKeyUsageException", f"the embedded cloud signs no digest by {algorithm} with this key")
     if not key.enabled:
         raise Refused("DisabledException", f"{key.arn} is disabled.")
-    digest, method = base64.b64decode(asked["Message"]), HASHES[algorithm]
+    digest = base64.b64decode(asked["Message"])
+    method = HASHES[algorithm]
     if len(digest) != method.digest_size:
         raise Refused("ValidationException", f"Digest is invalid length for algorithm {algorithm}.")
-    private, about = key.private_key.private_key, {"KeyId": key.arn, "SigningAlgorithm": algorithm}
+    private = key.private_key.private_key
+    about = {"KeyId": key.arn, "SigningAlgorithm": algorithm}
     if operation == "Sign":
         signature = private.sign(digest, ec.ECDSA(Prehashed(method)))
         return json_reply({**about, "Signature": base64.b64encode(signature).decode()})

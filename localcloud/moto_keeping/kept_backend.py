@@ -96,8 +96,10 @@ class KeptBackend:
             rows.append((whole, bodies))
         for (_, _, part), state in zip(changed, states, strict=True):
             part.state = state
-        self._text, self._is_behind = whole.text, False
-        gone, self._gone = self._gone, []
+        self._text = whole.text
+        self._is_behind = False
+        gone = self._gone
+        self._gone = []
         for row in gone:
             self._bodies.name_in(row, frozenset())
         for row, named in rows:
@@ -117,7 +119,8 @@ class KeptBackend:
         """Track the fields with parts, after records that have such fields were added or removed."""
         there = set()
         for path, holder, name in fields_with_parts(self._backend):
-            owner, records = f"{self._name}/{path}", vars(holder)[name]
+            owner = f"{self._name}/{path}"
+            records = vars(holder)[name]
             there.add(owner)
             if owner in self._fields and self._fields[owner].records is records:
                 continue
@@ -138,7 +141,8 @@ class KeptBackend:
 
     def _changed_parts(self) -> list[tuple[str, str, Part]]:
         """Return owner, name and part of each row that must be written."""
-        used, self._used.names = getattr(self._used, "names", {}), {}
+        used = getattr(self._used, "names", {})
+        self._used.names = {}
         for owner, name in used:
             self._find(owner, name)
         if self._is_behind:
@@ -159,7 +163,8 @@ class KeptBackend:
         """Record that a part was added, removed or replaced."""
         if owner not in self._fields:
             return
-        part, record = self._fields[owner].parts.get(name), self._fields[owner].records.data.get(name)
+        part = self._fields[owner].parts.get(name)
+        record = self._fields[owner].records.data.get(name)
         if part is not None and part.record is not record:
             self._lose(owner, name)
             part = None

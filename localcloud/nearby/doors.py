@@ -64,7 +64,8 @@ class Door:
 
     def __init__(self, inside: str, outside: Mapping[str, str], allowed: Allowed) -> None:
         parts = urlsplit(inside)
-        self._host, self._allowed = parts.netloc, allowed
+        self._host = parts.netloc
+        self._allowed = allowed
         self._cloud = HTTPConnectionPool(parts.hostname or "", parts.port, maxsize=32)
         self._outwards = {**outside, **{quote(one, ""): quote(other, "") for one, other in outside.items()}}
         self._inwards = {other: one for one, other in self._outwards.items()}

@@ -58,7 +58,8 @@ def copy_source(header: str) -> tuple[Address, str | None]:
 
 def operation_of(request: Request, address: Address) -> str:
     """Return S3's name of the operation, if the front handles it, else `Other`."""
-    method, query = request.method, request.query
+    method = request.method
+    query = request.query
     if not address.bucket:
         return "Other"
     if not address.key:

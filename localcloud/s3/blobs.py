@@ -82,7 +82,8 @@ class DiskBuffer:
 
     def close(self) -> None:
         """Release the body when its version is deleted. Further calls have no effect."""
-        store, self._store = self._store, None
+        store = self._store
+        self._store = None
         if store is not None:
             store.release(self.blob)
 
@@ -104,7 +105,9 @@ class BlobStore:
 
     def receive(self, pieces: Iterable[bytes]) -> Blob:
         """Store a body. The caller keeps it with `own`; otherwise it is discarded without affecting equal bodies."""
-        sha256, md5, size = hashlib.sha256(), hashlib.md5(usedforsecurity=False), 0
+        sha256 = hashlib.sha256()
+        md5 = hashlib.md5(usedforsecurity=False)
+        size = 0
         handle, name = tempfile.mkstemp(dir=self._incoming)
         incoming = Path(name)
         try:

@@ -54,7 +54,8 @@ class ReflectedCrc:
         self._value = self._ones
 
     def update(self, data: bytes, /) -> None:
-        table, value = self._table, self._value
+        table = self._table
+        value = self._value
         for byte in data:
             value = table[(value ^ byte) & 0xFF] ^ (value >> 8)
         self._value = value

@@ -32,7 +32,8 @@ def is_not_modified(request: Request, version: Any) -> bool:
     Raises:
         S3Error: PreconditionFailed.
     """
-    etag, modified = version.etag, _utc(version.last_modified)
+    etag = version.etag
+    modified = _utc(version.last_modified)
     if wanted := request.header("if-match"):
         if not _names(wanted, etag):
             raise precondition_failed()

@@ -55,7 +55,8 @@ def preflight(request: Request, address: Address) -> Reply:
     Raises:
         S3Error: the request is not allowed, or its headers are missing.
     """
-    origin, method = request.header("origin"), request.header("access-control-request-method")
+    origin = request.header("origin")
+    method = request.header("access-control-request-method")
     if not origin or not method:
         raise S3Error(400, "BadRequest", "Insufficient information. Origin request header needed.")
     rules = _rules(address)

@@ -10,7 +10,9 @@ class S3Error(Exception):
 
     def __init__(self, status: int, code: str, message: str, headers: dict[str, str] | None = None) -> None:
         super().__init__(message)
-        self.status, self.code, self.message = status, code, message
+        self.status = status
+        self.code = code
+        self.message = message
         self.headers = headers or {}
 
     def reply(self, request: Request) -> Reply:

@@ -98,8 +98,10 @@ class StoredObject(FakeKey):  # type: ignore[misc] # moto is untyped
     def set_checksum(self, checksum: Checksum | None, kind: str = WHOLE, parts: int = 0) -> None:
         """Store the checksum in moto's attributes."""
         if checksum is not None:
-            self.checksum_algorithm, self.checksum_value = checksum.algorithm, checksum.value
-            self.checksum_type, self.checksum_parts = kind, parts
+            self.checksum_algorithm = checksum.algorithm
+            self.checksum_value = checksum.value
+            self.checksum_type = kind
+            self.checksum_parts = parts
 
 
 def backend() -> Any:

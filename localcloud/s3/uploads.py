@@ -98,7 +98,8 @@ def _chosen_parts(upload: Any, body: bytes) -> list[Any]:
     chosen: list[Any] = []
     last = 0
     for listed in elements(body, "Part"):
-        number, etag = _part_number(listed.get("PartNumber", "")), listed.get("ETag", "").strip('"')
+        number = _part_number(listed.get("PartNumber", ""))
+        etag = listed.get("ETag", "").strip('"')
         if number <= last:
             raise S3Error(400, "InvalidPartOrder", "The list of parts was not in ascending order. The parts list must be "
                           "specified in order by part number.")  # fmt: skip
@@ -153,7 +154,8 @@ def _joined(bucket: Any, upload: Any, parts: list[Any], store: BlobStore) -> obj
     )
     if upload.acl is not None:
         version.set_acl(upload.acl)
-    version.upload_id, version.part_sizes = upload.id, tuple(part.size for part in parts)
+    version.upload_id = upload.id
+    version.part_sizes = tuple(part.size for part in parts)
     if algorithm and whole and of_parts:
         digest = (of_parts if kind == objects.COMPOSITE else whole).digest()
         version.set_checksum(Checksum(algorithm, checksums.encoded(digest)), kind, len(parts))

@@ -134,7 +134,8 @@ class Endpoints:
         with self._lock:
             self._closed = True
             self._standing.clear()
-            fleets, threads = list(self._fleets), list(self._threads)
+            fleets = list(self._fleets)
+            threads = list(self._threads)
         for fleet in fleets:
             fleet.stop(CLOSE_SECONDS)
         for thread in threads:

@@ -115,7 +115,8 @@ class Replica:
 
     def _tell(self, *, is_ready: bool = False, failure: str | None = None) -> None:
         with self._changed:
-            self.is_ready, self.failure = is_ready, failure
+            self.is_ready = is_ready
+            self.failure = failure
             self._changed.notify_all()
 
 

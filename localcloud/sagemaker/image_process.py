@@ -53,10 +53,12 @@ class ImageProcess:
             folder=program.folder,
             variables=program.variables,
         )
-        self._child, self._process = child, child.process
+        self._child = child
+        self._process = child.process
         #: Readable once the process has ended. It is opened before anything can wait for the process and free its id.
         self._ending = child.open_ending()
-        self._memory_mb, self._usage = program.memory_mb, Usage(child.process.pid)
+        self._memory_mb = program.memory_mb
+        self._usage = Usage(child.process.pid)
         self._log = ProcessLog(child.output, self._printed)
         self._reader = threading.Thread(target=self._read, name=f"container-{self._process.pid}", daemon=True)
         self._reader.start()

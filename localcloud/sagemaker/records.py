@@ -34,7 +34,8 @@ def enter(endpoint: Any, status: str, reason: str | None = None) -> None:
     """Set the status that DescribeEndpoint returns."""
     from localcloud.moto_internals import utcnow
 
-    endpoint.endpoint_status, endpoint.failure_reason = status, reason
+    endpoint.endpoint_status = status
+    endpoint.failure_reason = reason
     endpoint.last_modified_time = utcnow()
 
 

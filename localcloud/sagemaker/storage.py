@@ -125,7 +125,8 @@ class RoleStorage:
             raise StorageRefused(f"AccessDenied: {error}") from error
 
     def _store_parts(self, first: bytes, file: Any, named: dict[str, str], encrypted: dict[str, str]) -> None:
-        s3, piece = self._client("s3"), first
+        s3 = self._client("s3")
+        piece = first
         parts: list[dict[str, Any]] = []
         upload = {**named, "UploadId": s3.create_multipart_upload(**named, **encrypted)["UploadId"]}
         while piece:

@@ -47,7 +47,9 @@ class Activities:
         clock: Callable[[], float],
         wait: Callable[["asyncio.Future[Any] | None", float | None], Awaitable[None]],
     ) -> None:
-        self._journal, self._clock, self._wait = journal, clock, wait
+        self._journal = journal
+        self._clock = clock
+        self._wait = wait
         self._tasks: defaultdict[str, list[ActivityTask]] = defaultdict(list)
         self._workers: defaultdict[str, deque[Worker]] = defaultdict(deque)
 
@@ -130,7 +132,8 @@ class Activities:
 
     def _match(self, arn: str) -> None:
         """Assign tasks to workers, both in order of arrival."""
-        tasks, workers = self._tasks[arn], self._workers[arn]
+        tasks = self._tasks[arn]
+        workers = self._workers[arn]
         while tasks and workers:
             task = tasks.pop(0)
             try:

@@ -45,7 +45,8 @@ class StepFunctionsApi:
     )
 
     def __init__(self, engine: Engine, state_machine: Callable[[str], StateMachine | None]) -> None:
-        self._engine, self._state_machine = engine, state_machine
+        self._engine = engine
+        self._state_machine = state_machine
         self._answers: dict[str, Callable[[Request], Reply]] = {
             "StartExecution": self._start,
             "StopExecution": self._stop,
@@ -129,7 +130,8 @@ class StepFunctionsApi:
         }
 
     def _activities(self, request: Request) -> Reply:
-        limit, token = page(request), request.get("nextToken")
+        limit = page(request)
+        token = request.get("nextToken")
         rows, following = self._engine.activities(lambda known: known.list(limit, token))
         return _page("activities", [activity(row) for row in rows], following)
 
@@ -153,7 +155,8 @@ class StepFunctionsApi:
         return self._engine.ask(answer)
 
     def _list(self, request: Request) -> Reply:
-        machine, run = request.get("stateMachineArn"), request.get("mapRunArn")
+        machine = request.get("stateMachineArn")
+        run = request.get("mapRunArn")
         if (machine is None) == (run is None):
             raise invalid("Must specify exactly one of 'stateMachineArn' or 'mapRunArn'")
         if machine is not None:
@@ -161,7 +164,9 @@ class StepFunctionsApi:
             self._machine(arn)
         else:
             arn = named(request, "mapRunArn", "mapRun")
-        status, limit, token = request.get("statusFilter"), page(request), request.get("nextToken")
+        status = request.get("statusFilter")
+        limit = page(request)
+        token = request.get("nextToken")
         chosen = request.get("redriveFilter")
         redriven = None if chosen is None else chosen == "REDRIVEN"
         rows, following = self._engine.list(arn, status=status, redriven=redriven, limit=limit, token=token)
@@ -194,7 +199,9 @@ class StepFunctionsApi:
         return self._engine.ask(answer)
 
     def _map_runs(self, request: Request) -> Reply:
-        arn, limit, token = named(request, "executionArn", "execution"), page(request), request.get("nextToken")
+        arn = named(request, "executionArn", "execution")
+        limit = page(request)
+        token = request.get("nextToken")
         rows, following = self._engine.ask(lambda queries: queries.map_runs(arn, limit=limit, token=token))
         return _page("mapRuns", [map_run_listed(row) for row in rows], following)
 

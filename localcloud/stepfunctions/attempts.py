@@ -31,7 +31,8 @@ class Attempt(ABC):
         Raises:
             StateFailed: the parameters cannot be evaluated, or a number is invalid.
         """
-        self._step, self._around = step, step.run.around
+        self._step = step
+        self._around = step.run.around
         self._resource = step.state.resource
         data = step.effective_input()
         self._timeout = self._seconds("TimeoutSeconds", step.state.timeout, data)
@@ -103,7 +104,8 @@ class Attempt(ABC):
             StateFailed: the response is an error.
             TimedOut: the timeout expired.
         """
-        lane, tokens = self._step.lane, self._around.tokens
+        lane = self._step.lane
+        tokens = self._around.tokens
         waiting = tokens.wait(lane.position, self._step.run.history)
         try:
             await begin(waiting)

@@ -92,7 +92,8 @@ def _test(fields: Fields, operator: str, variable: Path) -> Condition:
         return _match_test(fields, variable)
     of_path = operator.endswith("Path")
     kind, order = _COMPARISONS[operator.removesuffix("Path")]
-    read, compare = _TYPES[kind], _ORDERS[order]
+    read = _TYPES[kind]
+    compare = _ORDERS[order]
     if of_path:
         other = fields.given_path(operator)
         if other is None:

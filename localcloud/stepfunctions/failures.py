@@ -24,7 +24,8 @@ class StateFailed(Exception):
 
     def __init__(self, error: str | None, cause: str | None = None) -> None:
         super().__init__(error, cause)
-        self.error, self.cause = error, cause
+        self.error = error
+        self.cause = cause
 
 
 class EvaluationFailed(StateFailed):

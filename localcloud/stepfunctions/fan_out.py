@@ -68,7 +68,9 @@ async def _branches(step: Step[definition.Parallel]) -> Document:
 
 def _given(step: Step[definition.Parallel]) -> Document:
     """Return the branches' input. It is the same for branches that start after an interruption."""
-    notes, data, parameters = step.lane.notes, step.effective_input(), step.state.parameters
+    notes = step.lane.notes
+    data = step.effective_input()
+    parameters = step.state.parameters
     if notes.get("started"):
         return Document(data if parameters is None else notes["given"])
     document = step.checked(Document(data if parameters is None else parameters.fill(data, step.context)))

@@ -56,7 +56,8 @@ async def run_flow(run: Run, flow: Flow, lane: Lane, data: Document, context: di
     while following is not None:
         state = flow.states[following]
         if resumes:
-            data, entered = position.data, lane.resume(state.kind)
+            data = position.data
+            entered = lane.resume(state.kind)
         else:
             entered = lane.enter(state.kind, state.name, data)
         resumes = False
@@ -121,7 +122,8 @@ async def _choice(step: Step[definition.Choice]) -> Outcome:
 async def _wait(step: Step[definition.Wait]) -> Outcome:
     state = step.state
     data = step.effective_input()
-    around, until = step.run.around, step.lane.notes.get("until")
+    around = step.run.around
+    until = step.lane.notes.get("until")
     seconds = _seconds(step, data) if until is None else until - around.clock()
     if seconds > limits.STATE_SECONDS:
         raise EvaluationFailed(RUNTIME, "Wait state delay is too long.")
@@ -135,7 +137,8 @@ async def _wait(step: Step[definition.Wait]) -> Outcome:
 def _seconds(step: Step[definition.Wait], data: Any) -> float:
     state = step.state
     if isinstance(state.seconds, Path):
-        value, path = step.found(state.seconds, data), state.seconds.text
+        value = step.found(state.seconds, data)
+        path = state.seconds.text
         if type(value) is not int:
             raise EvaluationFailed(
                 RUNTIME, f"The SecondsPath parameter cannot be parsed as a long value: {path} == {to_text(value)}"

@@ -55,7 +55,8 @@ class History:
 
     def __init__(self, journal: Journal, execution: int, last: int = 0, places: tuple[Place, ...] = ()) -> None:
         """For a resumed execution, `last` is the last event, and `places` has the positions of its flows."""
-        self._journal, self._execution = journal, execution
+        self._journal = journal
+        self._execution = execution
         self._last = last
         self._places = {place.path: place for place in places}
         self.closed = False
@@ -107,7 +108,8 @@ class Lane:
     """A sequence of events in a history, with its position: that of a flow, a branch or an iteration."""
 
     def __init__(self, history: History, clock: Any, path: str = "", last: int = 0) -> None:
-        self._history, self._clock = history, clock
+        self._history = history
+        self._clock = clock
         self._place = history.place(path, last)
         self._kind = ""
 
@@ -147,7 +149,10 @@ class Lane:
         self._kind = kind
         entered = self.add(f"{kind}StateEntered", {"name": name, **input_details(data)})
         place = self._place
-        place.state, place.data, place.entered, place.notes = name, data, entered, {"entered_at": self._clock()}
+        place.state = name
+        place.data = data
+        place.entered = entered
+        place.notes = {"entered_at": self._clock()}
         self._history.keep(place)
         return entered
 
@@ -164,7 +169,9 @@ class Lane:
 
     def finish(self, output: Document) -> None:
         """Record the end of the flow."""
-        self._place.state, self._place.data, self._place.notes = None, output, {}
+        self._place.state = None
+        self._place.data = output
+        self._place.notes = {}
         self._history.keep(self._place)
 
     def abort(self, kinds: frozenset[str] = _ABORTED) -> None:

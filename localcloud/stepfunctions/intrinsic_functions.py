@@ -62,7 +62,8 @@ def _integer(value: Any) -> int:
 
 
 def _array_partition(array: Any, size: Any) -> list[Any]:
-    items, step = _array(array), _integer(size)
+    items = _array(array)
+    step = _integer(size)
     if step < 1:
         raise ArgumentsWrong("the chunk size must be positive")
     return [items[start : start + step] for start in range(0, len(items), step)]
@@ -73,7 +74,9 @@ def _array_contains(array: Any, value: Any) -> bool:
 
 
 def _array_range(first: Any, last: Any, step: Any) -> list[int]:
-    start, end, by = _integer(first), _integer(last), _integer(step)
+    start = _integer(first)
+    end = _integer(last)
+    by = _integer(step)
     if by == 0:
         raise ArgumentsWrong("the increment must not be zero")
     numbers = range(start, end + (1 if by > 0 else -1), by)
@@ -83,7 +86,8 @@ def _array_range(first: Any, last: Any, step: Any) -> list[int]:
 
 
 def _array_get_item(array: Any, index: Any) -> Any:
-    items, at = _array(array), _integer(index)
+    items = _array(array)
+    at = _integer(index)
     if not 0 <= at < len(items):
         raise ArgumentsWrong(f"index {at} is outside an array of {len(items)}")
     return items[at]
@@ -124,7 +128,8 @@ def _json_merge(first: Any, second: Any, deep: Any) -> dict[str, Any]:
 
 
 def _math_random(first: Any, last: Any, seed: Any = None) -> int:
-    start, end = _integer(first), _integer(last)
+    start = _integer(first)
+    end = _integer(last)
     if end <= start:
         raise ArgumentsWrong("the end must be above the start")
     source = random.Random() if seed is None else random.Random(_integer(seed))  # noqa: S311 - no secret
@@ -137,7 +142,8 @@ def _math_add(first: Any, second: Any) -> int:
 
 def _string_split(text: Any, separators: Any) -> list[str]:
     """Split at any of the separators' characters, and drop empty parts."""
-    pieces, piece = [], ""
+    pieces = []
+    piece = ""
     marks = set(_string(separators))
     for character in _string(text):
         if character in marks:

@@ -139,7 +139,8 @@ class _Reader(PathParser):
 
     def _text(self) -> Literal:
         """Parse a string in single quotes. A backslash escapes quotes, braces and backslashes."""
-        value, pieces = "", [""]
+        value = ""
+        pieces = [""]
         while not self.take("'"):
             if self.at_end:
                 raise self.problem("expected a closing quote")

@@ -27,12 +27,14 @@ async def read_items(step: Step[Any], reader: definition.ItemReader, data: Any) 
     most = step.whole("MaxItemsPath", reader.most, data) or 0
     if most < 0:
         raise StateFailed(ITEM_READER_FAILED, "field MaxItems must be positive")
-    role, integrations = step.run.row.role, step.run.around.integrations
+    role = step.run.row.role
+    integrations = step.run.around.integrations
     items: list[Any]
     if reader.kind == "OBJECTS":
         items = await _called(step, place, lambda: _listed(integrations, place, most, role))
     else:
-        bucket, key = place["Bucket"], place["Key"]
+        bucket = place["Bucket"]
+        key = place["Key"]
         body = await _called(step, place, lambda: integrations.get_object(bucket, key, role=role))
         items = _parsed(reader, f"s3://{bucket}/{key}", body)
     return items[:most] if most else items

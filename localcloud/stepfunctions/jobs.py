@@ -22,7 +22,8 @@ def job_call(step: Step[definition.Task], job: Job, parameters: Document) -> Tas
 
     As on AWS, such a job is identified by its tags, so the role needs permission to add them.
     """
-    integrations, role = step.run.around.integrations, step.run.row.role
+    integrations = step.run.around.integrations
+    role = step.run.row.role
     if not step.state.resource.pattern:
         return service_call(step, parameters)
     tags = [{"Key": name, "Value": value} for name, value in _tags(step, parameters).items()]
@@ -55,8 +56,10 @@ class ServiceJob:
     """A job that a task has started with `call`."""
 
     def __init__(self, step: Step[definition.Task], job: Job, parameters: Document, call: TaskCall) -> None:
-        self._job, self._call = job, call
-        self._around, self._role = step.run.around, step.run.row.role
+        self._job = job
+        self._call = call
+        self._around = step.run.around
+        self._role = step.run.row.role
         self._named = {job.name: parameters.value[job.name]}
         self._tags = _tags(step, parameters)
 
@@ -76,7 +79,8 @@ class ServiceJob:
             await self._around.wait(None, self._job.seconds)
 
     async def _ask(self, action: str) -> dict[str, Any]:
-        integrations, service = self._around.integrations, self._job.service
+        integrations = self._around.integrations
+        service = self._job.service
         future = await self._around.calls.start(
             lambda: integrations.call(service, action, self._named, role=self._role)
         )

@@ -19,7 +19,9 @@ def lambda_call(step: Step[definition.Task], parameters: Document) -> TaskCall:
     Raises:
         EvaluationFailed: the function's name is not a string.
     """
-    arn, role, integrations = step.state.resource.arn, step.run.row.role, step.run.around.integrations
+    arn = step.state.resource.arn
+    role = step.run.row.role
+    integrations = step.run.around.integrations
     function, payload = (arn, parameters.text) if arn is not None else _named(parameters.value)
     return TaskCall(
         name="lambda" if arn is None else arn,

@@ -21,7 +21,9 @@ class Live:
         self, loop: asyncio.AbstractEventLoop, journal: Journal, ended: Callable[[ExecutionRow], None]
     ) -> None:
         """`ended` is called with each execution that has ended."""
-        self._loop, self._journal, self._ended = loop, journal, ended
+        self._loop = loop
+        self._journal = journal
+        self._ended = ended
         self._running: dict[str, tuple[Run, asyncio.Task[None]]] = {}
         self._waiting: dict[str, list[asyncio.Future[ExecutionRow]]] = {}
 

@@ -95,9 +95,13 @@ class MapRun:
     def __init__(self, step: Step[definition.DistributedMap], data: Any, most: int, tolerance: Tolerance) -> None:
         """Begin a map run, or continue the one in the state's notes."""
         state = step.state
-        self._step, self._state, self._data, self._tolerance = step, state, data, tolerance
+        self._step = step
+        self._state = state
+        self._data = data
+        self._tolerance = tolerance
         self._most = most or DISTRIBUTED_MAP_CONCURRENCY
-        self._failed, self._total = 0, 0
+        self._failed = 0
+        self._total = 0
         #: The executions' inputs, if items are batched.
         self._batches: list[Batch] | None = None
         # A map run within an item of another one belongs to the original state machine.
@@ -113,7 +117,8 @@ class MapRun:
             self._begin(most)
 
     def _begin(self, most: int) -> None:
-        step, around = self._step, self._step.run.around
+        step = self._step
+        around = self._step.run.around
         around.journal.add_map_run(
             MapRunRow(
                 arn=self.arn,
@@ -186,8 +191,10 @@ class MapRun:
         Raises:
             StateFailed: the role may not start executions of its own state machine.
         """
-        run, machine = self._step.run, self._machine_arn.rsplit("/", 1)[0]
-        around, role = run.around, run.row.role
+        run = self._step.run
+        machine = self._machine_arn.rsplit("/", 1)[0]
+        around = run.around
+        role = run.row.role
         future = await around.calls.start(lambda: around.integrations.allow_executions(machine, role=role))
         await around.wait(future, None)
         try:
@@ -249,7 +256,8 @@ class MapRun:
         return self._child(index, batch.given, batch.items)
 
     def _child(self, index: int, document: Document, items: int) -> Run:
-        around, row = self._step.run.around, self._step.run.row
+        around = self._step.run.around
+        row = self._step.run.row
         name = new_id()
         return Run(
             around=around,

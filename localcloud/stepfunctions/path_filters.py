@@ -89,7 +89,8 @@ class Comparison:
     right: Operand
 
     def holds(self, element: Any, root: Any) -> bool:
-        left, right = self.left.of(element, root), self.right.of(element, root)
+        left = self.left.of(element, root)
+        right = self.right.of(element, root)
         match self.operator:
             case "==":
                 return _equal(left, right)

@@ -132,7 +132,8 @@ def _and_below(node: Any) -> Iterator[Any]:
 def _placed(document: Any, segments: tuple[Segment, ...], value: Any, text: str) -> Any:
     if not segments:
         return value
-    segment, rest = segments[0], segments[1:]
+    segment = segments[0]
+    rest = segments[1:]
     if isinstance(segment, Name):
         if not isinstance(document, dict):
             raise _mismatch(text, document)

@@ -19,7 +19,9 @@ class ServiceError(Exception):
 
     def __init__(self, code: str, message: str, *, status_code: int = 400) -> None:
         super().__init__(f"{code}: {message}")
-        self.code, self.message, self.status_code = code, message, status_code
+        self.code = code
+        self.message = message
+        self.status_code = status_code
 
 
 class Unreachable(Exception):

@@ -81,7 +81,8 @@ class Queries:
             owner = "map_run_arn"
             self.map_run(arn)
         asked = f"executions {arn} {status} {redriven}"
-        condition, values = f"{owner} = ?", [arn]
+        condition = f"{owner} = ?"
+        values = [arn]
         if status is not None:
             condition += " and status = ?"
             values.append(status)

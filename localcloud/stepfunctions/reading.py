@@ -36,7 +36,8 @@ class Fields:
 
     def __init__(self, value: Any, place: str, problems: Problems, *, commented: bool = True) -> None:
         """`commented`: a field `Comment` is ignored."""
-        self.place, self.problems = place, problems
+        self.place = place
+        self.problems = problems
         if not isinstance(value, dict):
             problems.add("SCHEMA_VALIDATION_FAILED", "Expected an object", place)
             value = {}

@@ -8,7 +8,8 @@ from localcloud.stepfunctions.reading import Fields
 
 def check_graph(flow: Flow, fields: Fields) -> None:
     """Record missing targets, unreachable states, and a flow without an end."""
-    problems, place = fields.problems, f"{fields.place}/States"
+    problems = fields.problems
+    place = f"{fields.place}/States"
     if flow.start_at not in flow.states:
         if "StartAt" in fields:
             fields.wrong("StartAt", f"Missing 'StartAt' target: {flow.start_at}", "MISSING_TRANSITION_TARGET")

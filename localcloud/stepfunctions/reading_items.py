@@ -57,7 +57,8 @@ def _input_type(config: Fields) -> str:
 
 def _csv(config: Fields) -> tuple[tuple[str, ...] | None, str]:
     config.required("CSVHeaderLocation")
-    location, headers = config.raw("CSVHeaderLocation"), config.raw("CSVHeaders")
+    location = config.raw("CSVHeaderLocation")
+    headers = config.raw("CSVHeaders")
     if location not in ("FIRST_ROW", "GIVEN"):
         config.wrong("CSVHeaderLocation", "Expected FIRST_ROW or GIVEN")
     if (location == "GIVEN") != (headers is not None):

@@ -112,7 +112,8 @@ class Run:
         at = self.around.clock()
         if self.ended:
             return at
-        self.ended, self.output = True, output
+        self.ended = True
+        self.output = output
         details = output_details(output) if output is not None else failure_details(error, cause)
         self.history.add(_EVENTS[status], after, at, details)
         self.history.closed = True

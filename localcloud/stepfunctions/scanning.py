@@ -14,7 +14,8 @@ class Scanner:
     """Reads `text` from `position`."""
 
     def __init__(self, text: str, position: int = 0) -> None:
-        self.text, self.position = text, position
+        self.text = text
+        self.position = position
 
     @property
     def at_end(self) -> bool:

@@ -17,8 +17,11 @@ from localcloud.stepfunctions.timestamps import show_timestamp
 
 def service_call(step: Step[definition.Task], parameters: Document) -> TaskCall:
     """Return the call of the state's resource with these parameters."""
-    resource, role, integrations = step.state.resource, step.run.row.role, step.run.around.integrations
-    service, arguments = service_of(resource), parameters.value
+    resource = step.state.resource
+    role = step.run.row.role
+    integrations = step.run.around.integrations
+    service = service_of(resource)
+    arguments = parameters.value
     optimised = OPTIMISED.get(resource.service)
     prefix = SERVICES[service].prefix if optimised is None else optimised.prefix
     return TaskCall(

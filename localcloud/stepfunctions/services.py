@@ -128,7 +128,8 @@ def service_of(resource: Resource) -> str:
 
 def operation_of(service: str, action: str) -> Any:
     """Return botocore's model of an action (`putItem`), or None if the service does not have it."""
-    model, name = model_of(service), upper(action)
+    model = model_of(service)
+    name = upper(action)
     return model.operation_model(name) if name in model.operation_names else None
 
 

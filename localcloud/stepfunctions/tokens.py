@@ -43,7 +43,8 @@ class Tokens:
     """The waiting tasks by token. Used in the loop's thread only."""
 
     def __init__(self, journal: Journal, clock: Callable[[], float]) -> None:
-        self._journal, self._clock = journal, clock
+        self._journal = journal
+        self._clock = clock
         self._waiting: dict[str, Waiting] = {}
 
     def new(self, execution: int) -> str:

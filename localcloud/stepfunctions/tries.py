@@ -43,7 +43,9 @@ async def with_tries(
     Raises:
         StateFailed: every attempt failed, and no catcher matches the error.
     """
-    state, lane, around = step.state, step.lane, step.run.around
+    state = step.state
+    lane = step.lane
+    around = step.run.around
     used = list(lane.notes.get("used", [0] * len(state.retriers)))
     left = lane.notes.get("retry_at", 0) - around.clock()
     if left > 0:

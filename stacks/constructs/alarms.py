@@ -140,7 +140,9 @@ def _define_training_alarms(central: WorkflowMetrics) -> Mapping[str, AlarmSpec]
 
 def _define_function_alarms(watched: MonitoredResources) -> Mapping[str, AlarmSpec]:
     """Return the alarms, by name, for Lambda functions that come near their timeout, are throttled, or fail."""
-    federation, central, api = watched.federation, watched.central, watched.api
+    federation = watched.federation
+    central = watched.central
+    api = watched.api
     errors = {
         f"{prefix}{state}" if state in TICKS else state: workflow.get_lambda_metric(state, "Errors", "Sum")
         for prefix, workflow in (("", federation), ("Central", central))

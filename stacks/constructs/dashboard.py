@@ -105,7 +105,8 @@ def _build_trainings_row(watched: MonitoredResources) -> list[cloudwatch.IWidget
 
 def _build_functions_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
     """Return the graphs of Lambda functions: errors, throttles, duration as a share of the timeout, and cold starts."""
-    federation, central = watched.federation, watched.central
+    federation = watched.federation
+    central = watched.central
     groups = (federation, central, watched.api)
     longest = [*federation.build_duration_percents(), *central.build_duration_percents()]
     return _build_row(

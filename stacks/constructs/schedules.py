@@ -39,7 +39,8 @@ COMMON: Final = Access(
 
 def create_edge_schedules(routes: RouteFunctions) -> LeastPrivilegeFunction:
     """Create the function for federated attempts and all roll-outs. It signs only if the API may; the output `SchedulesRollOut` says so."""
-    runs, promotions = routes.machines["FederatedTraining"], routes.machines["Promotion"]
+    runs = routes.machines["FederatedTraining"]
+    promotions = routes.machines["Promotion"]
     signing = Access(models=Objects(reads=(patterns.SERVED, *patterns.INTERFACES)))
     grants = []
     if routes.signs_rollouts:

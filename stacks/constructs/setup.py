@@ -87,7 +87,8 @@ class Setup(Construct):
         self._stack = Stack.of(self)
         self.results: dict[str, str] = {}
         archives = {} if files is None else {part: self._add_asset(part, file) for part, file in files.built.items()}
-        access, grants = None, []
+        access = None
+        grants = []
         if files is not None:
             access = Access(data=DATA, models=MODELS, state_table=(VERSION_NUMBERS,), endpoints=inference.arns)
             grants += self._list_site_grants(site) + _list_asset_grants(archives)

@@ -82,7 +82,8 @@ class WebSettings:
         price_class = str(node.try_get_context("web_price_class") or "100")
         if price_class not in PRICE_CLASSES:
             raise UsageError(f"web_price_class is {price_class!r}: expected one of {', '.join(PRICE_CLASSES)}")
-        domain, certificate = node.try_get_context("web_domain"), node.try_get_context("web_certificate")
+        domain = node.try_get_context("web_domain")
+        certificate = node.try_get_context("web_certificate")
         if bool(domain) != bool(certificate):
             raise UsageError("web_domain and web_certificate (an ARN of ACM in us-east-1) belong together: give both")
         return cls(

@@ -33,7 +33,8 @@ def build_setup_archives(parts: Iterable[Part], cache: Path = CACHE, project: Pa
     if not wanted:
         return SetupArchives()
     code = digest(read_files(project, (PACKAGE,)))[:16]
-    built, unbuilt = {}, []
+    built = {}
+    unbuilt = []
     for part in wanted:
         sources = code
         if part == "web" and (project / WEB).is_dir():

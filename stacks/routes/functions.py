@@ -120,7 +120,8 @@ class RouteFunctions:
     @cached_property
     def machines(self) -> dict[str, tuple[str, str]]:
         """Return each state machine's ARN, if this stack knows it, and a pattern for those of its executions."""
-        own, runs = self.promotion.state_machine, self.federated.state_machine
+        own = self.promotion.state_machine
+        runs = self.federated.state_machine
         machines = {
             "FederatedTraining": [
                 *look_up(self.stack, self.federated, (runs.state_machine_arn, runs.state_machine_name)).values()
@@ -137,7 +138,8 @@ class RouteFunctions:
     @cached_property
     def _variables(self) -> dict[str, str | None]:
         """Return the variables that `edgetrain.deployment.handlers` reads for routes; None for one that this deployment does not set."""
-        storage, endpoints = self.storage, self.inference.endpoints
+        storage = self.storage
+        endpoints = self.inference.endpoints
         return {
             DATA: storage.data.bucket_name,
             RUNS: storage.runs.bucket_name,

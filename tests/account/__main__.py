@@ -45,12 +45,16 @@ NEEDED = ("region", "credentials", "bootstrap", "own bootstrap")
 PLACE = "tests/integration"
 #: Timeout for one test in seconds. Functions have cold starts, and maps take seconds to begin.
 TIMEOUT = 1_800
-DONE, FAILED, REFUSED, INTERRUPTED = 0, 1, 2, 130
+DONE = 0
+FAILED = 1
+REFUSED = 2
+INTERRUPTED = 130
 
 
 def main(arguments: Sequence[str]) -> int:
     """Return 0 if all tests passed and everything was deleted, 1 if not, 2 if nothing was deployed, and 130 after Ctrl-C."""
-    options, connection = _options(arguments), account()
+    options = _options(arguments)
+    connection = account()
     os.environ |= {SITE_PROFILE_VARIABLE: options.site_profile or "", SITE_REGION_VARIABLE: options.site_region or ""}
     try:
         owner = site_account()
@@ -148,7 +152,8 @@ def _agreed(
 
 
 def _session(connection: Connection, where: str, prefix: str, options: argparse.Namespace) -> int:
-    recorder, code = page.Recorder(), FAILED
+    recorder = page.Recorder()
+    code = FAILED
     os.environ |= {TARGET_VARIABLE: AWS, PREFIX_VARIABLE: prefix}
     if not connection.endpoint:
         os.environ["EDGETRAIN_CLOUD"] = CloudName.AWS  # for tests that run commands

@@ -8,8 +8,10 @@ from tests.helpers.cloud.target import Allowance
 #: Duration of an invocation in seconds, including a cold start. These models need far less.
 SECONDS = 5
 #: Invocations and state transitions of a round, without those of its clients, and of an execution, without those of its rounds.
-ROUND_INVOCATIONS, ROUND_TRANSITIONS = 6, STATES_OF_A_ROUND + 1
-EXECUTION_INVOCATIONS, EXECUTION_TRANSITIONS = 4, 12
+ROUND_INVOCATIONS = 6
+ROUND_TRANSITIONS = STATES_OF_A_ROUND + 1
+EXECUTION_INVOCATIONS = 4
+EXECUTION_TRANSITIONS = 12
 #: Requests to S3: for a client's training, a round, an execution, and for data, programs and deployment.
 PUTS = (2, 20, 5, 500)
 GETS = (20, 60, 20, 2_000)

@@ -67,7 +67,8 @@ def write(outcomes: Mapping[str, Outcome], cloud: str, when_and_where: str, page
     column = 1 + CLOUDS.index(cloud)
     for test, outcome in outcomes.items():
         cells = rows.setdefault(test, ["", *(NOT_YET for _ in CLOUDS)])
-        cells[0], cells[column] = outcome.feature, outcome.text(when_and_where)
+        cells[0] = outcome.feature
+        cells[column] = outcome.text(when_and_where)
     table = "\n".join(_lines(sorted(rows.items(), key=lambda row: (row[1][0], row[0]))))
     pages.put(page, table)
 

@@ -15,7 +15,8 @@ def scheme(request):
 def test_everything_by_keyboard(site, visit, image_files):
     """Sign in, take an image, choose a file, change the score, switch to the device and back, and sign out, without a mouse."""
     page = visit()
-    tab, keys = page.page, page.page.keyboard
+    tab = page.page
+    keys = page.page.keyboard
     # Playwright intercepts file dialogs some time after the first listener is added. A key press could come before that.
     tab.on("filechooser", lambda _: None)
     tab_to(tab, tab.get_by_role("button", name="Sign in", exact=True))

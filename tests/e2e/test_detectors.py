@@ -94,7 +94,8 @@ def test_coco_is_used_when_it_arrives_and_this_device_runs_the_small_detector(si
 
     page = see(person=site.reviewer)
     page.page.route("**/models/coco/1/download", enlarge)
-    advice, about = page.page.get_by_text("edgetrain setup --coco"), page.page.locator("#detector-about")
+    advice = page.page.get_by_text("edgetrain setup --coco")
+    about = page.page.locator("#detector-about")
     expect(advice).to_be_visible()
     expect(about).to_contain_text("Detector objects, version 1: 23 classes")
     page.choose(image_files["chelsea"])

@@ -77,7 +77,8 @@ def test_by_mouse(correcting, store):
 def test_by_keyboard(correcting, store):
     """Change a box with arrow keys and numbers, change its class, and add a box, without losing the focus."""
     page = correcting()
-    tab, keys = page.page, page.page.keyboard
+    tab = page.page
+    keys = page.page.keyboard
     box = tab.get_by_role("button", name="Box 1: cat")
     tab.get_by_role("spinbutton", name="Left").fill("20")
     tab.get_by_role("spinbutton", name="Right").fill("60")
@@ -124,7 +125,8 @@ def test_nothing_is_there(correcting, store):
 
 def test_an_image_that_expired_is_sent_again(site, correcting, store, watch):
     page = correcting()
-    s3, bucket = site.api.cloud.connection.client("s3"), site.api.outputs.data_bucket
+    s3 = site.api.cloud.connection.client("s3")
+    bucket = site.api.outputs.data_bucket
     for entry in s3.list_objects_v2(Bucket=bucket, Prefix="incoming/").get("Contents", []):
         s3.delete_object(Bucket=bucket, Key=entry["Key"])
     watch.expect("404")

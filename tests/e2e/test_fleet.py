@@ -32,7 +32,8 @@ def test_a_device_from_its_code_to_its_revocation(
 ) -> None:
     """On a phone's screen. The changes are made by keyboard."""
     monkeypatch.setenv("EDGETRAIN_DEVICE_DIR", str(tmp_path / "device"))
-    tab, look = see(person=site.operator, **SCREENS["phone"]).page, Looking("phone")
+    tab = see(person=site.operator, **SCREENS["phone"]).page
+    look = Looking("phone")
     open_tab(tab, "Devices")
     enrol(tab, "porch")
     Shell(player.cloud.data_dir).run(*shlex.split(tab.get_by_role("dialog").locator("pre").inner_text())[1:])
@@ -68,7 +69,8 @@ def test_a_device_from_its_code_to_its_revocation(
 
 
 def test_a_fleet_from_its_code_to_its_revocation(site: Site, see: Open, player: Player, tmp_path: Path) -> None:
-    tab, shell = see(person=site.operator, **SCREENS["phone"]).page, Shell(player.cloud.data_dir)
+    tab = see(person=site.operator, **SCREENS["phone"]).page
+    shell = Shell(player.cloud.data_dir)
     open_tab(tab, "Devices")
     enrol(tab, "valves", "3")
     words = shlex.split(tab.get_by_role("dialog").locator("pre").inner_text())[1:]

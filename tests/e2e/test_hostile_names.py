@@ -233,8 +233,10 @@ def test_names_stay_text_in_every_view(site: Site, see: Open) -> None:
 
 
 def test_the_data_of_an_earlier_version_in_pages_and_private_or_missing_data(site: Site, see: Open) -> None:
-    options, tab = {**ANSWERS["/plans/options"]}, see(person=site.operator).page
-    data, client = options["data"], {"client": "first", "examples": 1, "test_examples": 0, "by_class": []}
+    options = {**ANSWERS["/plans/options"]}
+    tab = see(person=site.operator).page
+    data = options["data"]
+    client = {"client": "first", "examples": 1, "test_examples": 0, "by_class": []}
     tab.route(lambda url: "/plans/options" in url, lambda route: route.fulfill(json=options))
     tab.route(lambda url: "/devices?" in url, lambda route: route.fulfill(json={"devices": [], "is_complete": True}))
     earlier = {**data, "counts": {**COUNTS, "clients": [client], "next": "first"}}

@@ -38,7 +38,8 @@ def attic(player: Player, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Sh
 @pytest.fixture
 def examples(tmp_path: Path) -> Path:
     """Return a folder with training data for the device."""
-    digits, folder = load_digits(), tmp_path / "examples"
+    digits = load_digits()
+    folder = tmp_path / "examples"
     folder.mkdir()
     np.savez(folder / "today.npz", x=digits.images[:60, :, :, None] / 16, y=digits.target[:60])
     return folder

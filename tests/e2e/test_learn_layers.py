@@ -27,7 +27,10 @@ SAMPLE = (
     "bounded",
     "deep",
 )
-SEED, ROUND, CLIENT, EXAMPLES = 7, 3, "browser-0f", 21
+SEED = 7
+ROUND = 3
+CLIENT = "browser-0f"
+EXAMPLES = 21
 SETTINGS = ClientSettings(epochs=1, batch_size=8, learning_rate=0.1)
 #: Sends a job to the worker as the page does, and returns the update.
 WORK = """async ({ worker, files, x, y, ticket }) => {
@@ -81,7 +84,8 @@ def ticket() -> dict:
 @pytest.mark.parametrize("case", SAMPLE)
 def test_a_browser_trains_layers_as_python_does(case, worker, visit):
     made = exported_of(case, {**TRAINED, **RANDOM, **LOOPED, "bounded": bounded, "deep": deep}[case])
-    rng, base = np.random.default_rng(2), made.weights
+    rng = np.random.default_rng(2)
+    base = made.weights
     x = rng.uniform(0, 1, (EXAMPLES, *made.spec.x.shape)).astype(np.float32)
     y = rng.integers(0, CLASSES, EXAMPLES)
     program = TrainingProgram(made.program, made.spec, "litert")

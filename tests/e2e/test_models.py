@@ -55,7 +55,8 @@ def test_a_version_has_its_origin_and_its_files(site: Site, see: Open, player: P
 @pytest.fixture
 def two_versions(site: Site, second_detector: str) -> str:
     """Publish the second detector's files again, as version 2, with metrics that do not beat a constant box."""
-    federation, task = site.api.cloud.federation, second_detector
+    federation = site.api.cloud.federation
+    task = second_detector
     first = find_model(federation, task, 1)
     entries = tuple(entry.model_copy(update={"key": keys.model_file(task, 2, entry.name)}) for entry in first.files)
     for old, new in zip(first.files, entries, strict=True):
@@ -138,7 +139,8 @@ def _schedule(rows: TableRows, two_versions: str) -> Iterator[None]:
 def test_a_tasks_page_follows_its_stages_and_shows_its_schedule(
     site: Site, see: Open, rows: TableRows, two_versions: str
 ) -> None:
-    tab, devices = see(person=site.operator).page, DynamoDevices(rows)
+    tab = see(person=site.operator).page
+    devices = DynamoDevices(rows)
     tab.clock.install()
     tab.goto(f"{site.url}/#models/{two_versions}")
     expect(figure(tab, "this month")).to_have_text("$4.90of $5.00")

@@ -148,7 +148,8 @@ def saved_files(folder):
 
 
 def test_trees_answer_as_their_learner_by_every_entrance(site, phone, tmp_path):
-    rng, file = np.random.default_rng(0), tmp_path / "rows.csv"
+    rng = np.random.default_rng(0)
+    file = tmp_path / "rows.csv"
     cells = zip(rng.choice(["", *"012345"], 300), rng.choice(["", *"ABC"], 300), strict=True)
     rows = [f"{heat},{line},{int(heat or 7) + 3 * (line in 'B') + rng.random():.2f}" for heat, line in cells]
     file.write_text("\n".join(["heat,line,label", *rows]))
@@ -158,7 +159,8 @@ def test_trees_answer_as_their_learner_by_every_entrance(site, phone, tmp_path):
     edges = np.unique(forest["threshold"])[:-1]
     heats = ["", *(f"{one:.12f}" for one in (*edges, *np.nextafter(edges, np.inf)))]
     file.write_text("\n".join(["heat,line,id", *(f"{heat},{line},1" for heat in heats for line in ["", *"ABZ"])]))
-    spec, predictor = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes()), Predictor(folder)
+    spec = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes())
+    predictor = Predictor(folder)
     wanted = create_learner(spec).infer(forest, find_columns(spec).encode(read_file(predictor, file), alone=True))
     assert len(np.unique(wanted)) > 8
     np.testing.assert_allclose(edgetrain.predict(folder, file).values, wanted, atol=1e-5)

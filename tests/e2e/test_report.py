@@ -52,7 +52,8 @@ def pages(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
 def test_everybody_can_read_it(seeing, pages, name: str, screen: str) -> None:
     FOLDER.mkdir(parents=True, exist_ok=True)
     context = seeing.new_context(viewport=SCREENS[screen])
-    result, asked = [], []
+    result = []
+    asked = []
     page = context.new_page()
     page.on("console", lambda message: result.append(message.text))
     page.on("pageerror", lambda error: result.append(str(error)))

@@ -28,7 +28,8 @@ def test_sign_in_take_an_image_sign_out(site, visit):
 
 
 def test_the_first_sign_in_chooses_a_password(site, visit):
-    idp, pool = site.api.cloud.connection.client("cognito-idp"), site.api.outputs.require("user_pool_id")
+    idp = site.api.cloud.connection.client("cognito-idp")
+    pool = site.api.outputs.require("user_pool_id")
     idp.admin_create_user(
         UserPoolId=pool, Username="grace", TemporaryPassword="Temporary-12345", MessageAction="SUPPRESS"
     )
@@ -74,9 +75,11 @@ def test_service_and_device_agree(see, image_files):
         page.choose(image_files[name])
         page.agreement.wait_for()
         page.show_boxes_of("service")
-        by_service, service_boxes = page.seen(), page.boxes()
+        by_service = page.seen()
+        service_boxes = page.boxes()
         page.show_boxes_of("this device")
-        by_device, device_boxes = page.seen(), page.boxes()
+        by_device = page.seen()
+        device_boxes = page.boxes()
         assert by_service[0].what == label.lower()
         assert [detection.what for detection in by_device] == [detection.what for detection in by_service]
         for one, other in zip(by_service, by_device, strict=True):
@@ -101,7 +104,8 @@ def test_the_model_is_fetched_once(see, image_files, watch):
 
 def test_a_turned_photograph_is_upright(see, image_files, tmp_path):
     """A phone held upright stores rotated pixels with an orientation tag."""
-    upright, exif = Image.open(image_files["coffee"]), Image.Exif()
+    upright = Image.open(image_files["coffee"])
+    exif = Image.Exif()
     exif[0x0112] = 6
     turned = tmp_path / "turned.jpg"
     upright.transpose(Image.Transpose.ROTATE_90).save(turned, quality=95, exif=exif)

@@ -51,7 +51,8 @@ def token(deployment):
 
 @pytest.fixture(scope="module")
 def device(deployment, tmp_path_factory):
-    folder, invited = tmp_path_factory.mktemp("device"), deployment.devices.enrol("line-1")
+    folder = tmp_path_factory.mktemp("device")
+    invited = deployment.devices.enrol("line-1")
     command("device", "enrol", "--api", invited.api, "--code", invited.code, "--folder", folder)
     return folder
 
@@ -182,7 +183,9 @@ def test_a_house_at_latitude_0_gets_its_note_at_every_entrance(
 ):
     houses = pd.read_csv(real("tables/houses.csv.xz"))
     monkeypatch.chdir(tmp_path)
-    known, new, file = houses[::2], houses[1::2], tmp_path / "new.csv"
+    known = houses[::2]
+    new = houses[1::2]
+    file = tmp_path / "new.csv"
     new[:2].assign(lat=[47.5, 0]).to_csv(file, index=False)
     deployment.import_data("houses", data=known, label_column="price", clients=2, model="trees")
     result = deployment.federate("houses", rounds=2).wait()

@@ -16,15 +16,19 @@ from tests.helpers.faults.table import show_table, write_table
 
 #: Numbers of concurrent runs, in a sample and in the full test. Only the full test has cases that wait for long. The others need the
 #: processors, and start fewer function processes if few of them run at once.
-FEW_RUNS, MANY_RUNS = 3, 12
+FEW_RUNS = 3
+MANY_RUNS = 12
 #: Numbers of concurrent trainings. Each place needs an initial training.
-FEW_PLACES, MANY_PLACES = 2, 4
+FEW_PLACES = 2
+MANY_PLACES = 4
 #: Number of undisturbed runs that are observed first.
 UNDISTURBED = 3
 SAY_EVERY = 20
 #: Verdicts by the name of their table: for runs and for central trainings.
 VERDICTS = pytest.StashKey[dict[str, list[Verdict]]]()
-RUNS, OPEN_RUNS, TRAININGS = "runs", "open runs", "trainings"
+RUNS = "runs"
+OPEN_RUNS = "open runs"
+TRAININGS = "trainings"
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -21,9 +21,11 @@ from tests.helpers.faults.playing import require
 from tests.helpers.faults.runs import Bytes, Runs
 
 #: Number of concurrent runs, and of consecutive kills. The second kill may interrupt the recovery.
-RUNS_AT_ONCE, KILLS_IN_A_ROW = 3, 2
+RUNS_AT_ONCE = 3
+KILLS_IN_A_ROW = 2
 #: Number of repetitions, in a sample and in the full test.
-FEW, MANY = 1, 12
+FEW = 1
+MANY = 12
 #: Maximum time between a start and the kill in seconds, about the duration of the runs.
 LONGEST_SECONDS = 4.0
 CASE = Case(
@@ -75,7 +77,8 @@ def test_runs_go_on_after_the_cloud_was_killed(
     cloud = killed_cloud
     first = cloud.runs.wait(cloud.runs.start("undisturbed", "undisturbed", {}))
     assert first.status == "SUCCEEDED"
-    expected, verdicts = cloud.runs.left_of("undisturbed"), []
+    expected = cloud.runs.left_of("undisturbed")
+    verdicts = []
     for number in range(MANY if pytestconfig.getoption("all_faults") else FEW):
         names = [f"killed-{number}-{index}" for index in range(RUNS_AT_ONCE)]
         arns = {name: cloud.runs.start(name, name, {}) for name in names}
@@ -89,9 +92,11 @@ def test_runs_go_on_after_the_cloud_was_killed(
 
 def _verdict(runs: Runs, run_id: str, arn: str, expected: Bytes) -> Verdict:
     try:
-        ended, how = runs.wait(arn), SAME
+        ended = runs.wait(arn)
+        how = SAME
         if ended.status == "FAILED":
-            how, _ = FAILED, runs.visible_failure(run_id, ended)
+            runs.visible_failure(run_id, ended)
+            how = FAILED
             ended = runs.wait(runs.start(run_id, f"{run_id}-again", {}))
         require(ended.status == "SUCCEEDED", f"{ended}")
         require(runs.federation.state_table.run(run_id).status == "SUCCEEDED", "the row says something else")

@@ -36,7 +36,8 @@ def test_300_rounds_are_played_by_six_executions(cloud: FaultyCloud) -> None:
 
 def _histories(cloud: FaultyCloud, first: str) -> dict[str, int]:
     """Return the number of events of an execution, and of all executions that continue its run."""
-    steps, lengths = cloud.connection.client("stepfunctions"), {}
+    steps = cloud.connection.client("stepfunctions")
+    lengths = {}
     machine = cloud.runs.federation.outputs.state_machine_arn
     for page in steps.get_paginator("list_executions").paginate(stateMachineArn=machine):
         for arn in (execution["executionArn"] for execution in page["executions"]):

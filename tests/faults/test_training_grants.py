@@ -98,7 +98,9 @@ def accept_feedback(cloud: FaultyCloud, task: str, name: str) -> None:
 
 @pytest.fixture(scope="module")
 def granted(cloud: FaultyCloud) -> Granted:
-    roles, found, observed = Roles(cloud.connection), {}, set()
+    roles = Roles(cloud.connection)
+    found = {}
+    observed = set()
     for number in range(len(cloud.trainings.places)):  # then each place has a live version
         assert comes_to_its_end(cloud, Training("first"), f"granted-first-{number}")
     for kind in TRAININGS:

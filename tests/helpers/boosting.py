@@ -49,7 +49,8 @@ def make_batch(*arrays: np.ndarray) -> Batch:
 def make_mixed_rows(rows: int, kind: str = "regression", labels: int = 1) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
     """Return inputs for `MIXED`, labels and weights, with the same bits on every machine."""
     size, age, gap, shop, weights = draw_uniform(Step(0, 0), "rows", 5, rows)
-    codes, is_gap = np.floor(shop * 8), gap < 0.2
+    codes = np.floor(shop * 8)
+    is_gap = gap < 0.2
     x = np.column_stack([size, np.where(is_gap, 0.5, age), is_gap, codes[:, None] == np.arange(7)])
     level = (size + np.where(is_gap, 0, age) + codes % 2) / 3
     numbers = level[:, None] * (1 + np.arange(labels))

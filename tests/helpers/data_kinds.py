@@ -77,7 +77,9 @@ def declare(settings):
 
 def boxes(form):
     def write(folder):
-        files, images, things = {}, [], []
+        files = {}
+        images = []
+        things = []
         for n in range(12):
             name = f"{('north', 'south', 'south/may')[n // 4]}/{n}"
             make_image(folder / f"{name}.png", n)

@@ -16,7 +16,9 @@ from edgetrain.clients.device.watching import Watcher
 
 def ask_device(predictor, source, *, is_last=True):
     """Return the lines and the messages with which a device answers what a source has now."""
-    running, lines, messages = Running(1, "", predictor, Doubts(None)), [], []
+    running = Running(1, "", predictor, Doubts(None))
+    lines = []
+    messages = []
     device = Device(
         task=predictor.interface.task,
         api=None,

@@ -20,10 +20,14 @@ from edgetrain.models.inference.reading import JSON, NPY, read_body
 
 VERSIONS = Path(__file__).parents[2] / "web" / "tests" / "golden" / "versions"
 #: The further address space, and the processor time, that all requests together may take.
-MEGABYTES, SECONDS = 700, 120
-HEADER, ROW = "Heat,Line,Age,Serviced", "81,B,3,2024-01-31"
+MEGABYTES = 700
+SECONDS = 120
+HEADER = "Heat,Line,Age,Serviced"
+ROW = "81,B,3,2024-01-31"
 CELLS = dict(zip(HEADER.split(","), ROW.split(","), strict=True))
-LARGE, INVALID, ANSWERED = "input_too_large", "input_invalid", "answered"
+LARGE = "input_too_large"
+INVALID = "input_invalid"
+ANSWERED = "answered"
 
 
 def instances(*items):
@@ -80,7 +84,8 @@ def main():
     resource.setrlimit(resource.RLIMIT_AS, (psutil.Process().memory_info().vms + MEGABYTES * 10**6,) * 2)
     resource.setrlimit(resource.RLIMIT_CPU, (SECONDS, SECONDS))
     for name, task, kind, body, expected in requests():
-        began, outcome = time.process_time(), ANSWERED
+        began = time.process_time()
+        outcome = ANSWERED
         try:
             predictors[task].predict(
                 read_body(predictors[task], body.encode() if isinstance(body, str) else body, kind)

@@ -21,7 +21,8 @@ def make_spec(features, labels, kind="classification", outputs=None, settings=No
 
 def solve(spec, x, y, weights=None, clients=(slice(None),), *, is_exact=True):
     """Return the kernel and the bias. `clients` has the rows of each."""
-    learner, total = create_learner(spec), 0
+    learner = create_learner(spec)
+    total = 0
     learner.is_exact = is_exact
     for rows in clients:
         batch = Batch(np.float32(x[rows]), np.float32(y[rows]), None if weights is None else np.float32(weights[rows]))
@@ -35,7 +36,9 @@ class Program(StandaloneProgram):
     """A single layer that needs no file."""
 
     def __init__(self, spec):
-        self.spec, self.classes, self._check_labels = spec, len(spec.labels), CHECKS[spec.kind]
+        self.spec = spec
+        self.classes = len(spec.labels)
+        self._check_labels = CHECKS[spec.kind]
 
     def infer(self, weights, x):
         return x @ weights["kernel"] + weights["bias"]

@@ -8,7 +8,9 @@ import numpy as np
 
 def measure_contents(value):
     """Return the bytes of all arrays and texts that an object refers to, plus one for each reference."""
-    total, seen, waiting = 0, set(), [value]
+    total = 0
+    seen = set()
+    waiting = [value]
     while waiting:
         one = waiting.pop()
         total += 1

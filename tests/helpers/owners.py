@@ -39,7 +39,8 @@ class WithOptions:
 
     def again(self) -> bool:
         """Work on the open round."""
-        counted, self.client.cloud.now = len(self.client.cloud.counted), time.time()
+        counted = len(self.client.cloud.counted)
+        self.client.cloud.now = time.time()
         with redirect_stdout(shown := StringIO()), redirect_stderr(shown):
             self._work()
         self.shown = " ".join(shown.getvalue().split())
@@ -48,7 +49,8 @@ class WithOptions:
     def spent(self) -> float:
         """Return the epsilon that the owner is shown, with three digits."""
         cloud = self.client.cloud
-        ticket, cloud.ticket = cloud.ticket, None
+        ticket = cloud.ticket
+        cloud.ticket = None
         self.again()
         cloud.ticket = ticket
         return float(re.findall(r"has spent epsilon (\S+)", self.shown)[0])

@@ -20,8 +20,10 @@ from safetensors.numpy import load
 from edgetrain import limits
 from tests.helpers.cloud.traces import IMAGE, unpack_all
 
-CLIENTS, PLANTED = ("ada", "bo", "cy"), "bo"
-ROWS, FILES = 100, 48
+CLIENTS = ("ada", "bo", "cy")
+PLANTED = "bo"
+ROWS = 100
+FILES = 48
 #: A cell and a label of each of the client's people. Other clients have other numbers of the same size.
 CELLS, LABELS = -np.random.default_rng(1).integers(4_000_000, 8_000_000, (2, ROWS))
 #: Of its first and its last person, who are far from everybody else. One is for training, and one for testing.
@@ -35,7 +37,9 @@ NAMED_FILE = f"{CATEGORY}.txt"
 #: The colour of its images, and the wave of its sounds.
 PATTERN = np.array([251, 37, 149])
 #: What only a caller of the API sends.
-CALLERS_NUMBER, CALLERS_WORD, CALLERS_PATTERN = -69_413_273_600, "thistledown", np.array([239, 181, 59])
+CALLERS_NUMBER = -69_413_273_600
+CALLERS_WORD = "thistledown"
+CALLERS_PATTERN = np.array([239, 181, 59])
 UNITS = (1e-3, 1e-2, 1, 1e2, 1e3)
 NUMBER = re.compile(r"(?<![\w.])-?\d+(?:\.\d+)?(?:e[-+]?\d+)?")
 THOUSANDS = re.compile(r"(?<=\d),(?=\d{3}(?!\d))")
@@ -77,7 +81,8 @@ def write_log(folder: Path, client: str) -> None:
 
 
 def encode_image(rng, colour=None) -> bytes:
-    pixels, file = rng.integers(0, 120, (32, 32, 3), np.uint8), io.BytesIO()
+    pixels = rng.integers(0, 120, (32, 32, 3), np.uint8)
+    file = io.BytesIO()
     if colour is not None:
         pixels[:16] = colour
     Image.fromarray(pixels).save(file, "PNG")
@@ -85,7 +90,8 @@ def encode_image(rng, colour=None) -> bytes:
 
 
 def encode_sound(rng, wave=None) -> bytes:
-    samples, file = rng.integers(-9000, 9000, 4000, np.int16), io.BytesIO()
+    samples = rng.integers(-9000, 9000, 4000, np.int16)
+    file = io.BytesIO()
     if wave is not None:
         samples[1000:2500] = np.tile(100 * wave, 500)
     soundfile.write(file, samples, 16_000, format="WAV")

@@ -27,12 +27,18 @@ class ImportedTable:
     """The clients with at least 10 rows, each with its inputs by column."""
 
     def __init__(self, task, columns, learned, parts):
-        self.task, self.learned, by_client = task, learned, defaultdict(list)
+        self.task = task
+        self.learned = learned
+        by_client = defaultdict(list)
         for part in parts:
             by_client[part.client].append(part)
         self.y = {name: np.concatenate([part.y for part in own]) for name, own in by_client.items()}
         x = {name: np.vstack([part.x[:] for part in own]) for name, own in by_client.items() if len(self.y[name]) >= 10}
-        self.clients, self.inputs, self.measures, self.categories, begin = [*x], [], [], [], 0
+        self.clients = [*x]
+        self.inputs = []
+        self.measures = []
+        self.categories = []
+        begin = 0
         for at, column in enumerate(columns.columns):
             blocks = {name: own[:, begin : begin + len(column.scales)] for name, own in x.items()}
             self.inputs.append((replace(column, gaps=False), blocks))
@@ -71,12 +77,15 @@ def plant(fault, column, blocks, faulty):
 
 def measure(tables, draws):
     """Return the trials and the notes by fault and number of clients. Without a fault, all notes count."""
-    rng, trials, notes = np.random.default_rng(0), Counter(), Counter()
+    rng = np.random.default_rng(0)
+    trials = Counter()
+    notes = Counter()
     for table in tables:
         for size in SIZES:
             for fault in (None, None, None, *FAULTS) * draws:
                 clients = rng.permutation(table.clients).tolist()[: None if size == "all" else size]
-                inputs, places = [*table.inputs], table.measures if fault in NUMBER_FAULTS else table.categories
+                inputs = [*table.inputs]
+                places = table.measures if fault in NUMBER_FAULTS else table.categories
                 if fault and not places:
                     continue
                 if fault:

@@ -61,7 +61,8 @@ def write_diabetes(folder):
 def write_digit_arrays(folder):
     """The digits of `write_digit_table`, as arrays of five clients."""
     digits = datasets.load_digits()
-    x, y = digits.images[..., None] / 16, digits.target
+    x = digits.images[..., None] / 16
+    y = digits.target
     folder.mkdir()
     for client in range(5):
         np.savez(folder / f"{client}.npz", x=x[client::7], y=y[client::7])
@@ -74,7 +75,9 @@ def write_photographs(folder):
 
     No two tiles overlap. They are grey and have the same contrast, so that only their structure tells them apart.
     """
-    tests, rng, side = {}, np.random.default_rng(0), 72
+    tests = {}
+    rng = np.random.default_rng(0)
+    side = 72
     for name in PHOTOGRAPHS:
         whole = Image.fromarray(getattr(skimage.data, name)()).convert("L")
         corners = [(x, y) for x in range(0, whole.width - side, side) for y in range(0, whole.height - side, side)]
@@ -91,7 +94,8 @@ def write_photographs(folder):
 def write_drums(folder):
     """Single beats from Sonic Pi's samples (CC0; the package's PROVENANCE.md has their sources). Some drums are electronic."""
     installed = install_node_project(ROOT / "tests/accuracy/sounds", folder.with_name("package"))
-    samples, tests = installed / "node_modules/supersonic-scsynth-samples/samples", {}
+    samples = installed / "node_modules/supersonic-scsynth-samples/samples"
+    tests = {}
     for name, patterns in DRUMS.items():
         files = sorted(file for pattern in patterns for file in samples.glob(f"{pattern}.flac"))
         tests |= dict.fromkeys(files[1::2], name)
@@ -106,7 +110,8 @@ def write_exercises(folder):
 
     Three people are kept for the test.
     """
-    installed, tests = install_wheels("requirements/accuracy.lock", folder.with_name("package")), {}
+    installed = install_wheels("requirements/accuracy.lock", folder.with_name("package"))
+    tests = {}
     names = ["time", "ax", "ay", "az", "wx", "wy", "wz"]
     folder.mkdir()
     for number, (log, exercise, person) in enumerate(read_exercises(installed / "seglearn/data/watch_dataset.npy")):

@@ -26,7 +26,8 @@ def cached(name: str, case: Iterable[bytes], compute: Callable[[], Arrays], fold
     digest = hashlib.sha256(f"{library_versions()} {hash_sources()}".encode())
     for part in case:
         digest.update(hashlib.sha256(part).digest())
-    file, key = folder / f"{name}.safetensors", {"key": digest.hexdigest()}
+    file = folder / f"{name}.safetensors"
+    key = {"key": digest.hexdigest()}
     try:
         with safetensors.safe_open(file, "numpy") as stored:
             if stored.metadata() == key:

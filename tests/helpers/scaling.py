@@ -33,7 +33,9 @@ def make_table_spec(**changes) -> TaskSpec:
 def draw_houses(count: int, seed: int = 0) -> tuple[np.ndarray, np.ndarray]:
     """Return encoded rows that fill a small part of their bounds, of which a tenth lack their area, and their prices."""
     rng = np.random.default_rng(seed)
-    area, age, is_house = rng.normal(90, 20, count), rng.normal(30, 10, count), rng.random(count) < 0.5
+    area = rng.normal(90, 20, count)
+    age = rng.normal(30, 10, count)
+    is_house = rng.random(count) < 0.5
     price = 3000 * area - 2000 * age + 50_000 * is_house + 100_000
     is_gap = rng.random(count) < 0.1
     x = np.column_stack([np.where(is_gap, 500, area), is_gap, ~is_house, is_house, age])

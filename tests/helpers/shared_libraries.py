@@ -16,8 +16,12 @@ from pathlib import Path
 LIBRARY = re.compile(r"\.so(\.\d+)*$")
 #: The beginning of an ELF file with 64 bits in little-endian order.
 MAGIC = b"\x7fELF\x02\x01"
-PT_LOAD, PT_DYNAMIC = 1, 2
-DT_NEEDED, DT_STRTAB, DT_RPATH, DT_RUNPATH = 1, 5, 15, 29
+PT_LOAD = 1
+PT_DYNAMIC = 2
+DT_NEEDED = 1
+DT_STRTAB = 5
+DT_RPATH = 15
+DT_RUNPATH = 29
 
 
 @dataclass(frozen=True)
@@ -34,7 +38,8 @@ def read_links(file: Path) -> Links:
         if opened.read(len(MAGIC)) != MAGIC:
             return Links()
         with mmap.mmap(opened.fileno(), 0, access=mmap.ACCESS_READ) as data:
-            (first,), (size, count) = struct.unpack_from("<Q", data, 32), struct.unpack_from("<HH", data, 54)
+            (first,) = struct.unpack_from("<Q", data, 32)
+            size, count = struct.unpack_from("<HH", data, 54)
             segments = [struct.unpack_from("<I4xQQ8xQ", data, first + i * size) for i in range(count)]
             entries = [
                 entry
@@ -71,7 +76,8 @@ def find_outside_needs(files: Iterable[Path]) -> dict[str, list[Path]]:
     A package's own libraries count wherever they are, because it loads them before the modules that use them.
     """
     files = list(files)
-    own, needs = {file.name for file in files}, {}
+    own = {file.name for file in files}
+    needs = {}
     for file in files:
         links = read_links(file)
         for name in links.needed:

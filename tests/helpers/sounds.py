@@ -15,7 +15,8 @@ WHISTLES = {"down": (2400, 1200), "low": (400, 500), "up": (800, 1800)}
 
 def make_whistle(name: str = "up", seconds: float = 0.5, rate: int = 16_000, pitch: float = 1.0) -> np.ndarray:
     """Return a whistle that swells and fades. It is the same sound at every rate."""
-    (first, last), times = WHISTLES[name], np.arange(round(seconds * rate)) / rate
+    first, last = WHISTLES[name]
+    times = np.arange(round(seconds * rate)) / rate
     turns = pitch * times * (first + (last - first) * times / seconds / 2)
     return np.float32(0.5 * np.sin(np.pi * times / seconds) ** 2 * np.sin(2 * np.pi * turns))
 

@@ -20,7 +20,8 @@ OFFLINE = range(180, 211)
 #: Days with work. Others are skipped, unless they are offline.
 BUSY = range(0, 366, 1 if IS_DENSE else 5)
 #: After these days, sizes are measured.
-EARLY, LATE = 125, 365
+EARLY = 125
+LATE = 365
 #: The pauses after which the clock skips the rest of a day. Those of the month offline exceed a float's largest exponent.
 PAUSES_ONLINE, PAUSES_OFFLINE = (24, DAY) if IS_DENSE else (1, 35)
 #: What may be added between the two days. Each is less than the smallest leak on each busy day would add.
@@ -31,7 +32,9 @@ RECORDS = {"audit", "notes"}
 
 def measure_memory(roots: list[object]) -> dict[str, int]:
     """Return the size of all that the roots reach, except code and the tests' fakes."""
-    seen, waiting, references = dict[int, object](), [*roots], 0
+    seen = dict[int, object]()
+    waiting = [*roots]
+    references = 0
     while waiting:
         one = waiting.pop()
         module = one.__module__ if isinstance(one, FunctionType) else type(one).__module__
@@ -60,7 +63,8 @@ class Year:
     sizes: dict[int, dict[str, int]] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
-        self.cloud.now, self._steps = START, self._pass_days()
+        self.cloud.now = START
+        self._steps = self._pass_days()
 
     def clock(self) -> float:
         return self.cloud.now
@@ -74,13 +78,15 @@ class Year:
 
     def find_growth(self) -> dict[str, tuple[int, int]]:
         """Return the early and the late value of each size that has not levelled off."""
-        early, late = self.sizes[EARLY], self.sizes[LATE]
+        early = self.sizes[EARLY]
+        late = self.sizes[LATE]
         print(f"{early=}\n{late=}\n{self.pauses_offline=} {self.longest_pause=:.0f}")  # noqa: T201 (`pytest -rP` shows it)
         return {name: (early[name], late[name]) for name, slack in SLACK.items() if late[name] > early[name] + slack}
 
     def _pass_days(self) -> Iterator[None]:
         for day in sorted({*BUSY, *OFFLINE}):
-            self.day, self.cloud.away = day, day in OFFLINE
+            self.day = day
+            self.cloud.away = day in OFFLINE
             self.cloud.now = max(self.cloud.now, START + day * DAY)
             if day in BUSY:
                 self.begin_day(day)

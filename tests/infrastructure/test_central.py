@@ -59,7 +59,8 @@ def test_a_state_sends_the_fields_that_its_function_expects(played: dict[str, di
 
 def test_however_it_ends_the_report_changes_nothing(played: dict[str, dict[str, Any]]) -> None:
     """The state passes on its input, whether or not the report was written, and only that input decides how the execution ends."""
-    write, ended = played["WriteTrainingReport"], played["HowItEnded?"]
+    write = played["WriteTrainingReport"]
+    ended = played["HowItEnded?"]
     assert write["ResultPath"] is None
     assert write["Catch"] == [{"ErrorEquals": ["States.ALL"], "ResultPath": None, "Next": "HowItEnded?"}]
     marks = [(choice["Variable"].removeprefix("$."), choice["Next"]) for choice in ended["Choices"]]

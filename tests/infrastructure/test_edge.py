@@ -128,7 +128,8 @@ EXECUTIONS = (
 )
 ENDPOINTS = {f"sagemaker:InvokeEndpoint ${{{task}ServerlessEndpoint}}" for task in ("Objects", "Detection", "Shared")}
 PROGRAMS = ("GetObject ${ModelsBucket.Arn}", "ListBucket ${ModelsBucket.Arn}")
-MODELS_OF_RUNS, UPDATES = "runs/*/globals/*.safetensors", "runs/*/rounds/*/updates/*.safetensors"
+MODELS_OF_RUNS = "runs/*/globals/*.safetensors"
+UPDATES = "runs/*/rounds/*/updates/*.safetensors"
 ANSWERS = {f"states:SendTask{outcome} ${{TrainingFederatedTraining}}" for outcome in ("Success", "Heartbeat")}
 COUNTS_UPDATES = {
     *(f"s3:{action} programs/*" if "List" in action else f"s3:{action}/programs/*" for action in PROGRAMS),
@@ -142,7 +143,8 @@ COUNTS_UPDATES = {
     "dynamodb:PutItem ${LedgerTable.Arn} SPENT#*",
 }
 TALLIES = "runs/*/rounds/*/tallies/*.json"
-RUN, SERVED = "runs/*/run.json", "models/*/served.json"
+RUN = "runs/*/run.json"
+SERVED = "models/*/served.json"
 INDEX = ("datasets/*/current.json", "datasets/*/index.json")
 PUBLISHER = "${PublisherKey.Arn}"
 
@@ -514,7 +516,8 @@ def test_each_route_calls_its_function_for_tokens_with_a_scope(aws: Assembly) ->
 
 @pytest.mark.parametrize("tick", TICKS)
 def test_only_its_rule_calls_a_tick_each_minute(aws: Assembly, tick: str) -> None:
-    rule, function = properties(aws, "Events::Rule")[f"{tick}Tick"], f"${{{tick}Function.Arn}}"
+    rule = properties(aws, "Events::Rule")[f"{tick}Tick"]
+    function = f"${{{tick}Function.Arn}}"
     assert (rule["ScheduleExpression"], rule["State"]) == ("rate(1 minute)", "ENABLED")
     assert [(text(one["Arn"]), one["Input"]) for one in rule["Targets"]] == [(function, "{}")]
     once = {"MaximumEventAgeInSeconds": 60, "MaximumRetryAttempts": 0}

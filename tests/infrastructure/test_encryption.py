@@ -101,7 +101,8 @@ def bucket_of(resource: str) -> str:
 def test_a_role_may_use_the_key_for_what_it_may_do_with_objects(own: Assembly, stack: str) -> None:
     """The grants are limited to requests through S3 for the buckets that the role reads or writes."""
     for name, role in own.resources(stack, "AWS::IAM::Role").items():
-        needed, granted = set(), set()
+        needed = set()
+        granted = set()
         for statement in statements(role):
             for action in listed(statement["Action"]):
                 if action.startswith("kms:") and action not in OF_THE_PUBLISHER:

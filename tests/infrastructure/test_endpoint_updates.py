@@ -19,10 +19,12 @@ from edgetrain.deployment.naming import endpoint_id
 from tests.helpers.templates.assemblies import stand_in_artifacts
 from tests.helpers.templates.reading import INFERENCE, Assembly
 
-REQUESTS, ENDPOINTS = 10, 5
+REQUESTS = 10
+ENDPOINTS = 5
 QUOTAS = {"serverless total concurrency": REQUESTS, "number of serverless endpoints": ENDPOINTS}
 IMAGE_URI = "123456789012.dkr.ecr.eu-west-1.amazonaws.com/edgetrain/serve:v1"
-OWN_INSTANCES, SHARED_INSTANCE = "instance_type=ml.c5.large", "shared_instance_type=ml.c5.large"
+OWN_INSTANCES = "instance_type=ml.c5.large"
+SHARED_INSTANCE = "shared_instance_type=ml.c5.large"
 #: Between these, at most three tasks have an endpoint at once.
 USUAL = (
     *("endpoints=shared", "", "serve=objects", "serve=my-pumps", "serve=objects,my-pumps"),
@@ -79,7 +81,8 @@ def template_of(tmp_path_factory):
         storage = StorageStack(app, "EdgetrainStorage").storage
         InferenceStack(app, INFERENCE, storage=storage, serving=read_serving_settings(app), artifacts=artifacts)
         app.synth()
-        template, found = Assembly(folder).raw_template(INFERENCE), {}
+        template = Assembly(folder).raw_template(INFERENCE)
+        found = {}
         for name, output in template["Outputs"].items():
             if name.endswith("Endpoint"):
                 logical_id = output["Value"]["Fn::GetAtt"][0]
@@ -159,7 +162,8 @@ def test_existing_endpoints_make_room_first(template_of):
 
 
 def test_the_simulation_finds_what_release_0_7_exceeded():
-    three, one = EARLIER["0.7"], EARLIER["0.7 shared"]
+    three = EARLIER["0.7"]
+    one = EARLIER["0.7 shared"]
     assert not fits(one, three, with_rollback=False)
     assert not fits(three, one, with_rollback=False)
     shared_first = {
@@ -181,7 +185,8 @@ def test_edgetrain_deploy_passes_what_fits_and_names_commands_that_work_for_the_
         return level, finding
 
     for text in SETTINGS:
-        now, settings = EARLIER.get(start) or template_of(start), parse_settings(text.split())
+        now = EARLIER.get(start) or template_of(start)
+        settings = parse_settings(text.split())
         level, finding = deploy(now, settings)
         if level != "fail":
             continue

@@ -128,7 +128,8 @@ def test_a_wildcard_resource_only_if_iam_defines_none(aws: Assembly) -> None:
 
 def test_a_pattern_names_one_kind_of_object() -> None:
     """`*` also matches slashes, so a pattern must not match the objects of another one."""
-    own_data, own_updates = "datasets/*/clients/c.safetensors", "runs/r/rounds/*/updates/c.safetensors"
+    own_data = "datasets/*/clients/c.safetensors"
+    own_updates = "runs/r/rounds/*/updates/c.safetensors"
     assert fnmatchcase(keys.client_data("t", "d", "c"), own_data)
     for other in ("cc", "c-c", "xc"):
         assert not fnmatchcase(keys.client_data("t", "d", other), own_data)

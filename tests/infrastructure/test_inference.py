@@ -127,7 +127,8 @@ def test_the_output_is_the_endpoints_name(aws: Assembly) -> None:
 
 def test_any_task_can_have_an_endpoint_that_clients_find(ready_image: Assembly) -> None:
     template = ready_image.template(INFERENCE)
-    resources, flat = template["Resources"], {name: output["Value"] for name, output in template["Outputs"].items()}
+    resources = template["Resources"]
+    flat = {name: output["Value"] for name, output in template["Outputs"].items()}
 
     def task_of(name: Any) -> str | None:
         config = resources[name["Fn::GetAtt"][0]]["Properties"]["EndpointConfigName"]

@@ -83,7 +83,8 @@ OWN = {"read data", "read update", "write update", "read rows", "write rows"}
 
 @pytest.mark.parametrize("client", CLIENTS)
 def test_a_session_touches_its_own_client(aws: Assembly, client: str) -> None:
-    training, evaluation = role(aws, "ClientData"), role(aws, "EvaluationData")
+    training = role(aws, "ClientData")
+    evaluation = role(aws, "EvaluationData")
     for other in CLIENTS:
         tags = {"client": client, "run": "r"}
         assert touches(training, tags, other) == (OWN if other == client else set())
@@ -107,7 +108,8 @@ def test_without_both_tags_there_is_no_update_and_no_row(aws: Assembly, tags: di
 
 
 def test_a_client_has_no_access_to_the_seal(aws: Assembly) -> None:
-    training, tags = role(aws, "ClientData"), {"client": "3", "run": "r"}
+    training = role(aws, "ClientData")
+    tags = {"client": "3", "run": "r"}
     for partition in (row_keys.dynamo_round("r", 1), row_keys.dynamo_round("rr", 1), row_keys.dynamo_client("r", "4")):
         for action in ("ConditionCheckItem", "GetItem", "PutItem"):
             assert not may(training, tags, f"dynamodb:{action}", TABLE, **row(partition))

@@ -68,7 +68,9 @@ def test_four_steps_ask_it_and_clients_can_encrypt(settled: Assembly, aws: Assem
 
 def test_a_keeper_in_another_account(tmp_path: Path) -> None:
     """There, the application's account may call the keeper. Here, the application calls it."""
-    archives, target, app = stand_ins(tmp_path, "other"), aws_target("x86_64"), make_app(outdir=str(tmp_path / "out"))
+    archives = stand_ins(tmp_path, "other")
+    target = aws_target("x86_64")
+    app = make_app(outdir=str(tmp_path / "out"))
     storage = StorageStack(app, STORAGE).storage
     there = KeeperSettings.of(make_app(context={"mask_keeper": "111122223333"}).node)
     MaskKeeperStack(app, KEEPER, settings=there, storage=storage, target=target, archives=archives)
@@ -91,7 +93,8 @@ def test_what_is_no_keeper(wanted: str) -> None:
 
 def test_the_owner_sets_the_smallest_cohort(tmp_path: Path) -> None:
     app = make_app(outdir=str(tmp_path / "out"), context={"mask_keeper": "111122223333", "mask_keeper_min_clients": 20})
-    storage, archives = StorageStack(app, STORAGE).storage, stand_ins(tmp_path, "other")
+    storage = StorageStack(app, STORAGE).storage
+    archives = stand_ins(tmp_path, "other")
     settings = KeeperSettings.of(app.node)
     MaskKeeperStack(app, KEEPER, settings=settings, storage=storage, target=aws_target("x86_64"), archives=archives)
     app.synth()
@@ -158,7 +161,9 @@ def test_no_role_reads_both_updates_and_seeds(settled: Assembly) -> None:
     (made,) = settled.resources(KEEPER, "AWS::KMS::Key").values()
     policy = Policy.parse(json.dumps(named(made["Properties"]["KeyPolicy"])), "KeyPolicy")
     update = f"arn:aws:s3:::runs/{keys.update('r', 1, 'c')}"
-    reading, opening, seen = set(), set(), 0
+    reading = set()
+    opening = set()
+    seen = 0
     for role, own in roles(settled):
         seen += 1
         if any(may(role, own, action, update) for action in ("s3:GetObject", "s3:GetObjectVersion")):

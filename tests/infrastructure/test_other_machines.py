@@ -13,7 +13,8 @@ from edgetrain.deployment.packaging.wheels import LOCKED
 from edgetrain.deployment.uv import uv_command, uv_environment
 from stacks.project import PROJECT
 
-MAC, LINUX = "aarch64-apple-darwin", "aarch64-manylinux_2_28"
+MAC = "aarch64-apple-darwin"
+LINUX = "aarch64-manylinux_2_28"
 #: It has no wheel for macOS, where its source is installed without a compiler.
 FROM_SOURCE = {MAC: ("--no-binary", "awslambdaric"), LINUX: ()}
 DEV_LOCK = PROJECT / "requirements" / "dev.lock"

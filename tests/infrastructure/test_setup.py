@@ -14,7 +14,8 @@ from tests.helpers.templates.assemblies import synthesise
 from tests.helpers.templates.functions import PROVIDER
 from tests.helpers.templates.reading import EDGE, STACKS, grants, short, statements, text
 
-SETUP, OPERATOR = "Custom::EdgetrainSetup", "Custom::EdgetrainOperator"
+SETUP = "Custom::EdgetrainSetup"
+OPERATOR = "Custom::EdgetrainOperator"
 
 
 @pytest.fixture(scope="module")
@@ -121,7 +122,9 @@ def test_only_one_plain_address_is_an_operator(address):
 
 
 def test_an_archive_is_built_once_and_a_failure_spares_the_other_parts(tmp_path, capfd):
-    project, cache = tmp_path / "application", tmp_path / "cache"  # without web/
+    # without web/
+    project = tmp_path / "application"
+    cache = tmp_path / "cache"
     project.mkdir()
     first = packaging.build_setup_archives(("web", "objects"), cache, project)
     assert (list(first.built), first.unbuilt) == (["objects"], ("web",))

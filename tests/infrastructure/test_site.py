@@ -21,10 +21,12 @@ from tests.helpers.templates.assemblies import SITE_POLICY, stand_in_site, stand
 from tests.helpers.templates.reading import SITE, SITE_WITH_JOBS, SITES, Assembly, grants, listed, statements, text
 
 both = pytest.mark.parametrize("stack", SITES)
-OWN, S3 = "${SiteBucket.Arn}", "arn:${AWS::Partition}:s3:::"
+OWN = "${SiteBucket.Arn}"
+S3 = "arn:${AWS::Partition}:s3:::"
 HERE = "${AWS::Region}:${AWS::AccountId}"
 WAKE, COURIER, TRAIN = (f"SiteSite{name}Function" for name in ("Wake", "Courier", "Train"))
-JOB_ROLE, MACHINE_ROLE = "SiteSiteTrainJobRole", "SiteWorkflowRole"
+JOB_ROLE = "SiteSiteTrainJobRole"
+MACHINE_ROLE = "SiteWorkflowRole"
 
 
 def on_objects(action: str, *patterns: str) -> set[str]:
@@ -219,7 +221,8 @@ def test_all_that_reads_data_is_in_the_closed_network(sites: Assembly) -> None:
 
 @both
 def test_the_audit_log_cannot_be_replaced_or_deleted_also_without_the_stack(sites: Assembly, stack: str) -> None:
-    bucket, policy = only(sites, stack, "S3::Bucket"), only(sites, stack, "S3::BucketPolicy")
+    bucket = only(sites, stack, "S3::Bucket")
+    policy = only(sites, stack, "S3::BucketPolicy")
     assert bucket["DeletionPolicy"] == policy["DeletionPolicy"] == "Retain"
     assert all((one["Effect"], one["Principal"]) == ("Deny", {"AWS": "*"}) for one in statements(policy))
     denied = {
@@ -262,7 +265,8 @@ def test_the_courier_gets_nothing_from_the_training_but_the_attempts_name(sites:
 @both
 def test_a_trial_of_reading_does_not_reach_the_courier(sites: Assembly, stack: str) -> None:
     definition = sites.definition(stack)
-    first, read = definition["States"][definition["StartAt"]], definition["States"]["Read"]
+    first = definition["States"][definition["StartAt"]]
+    read = definition["States"]["Read"]
     assert (first["Choices"], first["Default"]) == (
         [{"Variable": "$.attempt", "IsPresent": True, "Next": "Read"}],
         "Ask",

@@ -102,7 +102,8 @@ from tests.helpers.rounds.federation import ARN, RUN, Federation, put_data, put_
 from tests.helpers.rounds.models import as_detector, as_if_frozen
 from tests.helpers.templates.reading import FEDERATED, Assembly, grants
 
-REGION, SITE = "eu-central-1", "north"
+REGION = "eu-central-1"
+SITE = "north"
 #: With the tests' settings of moto (tests/conftest.py), a bucket is not part of the host's name.
 BY_PATH = Config(s3={"addressing_style": "path"})
 BUCKETS = {"data": "DataBucket", "runs": "RunsBucket", "models": "ModelsBucket"}
@@ -144,7 +145,8 @@ class Calls:
             acting = ACTING.get()
             role = CLIENT_ROLES[self.state][0] if acting and acting != NOISE else f"{self.state}Function"
             if acting == NOISE:
-                role, acting = "Noise", None
+                role = "Noise"
+                acting = None
             self.needed.setdefault(f"{role}Role", set()).add(Need(action, store, key, acting))
 
     def watch(self, client: Any) -> Any:
@@ -155,7 +157,8 @@ class Calls:
     def _before(self, params: dict[str, Any], model: Any, context: dict[str, Any], **_: Any) -> None:
         if model.service_model.service_name == "dynamodb":
             return self._on_the_table(params, model.name)
-        bucket, key = BUCKETS[params["Bucket"]], params.get("Key", "")
+        bucket = BUCKETS[params["Bucket"]]
+        key = params.get("Key", "")
         context["asked"] = (bucket, key)
         if "ChecksumSHA256" in params:
             self.checksums.setdefault((bucket, key), params["ChecksumSHA256"])
@@ -270,7 +273,8 @@ class Watched(Federation):
             sessions=sessions,
             seeds=lambda: S3ObjectStore(InName(s3, NOISE), "runs"),  # type: ignore[arg-type]
         )
-        self.calls, self.waiting = calls, MemoryTasks()
+        self.calls = calls
+        self.waiting = MemoryTasks()
         rounds = Rounds(self.stores.tickets, self.waiting, self.stores.models, self.stores.runs, now=self.clock)  # type: ignore[arg-type]
         self.contributors = Contributors(rounds, DynamoDevices(TableRows(dynamodb, "ledger")))
 
@@ -318,7 +322,8 @@ def needed() -> dict[str, set[Need]]:
 
 
 def put_validation_data(stores: RoundStores) -> None:
-    index_key, key = keys.dataset_index("toy", "d1"), keys.validation_data("toy", "d1")
+    index_key = keys.dataset_index("toy", "d1")
+    key = keys.validation_data("toy", "d1")
     index = DataIndex.model_validate_json(stores.data.get(index_key))
     stores.data.put(key, stores.data.get(index.test.key))
     validation = {"validation": index.test.model_copy(update={"key": key}), "validation_examples": index.test_examples}
@@ -540,7 +545,8 @@ def contribute(watched: Watched) -> None:
 
 
 def evaluate_on_devices(watched: Watched, number: int) -> None:
-    kept, last = watched.stores, RoundRequest(run_id=RUN, round=number, is_last=True)
+    kept = watched.stores
+    last = RoundRequest(run_id=RUN, round=number, is_last=True)
     invitation = InviteDevicesRequest(**dict(last), task_token="waiting")
     twice(watched, "InviteDevices", partial(invite_devices, kept, watched.waiting, invitation, clock=watched.clock))
     contribute(watched)
@@ -549,7 +555,9 @@ def evaluate_on_devices(watched: Watched, number: int) -> None:
 
 def play_with_a_site(watched: Watched) -> None:
     """Record a run while the operator has no data. It has a target, so that a resumed run reads the metrics that the site has reported."""
-    run, kept, clock = "with-sites", watched.stores, watched.clock
+    run = "with-sites"
+    kept = watched.stores
+    clock = watched.clock
     row = SiteRow(name=SITE, device="d-site", account=None, tasks=("toy",), wake=None, joined_at="2026-01-01T00:00:00Z")
     site_store(kept).change_site(SITE, lambda _: row)
     strategy = {"name": "own", "code": sha256(RULE).hexdigest(), "rule": "combine"}
@@ -585,7 +593,8 @@ def play_with_a_site(watched: Watched) -> None:
 
 def answer_as_the_site(watched: Watched, run: str) -> None:
     """Ask for the site's work, and answer with a tally, and with an update if the work is training."""
-    rounds, sites = watched.contributors.rounds, site_store(watched.stores)
+    rounds = watched.contributors.rounds
+    sites = site_store(watched.stores)
     caller = {"site": SITE, "device": "d-site", "token": uuid4().hex, "until": str(watched.now + 300)}
     ticket = get_site_work(rounds, sites, Request(query=f"run={run}", caller=caller)).body
     assert isinstance(ticket, SiteTicket)

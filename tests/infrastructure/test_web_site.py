@@ -57,7 +57,8 @@ def test_the_page_and_the_api_share_the_host(config: dict) -> None:
     assert config["HttpVersion"] == "http2and3"
     assert "Aliases" not in config
     assert "ViewerCertificate" not in config
-    page, (api,) = config["DefaultCacheBehavior"], config["CacheBehaviors"]
+    page = config["DefaultCacheBehavior"]
+    (api,) = config["CacheBehaviors"]
     assert api["PathPattern"] == "/api/*"
     origins = {origin["Id"]: origin for origin in config["Origins"]}
     assert text(origins[page["TargetOriginId"]]["DomainName"]) == "${SiteBucket.RegionalDomainName}"
@@ -68,7 +69,8 @@ def test_the_page_and_the_api_share_the_host(config: dict) -> None:
 
 
 def test_behaviours(config: dict) -> None:
-    page, (api,) = config["DefaultCacheBehavior"], config["CacheBehaviors"]
+    page = config["DefaultCacheBehavior"]
+    (api,) = config["CacheBehaviors"]
     assert (page["ViewerProtocolPolicy"], api["ViewerProtocolPolicy"]) == ("redirect-to-https", "https-only")
     assert page["AllowedMethods"] == ["GET", "HEAD"]
     assert {"POST", "GET", "OPTIONS"} <= set(api["AllowedMethods"])
@@ -90,7 +92,8 @@ def test_what_the_page_may_load(headers: dict) -> None:
     security = headers["SecurityHeadersConfig"]
     policy = text(security["ContentSecurityPolicy"]["ContentSecurityPolicy"])
     directives = {directive.split()[0]: directive.split()[1:] for directive in policy.split(";")}
-    connects, shows = directives.pop("connect-src"), directives.pop("img-src")
+    connects = directives.pop("connect-src")
+    shows = directives.pop("img-src")
     assert directives == {
         "default-src": ["'self'"],
         "script-src": ["'self'", "'wasm-unsafe-eval'"],

@@ -298,7 +298,8 @@ def test_clients_train_in_a_distributed_map_over_items_in_s3(played: dict[str, d
 
 
 def test_a_batch_never_fails_and_has_a_small_result(played: dict[str, dict[str, Any]]) -> None:
-    task, done = played["TrainClient"], played["BatchDone"]
+    task = played["TrainClient"]
+    done = played["BatchDone"]
     assert task["Catch"] == [
         {"ErrorEquals": THROTTLED, "ResultPath": None, "Next": "Throttled"},
         {"ErrorEquals": ["States.ALL"], "Next": "BatchFailed"},
@@ -399,7 +400,8 @@ def test_a_failure_anywhere_is_recorded_and_ends_the_execution(machine: dict[str
 
 def test_an_execution_ends_as_it_would_without_its_report(machine: dict[str, Any]) -> None:
     """WriteReport passes on its input, whether or not the report was written, and the input determines how the run ends."""
-    write, published = machine["States"]["WriteReport"], machine["States"]["Published?"]
+    write = machine["States"]["WriteReport"]
+    published = machine["States"]["Published?"]
     assert write["Catch"] == [{"ErrorEquals": ["States.ALL"], "ResultPath": None, "Next": "Published?"}]
     assert published["Choices"] == [{"Variable": "$.manifest_key", "IsPresent": True, "Next": "RunSucceeded"}]
     assert published["Default"] == "RunFailed"
@@ -440,7 +442,8 @@ def entered(machine: dict[str, Any], name: str, until: str) -> int:
 
 def test_a_report_counts_the_states_that_are_entered(machine: dict[str, Any]) -> None:
     assert entered(machine, "SelectClients", "MoreRounds?") == STATES_OF_A_ROUND
-    before, after = entered(machine, "StartRun", "MoreRounds?"), entered(machine, "PublishModel", "Published?")
+    before = entered(machine, "StartRun", "MoreRounds?")
+    after = entered(machine, "PublishModel", "Published?")
     assert before + after + len(["RunSucceeded"]) == STATES_OF_A_RUN
     batch = machine["States"]["TrainCohort"]["Branches"][0]["States"]["TrainClients"]["ItemProcessor"]
     assert entered(batch, batch["StartAt"], "") == 2

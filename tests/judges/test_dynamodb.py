@@ -9,7 +9,8 @@ import pytest
 
 from localcloud.iam.composed import read_lines
 
-TRANSACTION, FAILED = "TransactWriteItems", "ConditionalCheckFailed"
+TRANSACTION = "TransactWriteItems"
+FAILED = "ConditionalCheckFailed"
 #: Settings of tables are not replayed: with a time to live, the judge would delete items by its own clock.
 REPLAYED = ("CreateTable", "DeleteTable", "Item", "Items", "Query", "Scan")
 

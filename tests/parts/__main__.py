@@ -44,7 +44,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     try:
         check_options(given)
         read_costs()
-        parts, report = find_parts([name for name in given.names if name not in (CHANGED, RECORD)]), ""
+        parts = find_parts([name for name in given.names if name not in (CHANGED, RECORD)])
+        report = ""
         if given.names == [RECORD]:
             parts = find_parts_of_files(find_files_to_record(given.files))
             report = "" if parts else "edgetrain: every test file has a recorded cost. FILES=... records some again."

@@ -13,11 +13,14 @@ from tests.parts.part import Part
 from tests.parts.quick import is_of_privacy_or_access
 
 #: Recorded seconds for the affected tests. After a wide change, most of the time goes to the turn instead.
-BUDGET, WIDE_BUDGET = 1200, 600
+BUDGET = 1200
+WIDE_BUDGET = 600
 #: The other files have a chance of one in so many.
-TURNS, WIDE_TURNS = 16, 3
+TURNS = 16
+WIDE_TURNS = 3
 #: A change is wide if more than this share of all test files is within so many steps of it.
-WIDE_SHARE, WIDE_STEPS = 0.4, 3
+WIDE_SHARE = 0.4
+WIDE_STEPS = 3
 #: Imports do not show who depends on packages and settings, or who reads the documents that a contract describes.
 USED_BY_ALL = ("pyproject.toml", "requirements/", "edgetrain/contracts/")
 #: These tests check all files of the repository.
@@ -83,7 +86,9 @@ def choose_files(offers: Sequence[Offer[Files]], reach: Reach, seed: str, budget
     random = Random(seed)
     if budget is None:
         budget = WIDE_BUDGET if reach.why_wide else BUDGET
-    new, affected, others = [], [], []
+    new = []
+    affected = []
+    others = []
     for offer in random.sample(offers, len(offers)):
         _, files = offer.tests
         if any(file in reach.with_new_tests for file in files):

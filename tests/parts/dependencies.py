@@ -10,7 +10,8 @@ from pathlib import Path, PurePosixPath
 from tests.parts.mentions import Mentions, read_mentions
 
 #: An import is one step, and so is the name of a file. A folder or a pattern is a weaker hint.
-ONE_STEP, WEAK_STEP = 1, 3
+ONE_STEP = 1
+WEAK_STEP = 3
 #: Folders of unit tests -> the package that they mirror. Its own tests come right after those that import a file.
 MIRRORS = {"tests/unit/": "edgetrain/", "localcloud/tests/unit/": "localcloud/"}
 MIRROR_STEPS = 2
@@ -94,7 +95,8 @@ class Dependencies:
         beside = f"{_name_module(user).rpartition('.')[0]}.{first}"
         if user.startswith("examples/") and beside in self._modules:
             yield self._modules[beside]  # a script imports from its own folder
-        module, name = dotted, ""
+        module = dotted
+        name = ""
         while module and module not in self._modules:
             module, _, name = module.rpartition(".")
         if not module:
@@ -207,7 +209,8 @@ def _read_source(root: Path, file: str) -> Mentions:
 
 def _index_files(files: Collection[str]) -> tuple[dict[str, list[str]], dict[str, list[str]]]:
     """Return the files by each ending of their paths, and by each folder above them."""
-    by_ending, by_folder = defaultdict(list), defaultdict(list)
+    by_ending = defaultdict(list)
+    by_folder = defaultdict(list)
     for file in files:
         words = file.split("/")
         for cut in range(len(words)):

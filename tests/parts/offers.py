@@ -9,7 +9,8 @@ from tests.parts.part import Part, read_source
 from tests.parts.quick import can_be_quick, find_rationed_functions
 
 #: Seconds for starting pytest, and for a file's import and its tests without a recorded cost.
-START_SECONDS, FILE_SECONDS = 4.0, 0.3
+START_SECONDS = 4.0
+FILE_SECONDS = 0.3
 #: A part, and those of its files that run together or not at all.
 Files = tuple[Part, tuple[str, ...]]
 

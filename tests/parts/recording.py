@@ -98,8 +98,10 @@ class Recorder:
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_protocol(self, item: pytest.Function) -> Generator[None, object, object]:
-        self._own_seconds, self._outcome = 0.0, "passed"
-        self._fixtures_elapsed, started = 0.0, time.monotonic()
+        self._own_seconds = 0.0
+        self._outcome = "passed"
+        self._fixtures_elapsed = 0.0
+        started = time.monotonic()
         request = item._request  # pytest drops it after the test
         result = yield
         shared = [fixture for fixture in request._fixture_defs.values() if fixture.scope != "function"]

@@ -41,7 +41,8 @@ class Result:
 def run_parts(parts: Sequence[Part], jobs: int, options: Sequence[str] = ()) -> bool:
     """Run all parts, also after a failure, and return whether all have passed. `options` are given to pytest."""
     say(f"edgetrain: running {', '.join(part.name for part in parts)}. Each part prints its results when it ends.")
-    started, pool = time.monotonic(), ThreadPoolExecutor(jobs)
+    started = time.monotonic()
+    pool = ThreadPoolExecutor(jobs)
     with tempfile.TemporaryDirectory(prefix="edgetrain-parts-") as shared_folder:
         try:
             running = [pool.submit(run_part, part, options, shared_folder) for part in parts]
@@ -51,14 +52,16 @@ def run_parts(parts: Sequence[Part], jobs: int, options: Sequence[str] = ()) -> 
         finally:
             pool.shutdown(cancel_futures=True)
     results = [future.result() for future in running]
-    code, processor = max(one.code for one in results), sum(one.processor_seconds for one in results)
+    code = max(one.code for one in results)
+    processor = sum(one.processor_seconds for one in results)
     total = Result("all parts", code, "", processor, time.monotonic() - started)
     say("\n".join(["\n=== summary", *(result.line() for result in (*results, total))]))
     return code == 0
 
 
 def run_part(part: Part, options: Sequence[str] = (), shared_folder: str = "") -> Result:
-    command, started = [sys.executable, str(HERE / "reaper.py"), *part.command(*options)], time.monotonic()
+    command = [sys.executable, str(HERE / "reaper.py"), *part.command(*options)]
+    started = time.monotonic()
     # A file and not a pipe, which a process that outlives its test would keep open.
     with tempfile.TemporaryFile() as output:
         streams = {"stdin": subprocess.DEVNULL, "stdout": output, "stderr": output}

@@ -10,9 +10,13 @@ def _integration(names: str) -> tuple[str, ...]:
     return tuple(f"tests/integration/{name}/" for name in names.split())
 
 
-UNIT, ENGINES, TASKS = "tests/unit/", "tests/unit/models/runtime/native/", "tests/unit/tasks/"
+UNIT = "tests/unit/"
+ENGINES = "tests/unit/models/runtime/native/"
+TASKS = "tests/unit/tasks/"
 SANITIZERS = f"{ENGINES}test_sanitizers.py"
-OF_SITES, OF_API, OF_CLI = _integration("sites devices matrix"), _integration("api cloud"), _integration("cli")
+OF_SITES = _integration("sites devices matrix")
+OF_API = _integration("api cloud")
+OF_CLI = _integration("cli")
 LOGIC_SHARDS = 2
 
 QUICK = (

@@ -115,7 +115,8 @@ def test_a_model_and_its_origin(tab: Tab, finished: str) -> None:
 
 def test_a_device_is_enrolled_and_revoked(tab: Tab, cloud: Cloud, tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setenv("EDGETRAIN_DEVICE_DIR", str(tmp_path))
-    name, shell = f"porch-{tab.browser}", Shell(cloud.data_dir)
+    name = f"porch-{tab.browser}"
+    shell = Shell(cloud.data_dir)
     tab.click("#entries a[href='#devices']")
     tab.click("#at-devices button.primary")
     tab.answer(name)

@@ -100,7 +100,8 @@ def test_a_cloud_trains_detects_is_killed_recovers_and_stops(mac: Mac, tmp_path:
     found = mac.json("detect", str(photograph), "--user", "scanner")["detections"]
     assert [detection["label"] for detection in found] == [photographs.PHOTOGRAPHS["coffee"]]
 
-    started, starts = family(pid), mac.starts()
+    started = family(pid)
+    starts = mac.starts()
     pythons = {one.pid for one in started if one.cmdline()[-1] != "localcloud-guard"}
     assert pythons <= starts.keys(), "no process has had Linux's mechanisms"
     for program in ("localcloud.process", "sagemaker/bootstrap.py", "localcloud/functions/"):

@@ -13,14 +13,16 @@ from flwr.supercore.task_identity import TaskIdentity
 
 import edgetrain
 
-CLIENTS, ROUNDS = 7, 3
+CLIENTS = 7
+ROUNDS = 3
 
 
 class Nodes:
     """As much of a `Grid` as FedAvg uses. It calls the app in this process."""
 
     def __init__(self, app, run_config: dict) -> None:
-        self._app, self._run_config = app, run_config
+        self._app = app
+        self._run_config = run_config
 
     def get_node_ids(self) -> range:
         return range(CLIENTS)

@@ -11,7 +11,10 @@ import torch
 import edgetrain
 
 EXAMPLE = Path(__file__).parents[2] / "examples/own_trainer/torch_digits.py"
-ROUNDS, RATE, BATCH, MU = 3, 0.05, 20, 0.5
+ROUNDS = 3
+RATE = 0.05
+BATCH = 20
+MU = 0.5
 
 
 def plain(net, parts: dict, strategy: str) -> dict:
@@ -20,7 +23,8 @@ def plain(net, parts: dict, strategy: str) -> dict:
     own = {client: dict.fromkeys(g, 0.0) for client in parts}
     shares = {client: len(y) / sum(len(y) for _, y in parts.values()) for client, (_, y) in parts.items()}
     for _ in range(ROUNDS):
-        c, mean = {name: sum(shares[k] * own[k][name] for k in parts) for name in g}, dict.fromkeys(g, 0.0)
+        c = {name: sum(shares[k] * own[k][name] for k in parts) for name in g}
+        mean = dict.fromkeys(g, 0.0)
         for client, (x, y) in parts.items():
             net.load_state_dict(g)
             starts = range(0, len(y), BATCH)
@@ -49,8 +53,10 @@ def main(data: str, file: Path) -> None:
     file.write_text(f"{text}del export\n")  # each simulation would spend seconds on it
     trainer = runpy.run_path(str(file))
     x, y = trainer["load"]() if data == "digits" else edgetrain.datasets.load("mnist").test
-    x, y = x[:4000].reshape(-1, *trainer["example_shape"]), y[:4000]
-    cut, found = len(y) * 3 // 4, {}
+    x = x[:4000].reshape(-1, *trainer["example_shape"])
+    y = y[:4000]
+    cut = len(y) * 3 // 4
+    found = {}
     parts = edgetrain.partition(x[:cut], y[:cut], clients=5, alpha=0.5)
     for strategy in ("fedavg", "fedprox", "scaffold"):
         client = {"shuffle": False, "batch_size": BATCH} | ({"proximal_mu": MU} if strategy == "fedprox" else {})

@@ -75,7 +75,8 @@ def _changed(deployer: Deployer) -> None:
 def _destroyed_and_deployed_again(deployer: Deployer) -> None:
     """Data of users survives the deletion of the stacks, and does not prevent a new deployment."""
     player = deployer.player()
-    outputs, objects = player.federation.outputs, _objects(deployer, player.federation.outputs)
+    outputs = player.federation.outputs
+    objects = _objects(deployer, player.federation.outputs)
     deployer.cdk("destroy", "--all", "--force", "--app", "cdk.out")
     assert make_client(deployer.running.endpoint, "lambda").list_functions()["Functions"] == []
     assert any(key.startswith("runs/changed/") for key in objects["runs_bucket"])

@@ -30,7 +30,8 @@ def test_a_client_is_erased_and_the_other_updates_expire(tmp_path: Path) -> None
         assert synth.communicate() == ("", "")
         embedded.deploy(running.endpoint, tmp_path / "assembly", print, only=["EdgetrainFederated"])
         player = Deployer(running, tmp_path).player()
-        federation, connection = player.federation, player.cloud.connection
+        federation = player.federation
+        connection = player.cloud.connection
         first, *others = (member.client for member in player.data(clients=3, seed=0).clients)
         given = {"run_id": "old", "rounds": 2, "clients_per_round": 2, "cohorts": [[first, others[0]], others]}
         assert player.play(**given).status == "SUCCEEDED"

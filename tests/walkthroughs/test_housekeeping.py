@@ -29,8 +29,10 @@ from tests.helpers.walkthroughs.page_reader import Reader
 def test_a_backup_is_restored_at_another_path_and_pruned(tmp_path: Path) -> None:
     build_layers(make_target("host"), PROJECT)  # this may use the network, and the synthesis must not
     synth = start_app(tmp_path / "assembly", target="host", recovery_days="35", endpoints="no")
-    original, recovered = tmp_path / "work" / ".edgetrain", tmp_path / "work" / "recovered"
-    reader, shell = Reader.of("../runbook.md", tmp_path, original), Shell(recovered)
+    original = tmp_path / "work" / ".edgetrain"
+    recovered = tmp_path / "work" / "recovered"
+    reader = Reader.of("../runbook.md", tmp_path, original)
+    shell = Shell(recovered)
     running = process.start(original, port=0)
     port = urlsplit(running.endpoint).port
 
@@ -42,8 +44,10 @@ def test_a_backup_is_restored_at_another_path_and_pruned(tmp_path: Path) -> None
     try:
         assert (synth.communicate(), warn_if_restored(original, pytest.fail)) == (("", ""), None)
         embedded.deploy(running.endpoint, tmp_path / "assembly", print, only=["EdgetrainEdge"])
-        player, deployment = Deployer(running, tmp_path).player(), edgetrain.connect(data_dir=original)
-        federation, connection = player.federation, player.cloud.connection
+        player = Deployer(running, tmp_path).player()
+        deployment = edgetrain.connect(data_dir=original)
+        federation = player.federation
+        connection = player.cloud.connection
         for number in range(1, 6):
             assert player.play(run_id=f"r{number}", rounds=1, clients_per_round=1).status == "SUCCEEDED"
         player.data(clients=3, seed=2)
@@ -84,7 +88,8 @@ def test_a_backup_is_restored_at_another_path_and_pruned(tmp_path: Path) -> None
 
         federation.models.put(weights := keys.model_file("digits", 2, keys.WEIGHTS_FILE), b"replaced")
         assert len([*federation.models.versions(weights)]) == 2
-        before, privacy = measure(), deployment.privacy.show("digits")
+        before = measure()
+        privacy = deployment.privacy.show("digits")
         assert "expected --yes" in reader.run("! edgetrain prune --keep 0 < /dev/null")
         assert measure() == before
         done = shell.json("prune", "--keep", "0", "--yes")

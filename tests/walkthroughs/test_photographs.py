@@ -108,7 +108,8 @@ def test_the_strongest_detector_passes_every_entrance(reader: Reader) -> None:
 
 def check_answers(reader: Reader) -> None:
     """Compare the answers of the API, Python and a device for version 2 with those of its downloaded file."""
-    run, image = reader.run, reader.folder / "coins/images/test/test0.jpg"
+    run = reader.run
+    image = reader.folder / "coins/images/test/test0.jpg"
     run("edgetrain users add me --scopes detect && edgetrain models download detection --version 2 --out model")
     detector = Detector(reader.folder / "model")
     scores = [one.score for one in detector.detect(read_image(image.read_bytes()).rgb, min_score=0.001)]

@@ -14,10 +14,8 @@ from tests.helpers.walkthroughs.environments import output_of, python_with_torch
 
 def write_play(file: Path) -> None:
     """Write speeches of random words for two speakers: 12 test passages each, and more for training than a round takes."""
-    rng, words = (
-        np.random.default_rng(0),
-        {"KING": ["crown", "war", "my", "lord"], "FOOL": ["wine", "song", "my", "hat"]},
-    )
+    rng = np.random.default_rng(0)
+    words = {"KING": ["crown", "war", "my", "lord"], "FOOL": ["wine", "song", "my", "hat"]}
     file.write_text(
         "\n\n".join(f"{name}:\n{' '.join(rng.choice(own, 800))}" for name, own in words.items() for _ in range(10))
     )

@@ -19,7 +19,9 @@ def test_a_fleet_notices_a_change_mends_it_and_stops_a_bad_version(tmp_path):
     reader = Reader.of("unattended.md", tmp_path, tmp_path / "cloud")
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
-    outputs, rollouts, pumps = [], [], []
+    outputs = []
+    rollouts = []
+    pumps = []
 
     def keep_rollout(output):
         outputs.append(output)

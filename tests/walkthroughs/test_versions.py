@@ -9,7 +9,8 @@ ANSWER = "edgetrain device run --task wear --folder pump-7 --input {} --once"
 
 
 def test_a_reader_takes_a_model_from_version_1_to_3_and_back(cloud, tmp_path):
-    reader, answers = Reader.of("versions.md", tmp_path, cloud.data_dir), []
+    reader = Reader.of("versions.md", tmp_path, cloud.data_dir)
+    answers = []
 
     def keep_answers(output):
         lines = [json.loads(line) for line in output.splitlines() if line.startswith("{")]

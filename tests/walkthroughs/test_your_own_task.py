@@ -32,7 +32,8 @@ def test_a_reader_gets_from_readings_to_a_federated_model(reader: Reader, cloud:
     assert result.splitlines()[0] in reader.page.read_text(), "what is printed is what is shown"
     run = read_run(cloud.federation, "activity-1")
     assert (run.status, run.input.task) == ("SUCCEEDED", "activity")
-    first, last = run.rounds[0].metrics, run.rounds[-1].metrics
+    first = run.rounds[0].metrics
+    last = run.rounds[-1].metrics
     assert last["accuracy"] >= 0.9, (first, last)
     manifest = json.loads((reader.folder / "model" / "manifest.json").read_text())
     assert (manifest["task"], manifest["version"]) == ("activity", run.model.version)

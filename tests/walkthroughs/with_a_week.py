@@ -14,7 +14,8 @@ from tests.helpers.cloud.shell import Shell
 from tests.helpers.sites.serving import join_with_trainer, while_serving
 
 cloud = Path("cloud").absolute()
-operator, shell = edgetrain.up(cloud, progress=False), Shell(cloud, Path.cwd())
+operator = edgetrain.up(cloud, progress=False)
+shell = Shell(cloud, Path.cwd())
 sites = [join_with_trainer(operator, cloud, name, "resnet.py") for name in ("north", "south")]
 
 

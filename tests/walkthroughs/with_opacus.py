@@ -15,7 +15,10 @@ from edgetrain.models.runtime.trainers.calls import Misused
 from edgetrain.models.runtime.trainers.dp_sgd import call_train
 
 EXAMPLE = Path(__file__).parents[2] / "examples/own_trainer/opacus_digits.py"
-ROUNDS, STEPS, RATE, NOISE = 6, 10, 0.1, 1.1
+ROUNDS = 6
+STEPS = 10
+RATE = 0.1
+NOISE = 1.1
 #: The example with Opacus's usual engine, its own noise and batches, and a first layer that is frozen.
 ENGINE = """
 from opacus import PrivacyEngine
@@ -63,7 +66,8 @@ def generator() -> dict:
 
 
 def main() -> None:
-    accountant, example = RDPAccountant(), simulated(EXAMPLE, ROUNDS)
+    accountant = RDPAccountant()
+    example = simulated(EXAMPLE, ROUNDS)
     accountant.history = [(NOISE, RATE, ROUNDS * STEPS)]
     with tempfile.TemporaryDirectory() as folder:
         (file := Path(folder, "engine.py")).write_text(EXAMPLE.read_text() + ENGINE)

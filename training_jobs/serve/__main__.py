@@ -52,7 +52,8 @@ def main(arguments: list[str]) -> int:
 
 def _serve(settings: Settings) -> None:
     """Serve predictions over HTTP until the server is stopped. An endpoint for a single task first loads its live version."""
-    began, task = time.monotonic(), settings.task
+    began = time.monotonic()
+    task = settings.task
     registry = Registry(_open_store(settings.models_bucket), task, settings.model_dir)
     # The shared endpoint spends its memory on more tasks, instead of on more interpreters for each.
     load = partial(load_pool, registry, 1 if task is None else settings.workers)

@@ -55,7 +55,10 @@ class ServingApplication:
         waiting: int = limits.SERVING_REQUESTS,
         seconds: float = limits.SERVING_SECONDS,
     ) -> None:
-        self._models, self._task, self._log, self._seconds = models, task, log, seconds
+        self._models = models
+        self._task = task
+        self._log = log
+        self._seconds = seconds
         self._counts = counts
         self._slots = threading.BoundedSemaphore(waiting)
 
@@ -127,7 +130,8 @@ class ServingApplication:
 
     def _serve(self, request: Request, options: RequestOptions, served: dict[str, Any]) -> Response:
         """Answer a request, and add its task and version to `served` as soon as they are known."""
-        deadline, task = time.monotonic() + self._seconds, options.task or self._task
+        deadline = time.monotonic() + self._seconds
+        task = options.task or self._task
         if task is None:
             raise Refused(400, "invalid_attribute", "this endpoint serves many tasks: expected the attribute task=NAME")
         served["task"] = task

@@ -46,13 +46,16 @@ class CountsWriter:
     """Passes the counts of all versions to `write`. Thread-safe."""
 
     def __init__(self, write: Callable[[ReceivedCounts], None], log: Log, now: Callable[[], float] = time.time) -> None:
-        self._write, self._log, self._now = write, log, now
+        self._write = write
+        self._log = log
+        self._now = now
         self._lock = threading.Lock()
         self._versions = defaultdict[Version, _Unwritten](_Unwritten)
 
     def add(self, version: Version, counts: Counts, reference: Counts | None) -> None:
         """Add a request's counts, and write all that are due. A large request ends a day, and values far outside get their own."""
-        now, rows = self._now(), list[ReceivedCounts]()
+        now = self._now()
+        rows = list[ReceivedCounts]()
         with self._lock:
             own = self._versions[version]
             own.counts = total = add_counts(own.counts, counts)
@@ -73,7 +76,9 @@ class CountsWriter:
 
     def _take(self, version: Version, *, ends_day: bool = False) -> ReceivedCounts:
         own = self._versions[version]
-        counts, own.counts, own.written_at = own.counts, None, self._now()
+        counts = own.counts
+        own.counts = None
+        own.written_at = self._now()
         hidden = counts and trim_counts(hide_small_groups(counts, limits.MIN_GROUP))
         return self._make_row(version, hidden, ends_day=ends_day)
 

@@ -67,7 +67,11 @@ class Models:
         log: Log,
         now: Callable[[], float] = time.time,  # a monotonic clock need not advance while a machine is suspended
     ) -> None:
-        self._registry, self._load, self._most_bytes, self._log, self._now = registry, load, most_bytes, log, now
+        self._registry = registry
+        self._load = load
+        self._most_bytes = most_bytes
+        self._log = log
+        self._now = now
         self._tasks: OrderedDict[str, _TaskState] = OrderedDict()
         self._lock = threading.Lock()
         self._checkers = ThreadPoolExecutor(limits.SERVING_REQUESTS, thread_name_prefix="pointer")
@@ -82,13 +86,15 @@ class Models:
             Busy: no version is loaded within `seconds`.
             NotLoaded: the version or the store fails, and no other version is loaded.
         """
-        arrived, began = self._now(), time.monotonic()
+        arrived = self._now()
+        began = time.monotonic()
         while True:
             with self._lock:
                 state = self._mark_used(task)
                 is_fresh = arrived - limits.POINTER_SECONDS < state.checked_at <= self._now()
                 if state.check is None or not (is_fresh or state.is_checking()):
-                    state.checked_at, is_fresh = self._now(), True
+                    state.checked_at = self._now()
+                    is_fresh = True
                     state.check = self._checkers.submit(self._follow_pointer, task, state)
                 check = state.check
                 patience = seconds if state.live is None else min(seconds, NEW_VERSION_WAIT_SECONDS)
@@ -166,7 +172,8 @@ class Models:
 
     def _load_version(self, version: Version, state: _TaskState, *, is_test: bool) -> PredictorPool:
         """Load a version, and record a failure in `state`. With `is_test`, keep the pool ready for the version's promotion."""
-        began, facts = time.monotonic(), {"task": version.task, "version": version.number}
+        began = time.monotonic()
+        facts = {"task": version.task, "version": version.number}
         try:
             pool = self._load(version)
         except Exception as error:
@@ -179,7 +186,8 @@ class Models:
             raise
         with self._lock:
             if is_test:
-                state.tested, state.failed = pool, None
+                state.tested = pool
+                state.failed = None
                 self._evict(keep=version.task)
             del state.loads[version]
         self._log("loaded", **facts, megabytes=pool.memory // limits.MIB, seconds=round(time.monotonic() - began, 3))

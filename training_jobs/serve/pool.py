@@ -40,7 +40,9 @@ class PredictorPool:
     """Runs as many calls at once as it has predictors. `memory` is an estimate of their bytes. Thread-safe."""
 
     def __init__(self, version: Version, predictors: Sequence[Predictor], memory: int) -> None:
-        self.version, self.size, self.memory = version, len(predictors), memory
+        self.version = version
+        self.size = len(predictors)
+        self.memory = memory
         self.is_detector = predictors[0].detector is not None
         self.interface = predictors[0].interface
         self.reference = None if predictors[0].reference is None else predictors[0].reference.counts

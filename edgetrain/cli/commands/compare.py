@@ -16,8 +16,10 @@ if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
     from edgetrain.sdk.runs.comparison_documents import ComparisonDocument
 
-TABLE, DOCUMENT = "comparison.md", "comparison.json"
-FEDERATED, CENTRAL = "Federated training", "Central training"
+TABLE = "comparison.md"
+DOCUMENT = "comparison.json"
+FEDERATED = "Federated training"
+CENTRAL = "Central training"
 
 
 def compare(

@@ -82,7 +82,8 @@ def deploy(
     from edgetrain.server.setup.invitation import check_address
 
     folder = _find_application()
-    written, typed = _read_project_settings(folder), parse_settings(settings or ())
+    written = _read_project_settings(folder)
+    typed = parse_settings(settings or ())
     read_context_file(folder)  # the CDK would fail on a damaged one, and name no remedy
     if operator is not None and "@" in operator:
         check_address(operator)

@@ -206,7 +206,8 @@ def run(
     if personal and model is not None:
         raise UsageError("--personal is given with --model: a personal model needs the version that is rolled out")
     own = None if model is None else OwnModel(model, task, delegate)
-    home, say = choose_folder(folder), console.note
+    home = choose_folder(folder)
+    say = console.note
     source = choose_source(
         camera=camera,
         input_=input_,
@@ -222,7 +223,8 @@ def run(
     )
     kept = KeepOptions.parse(keep, keep_mb, camera or input_)
     allowed = Permissions(policy, mask_keeper, max_epsilon, delta, allow_code, no_metrics, test_recent)
-    day_seconds, sharing = round(parse_duration(count_every, "--count-every", at_least=1)), None
+    day_seconds = round(parse_duration(count_every, "--count-every", at_least=1))
+    sharing = None
     if share_counts:
         sharing = _choose_sharing(task, allowed)
         if data is None and sharing.terms.rules.data is None:  # a policy may be only for counts

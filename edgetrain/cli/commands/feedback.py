@@ -80,7 +80,8 @@ def show(
 
     file = checked_ending(out or Path("feedback", f"{feedback_id}.jpg"))
     shown = deployment.feedback.show(feedback_id, task)
-    document, image = shown.feedback, read_image(shown.image)
+    document = shown.feedback
+    image = read_image(shown.image)
     if out is None:
         make_folder(file.parent)
     write_image(draw(image.rgb, document.objects), file)

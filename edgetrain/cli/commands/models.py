@@ -250,7 +250,8 @@ def verify(
 ) -> None:
     """Check the stored files of a version against its manifest. Exits with code 1 if a file differs."""
     document = deployment.models.verify(task, version)
-    files, wrong = document.files, [file for file in document.files if not file.intact]
+    files = document.files
+    wrong = [file for file in document.files if not file.intact]
     if as_json:
         console.emit(document)
     else:

@@ -39,7 +39,8 @@ def show(found: "PlanDocument", *, is_on_aws: bool) -> None:
     from edgetrain.server.reports import numbers
     from edgetrain.server.reports.work import describe_trainer_settings
 
-    rounds, clients = numbers.counted(found.rounds, "round"), numbers.counted(found.clients_per_round, "client")
+    rounds = numbers.counted(found.rounds, "round")
+    clients = numbers.counted(found.clients_per_round, "client")
     console.result(f"{found.task}: {rounds} of {clients}")
     console.table(
         ("", "whole run", "per round"),

@@ -65,7 +65,8 @@ def predict(
     from edgetrain.sdk.models import predictions
     from edgetrain.sdk.models.documents import PredictionsDocument
 
-    paths, folder = [*map(from_home, [*(inputs or ()), *([] if table is None else [table])])], from_home(model)
+    paths = [*map(from_home, [*(inputs or ()), *([] if table is None else [table])])]
+    folder = from_home(model)
     paths = [STANDARD_INPUT if path == Path("-") else path for path in paths]
     if not paths:
         raise UsageError(f"there is no input: expected a file or a folder, as in `edgetrain predict {model} new.csv`")

@@ -41,7 +41,8 @@ def remove(
     from edgetrain.deployment.naming import prefix_of
     from edgetrain.sdk.cloud import removal
 
-    connected, prefix = find_connection(cloud, data_dir, stack), prefix_of()
+    connected = find_connection(cloud, data_dir, stack)
+    prefix = prefix_of()
     if connected.stack is not None:
         raise UsageError(f"stack {connected.stack!r} belongs to your own application: delete it with `cdk destroy`")
     stacks = removal.list_deployed_stacks(connected, prefix)

@@ -108,7 +108,8 @@ def resume(
 def _show(document: "RunDocument") -> None:
     from edgetrain.server.reports.work import describe_trainer_settings
 
-    run_input, has_learner = document.input, "learner" in (document.trainer_settings or {})
+    run_input = document.input
+    has_learner = "learner" in (document.trainer_settings or {})
     rounds = [
         ("rounds", f"{len(document.rounds)} of {max(len(document.rounds), run_input.rounds)}"),
         ("clients per round", f"{run_input.clients_per_round}, at least {run_input.quorum}"),

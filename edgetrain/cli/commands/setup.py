@@ -43,7 +43,8 @@ def setup(
         return
     if document.console_url is not None:
         console.note("To start a run, open the state machine, choose Start execution, and paste the input.")
-    task, rounds = document.run_input["task"], document.run_input["rounds"]
+    task = document.run_input["task"]
+    rounds = document.run_input["rounds"]
     console.note(f"`edgetrain federate --task {task} --rounds {rounds}` starts that run from here.")
 
 

@@ -77,7 +77,8 @@ def look(cloud: CloudName, data_dir: Path | None, stack: str | None) -> "StatusD
     if cloud is CloudName.AWS:
         stacks, web = _deployed(cloud, data_dir, stack)
         return StatusDocument(running=True, cloud="aws", stacks=stacks, web=web)
-    folder, endpoint = locate_data_dir(data_dir), endpoint_of_environment()
+    folder = locate_data_dir(data_dir)
+    endpoint = endpoint_of_environment()
     running = process.status(folder)
     if running is None and endpoint is None:
         return StatusDocument(

@@ -24,7 +24,8 @@ if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
     from edgetrain.sdk.documents import TrainingDocument
 
-WHERE, HOW = "Training job", "Training settings"
+WHERE = "Training job"
+HOW = "Training settings"
 TRAINERS_OWN = "the trainer's default"
 TuneBackbone = Annotated[
     bool,

@@ -30,9 +30,12 @@ if TYPE_CHECKING:
 STACKS: Final = ("EdgetrainFederated", "EdgetrainEdge")
 PERSON: Final = "ada"
 #: Share of each client's examples that it keeps for testing, and the number of clients that test each model.
-HELD_OUT, TESTERS = 0.2, 10
+HELD_OUT = 0.2
+TESTERS = 10
 #: A round waits for this many browsers, or this many seconds. The run has enough rounds for browsers that join later.
-DEVICES, SECONDS, ROUNDS = 2, 20, 500
+DEVICES = 2
+SECONDS = 20
+ROUNDS = 500
 #: The digits that two people draw, each twice, and the number of rounds that they take part in.
 DRAWN: Final = ("0127", "3467")
 STAY_ROUNDS: Final = 3
@@ -163,7 +166,8 @@ def _learn(pages: list[LearnPage], out: Path, say: Say) -> None:
     for page in pages:
         page.report.get_by_role("row").nth(STAY_ROUNDS).wait_for()
     for page, name in zip(pages, ("desktop", "phone"), strict=True):
-        first, last = page.rounds[-1], page.rounds[0]
+        first = page.rounds[-1]
+        last = page.rounds[0]
         say(
             f"on the {name}: the model recognised {page.known(first)} % of the drawings before round {first}, "
             f"{page.known(last)} % before round {last}"

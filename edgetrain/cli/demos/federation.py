@@ -28,14 +28,21 @@ if TYPE_CHECKING:
 TASK: Final = "digits"
 #: The stacks of a federation; their dependencies are deployed with them.
 STACKS: Final = ("EdgetrainFederated",)
-CLIENTS, ALPHA, SEED, ROUNDS = 20, 0.3, 0, 10
+CLIENTS = 20
+ALPHA = 0.3
+SEED = 0
+ROUNDS = 10
 #: The accuracy on the test set that the demo has to reach.
 AIM: Final = 0.90
 FREE_PORT: Final = 0
 #: The number of digits that are drawn, and the characters for more and more ink.
-SHOWN, INK = 5, " .+#"
+SHOWN = 5
+INK = " .+#"
 #: Files and folders in the output folder; CLOUD is deleted at the end.
-SUMMARY, REFERENCE, MODEL, CLOUD = "summary.json", "reference.json", "model", "cloud"
+SUMMARY = "summary.json"
+REFERENCE = "reference.json"
+MODEL = "model"
+CLOUD = "cloud"
 
 NEXT: Final = """\
 Try next: a cloud that keeps running, with more clients, more different data and twice the rounds:

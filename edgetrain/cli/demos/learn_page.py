@@ -25,7 +25,8 @@ class LearnPage:
 
     def __init__(self, page: "Page", *, by_finger: bool = False) -> None:
         """Open the view. `by_finger`: draw with touch events."""
-        self.page, self._by_finger = page, by_finger
+        self.page = page
+        self._by_finger = by_finger
         open_tab(self.page, "Handwriting")
         self.page.get_by_role("application", name="Pad").wait_for()
 

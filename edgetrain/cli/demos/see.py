@@ -32,7 +32,8 @@ if TYPE_CHECKING:
 
 #: The stacks for object detection; their dependencies are deployed with them.
 STACKS: Final = ("EdgetrainEdge",)
-PERSON, MACHINE = "ada", "demo"
+PERSON = "ada"
+MACHINE = "demo"
 TASK: Final = "objects"
 DESKTOP: Final = {"width": 1280, "height": 800}
 PHONE: Final = {"width": 360, "height": 740}
@@ -171,7 +172,8 @@ def _look(
     api = DetectionApi(url, fetch_token(connection, MACHINE), http_send(), say)
     single_objects = [Scene(name, TASK, label) for name, label in PHOTOGRAPHS.items()]
     for shown in (*single_objects, scene):
-        name, body = shown.name, images[shown.name]
+        name = shown.name
+        body = images[shown.name]
         read = read_image(body)
         detections = api.detect(body, read, task=shown.task).detections
         save_file(out / f"{name}.jpg", body)
@@ -204,7 +206,8 @@ def _browse(
             f"no browser found ({', '.join(PROGRAMS)}): run `edgetrain demo see --stay` to open the web app in another browser"
         )
         return ()
-    kept, eyes = [], {"permissions": ["camera"]}
+    kept = []
+    eyes = {"permissions": ["camera"]}
     account = (url, person.name, person.password or "", PATIENCE_MS)
     with browser(program, camera=images["astronaut"]) as running:
         with signed_in(running, *account, {**eyes, "viewport": DESKTOP}) as page:

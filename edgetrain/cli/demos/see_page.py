@@ -22,7 +22,8 @@ class SeePage:
 
     def __init__(self, page: "Page", url: str) -> None:
         """Use the page of the web app at `url`."""
-        self.page, self.url = page, url.rstrip("/") + "/"
+        self.page = page
+        self.url = url.rstrip("/") + "/"
 
     def open(self) -> None:
         """Load the page for detection. A user who is not signed in gets there after signing in."""

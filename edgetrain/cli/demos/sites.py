@@ -28,7 +28,9 @@ if TYPE_CHECKING:
     from edgetrain.sdk.sites.documents import SiteLogDocument, SitesDemoDocument
     from edgetrain.sdk.sites.owner import Site
 
-TASK, ROUNDS, EPSILON = "tumours", 10, 8
+TASK = "tumours"
+ROUNDS = 10
+EPSILON = 8
 STACKS: Final = ("EdgetrainEdge",)
 KEEPER: Final = "999900009999"
 #: Milan, which the operator has to enable.
@@ -41,9 +43,12 @@ PLACES: Final = {
 }
 TABLE: Final = f"{TASK}/patients.csv"
 #: In the output folder: the owners' files, the generated task, and the run's report.
-OWNERS, TASK_FILE, REPORT = "sites", f"{TASK}.py", "report.html"
+OWNERS = "sites"
+TASK_FILE = f"{TASK}.py"
+REPORT = "report.html"
 #: Time for a site's comparison after the run, and the pause between two looks.
-COMPARING_SECONDS, PAUSE = 120, 0.2
+COMPARING_SECONDS = 120
+PAUSE = 0.2
 
 
 def demo_sites(
@@ -101,7 +106,8 @@ def demonstrate(out: Path) -> "SitesDemoDocument":
     from edgetrain.sdk.deployment import Deployment
     from edgetrain.sdk.sites.documents import DemoSite, SitesDemoDocument
 
-    steps, folder = Steps(6), out / CLOUD
+    steps = Steps(6)
+    folder = out / CLOUD
     with ExitStack() as running:
         with steps.step("Deploy the operator, and a mask keeper in another account") as say:
             cloud = running.enter_context(fresh_cloud(folder))

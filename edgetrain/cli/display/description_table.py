@@ -46,7 +46,8 @@ def _distribution(column: ColumnDescription) -> str:
     if any(column.bins):
         bars = "".join(BARS[math.ceil((len(BARS) - 1) * count / max(column.bins))] for count in column.bins)
         filled = [at for at, count in enumerate(column.bins) if count]
-        first, last = max(filled[0] - 1, 0), min(filled[-1], len(column.edges) - 1)
+        first = max(filled[0] - 1, 0)
+        last = min(filled[-1], len(column.edges) - 1)
         low, high = (f"{column.edges[at]:.12g}" for at in (first, last))
         return f"{bars[0].strip(BARS[0])} {low} {bars[first + 1 : last + 1]} {high} {bars[-1].strip(BARS[0])}"
     shown = [*column.words.items()][:WORDS]

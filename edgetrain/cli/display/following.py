@@ -120,7 +120,9 @@ def show_lines(looks: "Iterable[RunProgress]", where: "Console") -> "RunProgress
     """Print a line for the rounds of `shows_round`, and once the reasons for refused updates and missing metrics to standard error."""
     from edgetrain.federated.refusal_groups import group_by_cause
 
-    printed, last, said = 0, None, set[str]()
+    printed = 0
+    last = None
+    said = set[str]()
     has_noted_wait = False
     for look in looks:
         for round_ in look.done[printed:]:
@@ -136,7 +138,8 @@ def show_lines(looks: "Iterable[RunProgress]", where: "Console") -> "RunProgress
         if not has_noted_wait and (wait := describe_long_wait(look)):
             console.note(wait)
             has_noted_wait = True
-        printed, last = len(look.done), look
+        printed = len(look.done)
+        last = look
     if len(said) > MAX_CAUSES and not console.IS_VERBOSE.get():
         console.note(f"--verbose and the report have {len(said) - MAX_CAUSES:,} more remarks on rounds.")
     return _known(last)
@@ -392,7 +395,8 @@ def few_devices(document: "RunDocument") -> str | None:
 
 def advise_measuring(document: "RunDocument") -> str | None:
     """Return how to measure the model of a private run on devices, if it has no metrics."""
-    given, model = document.input, document.model
+    given = document.input
+    model = document.model
     is_private = given.privacy is not None or given.example_privacy is not None
     if model.metrics or given.sites or not (given.devices and is_private):
         return None
@@ -416,7 +420,8 @@ def spent_privacy(document: "RunDocument") -> str | None:
     from edgetrain.federated.privacy.conditions import DECLARED, describe_example_epsilon, describe_privacy_loss
 
     if document.input.example_privacy is not None and document.rounds:
-        epsilon, delta = document.rounds[-1].example_epsilon, document.input.example_privacy.delta
+        epsilon = document.rounds[-1].example_epsilon
+        delta = document.input.example_privacy.delta
         return describe_example_epsilon(epsilon, delta, is_declared=DECLARED in document.privacy)
     settings = document.input.privacy
     if settings is None or not document.rounds:

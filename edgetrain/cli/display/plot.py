@@ -13,7 +13,9 @@ if TYPE_CHECKING:
     from edgetrain.sdk.runs.documents import RoundDocument
 
 #: Colours of the Okabe-Ito palette, which suits all kinds of colour vision.
-FEDERATED, CENTRAL, AIM = "#0072B2", "#D55E00", "#767676"
+FEDERATED = "#0072B2"
+CENTRAL = "#D55E00"
+AIM = "#767676"
 #: Without random ids and dates, so that the same run gives the same files.
 SETTINGS = {
     "svg.hashsalt": "edgetrain",
@@ -55,7 +57,8 @@ def draw_rounds(
 
 def save(figure: "Figure", path: Path) -> tuple[Path, Path]:
     """Save a plot as `path`.png and `path`.svg, and return their paths. Call it within `rc_context(SETTINGS)`."""
-    png, svg = path.with_suffix(".png"), path.with_suffix(".svg")
+    png = path.with_suffix(".png")
+    svg = path.with_suffix(".svg")
     for file in (png, svg):
         kind = file.suffix.removeprefix(".")
         figure.savefig(body := io.BytesIO(), format=kind, dpi=150, facecolor="white", metadata=METADATA[kind])

@@ -47,7 +47,8 @@ def show_check(checked: "SiteCheckDocument") -> None:
 
 def _words_of(said: "SiteColumns") -> list[str]:
     """Return a line for each column with words, a unit or a notation, and one for the other columns of each kind."""
-    lines, plain = [], defaultdict[str, list[str]](list)
+    lines = []
+    plain = defaultdict[str, list[str]](list)
     for column in said.columns:
         notation = {
             "unit": column.unit,
@@ -88,7 +89,8 @@ def show_log(document: "SiteLogDocument") -> None:
 
 def show_entry(entry: "LogEntry") -> None:
     """Print a record in one line, and its notes below."""
-    record, about = entry.record, entry.record.about
+    record = entry.record
+    about = entry.record.about
     work = (
         ""
         if about is None
@@ -129,7 +131,8 @@ def compared(comparison: "SiteComparison") -> str:
 
 def _own_values(record: "AuditRecord") -> list[str]:
     """Return the values of a trainer's own settings in this work, and its own figures that were sent."""
-    terms, update = record.about and record.about.training, record.output and record.output.update
+    terms = record.about and record.about.training
+    update = record.output and record.output.update
     values = {"settings": terms and terms.settings.tunable, "figures": update and update.train_metrics}
     return [
         f"{what} {', '.join(f'{name}={value}' for name, value in own.items())}" for what, own in values.items() if own
@@ -154,8 +157,10 @@ def _sent(record: "AuditRecord") -> str:
             f"counts of {part.counts.answers if part.counts else 0:,} answers of {task}, version {part.version}"
             for task, part in (record.counts or {}).items()
         )
-    result, update = output.result, output.update
-    kind, terms = "update", None if record.about is None else record.about.training
+    result = output.result
+    update = output.update
+    kind = "update"
+    terms = None if record.about is None else record.about.training
     if terms is not None and terms.learner is not None:
         kind = (
             f"{terms.learner.sums:,} {'masked' if terms.masks else 'unmasked'} sums for {terms.learner.name} in update"

@@ -158,7 +158,8 @@ def _explain_access(error: Exception) -> Finding:
 def _lambda(connection: "Connection", max_concurrency: int | None) -> Iterator[Finding]:
     what = "lambda concurrency"
     limit = connection.client("lambda").get_account_settings()["AccountLimit"]
-    free, whole = int(limit["UnreservedConcurrentExecutions"]), int(limit["ConcurrentExecutions"])
+    free = int(limit["UnreservedConcurrentExecutions"])
+    whole = int(limit["ConcurrentExecutions"])
     # A run adapts to less than a new account's quota, too, but that deserves the warning.
     max_concurrency = max_concurrency or choose_concurrency(max(free, limits.DEFAULT_MAX_CONCURRENCY))
     found = f"{free} of {whole} unreserved; a run with max_concurrency {max_concurrency} needs {max_concurrency}"
@@ -218,7 +219,8 @@ def _training_quota(quotas: Mapping[str, int], instance: str) -> int | None:
 
 
 def _training(quotas: Mapping[str, int], instance: str) -> Finding:
-    what, value = "training instances", _training_quota(quotas, instance)
+    what = "training instances"
+    value = _training_quota(quotas, instance)
     if value is None:
         return warn(what, f"the quota for {instance} was not found", "check SageMaker's quotas in the AWS console")
     if value:
@@ -239,7 +241,9 @@ def _check_cloudfront(connection: "Connection") -> Iterator[Finding]:
 
 def check_stacks(connection: "Connection") -> Iterator[Finding]:
     """Count the deployed stacks, or warn of each that is not complete, with the cause."""
-    formation, names, deployed = connection.client("cloudformation"), stack_names(), {}
+    formation = connection.client("cloudformation")
+    names = stack_names()
+    deployed = {}
     for name in names:
         try:
             deployed[name] = formation.describe_stacks(StackName=name)["Stacks"][0]["StackStatus"]

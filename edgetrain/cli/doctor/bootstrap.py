@@ -27,7 +27,8 @@ BOUNDARY_TOPIC: Final = "permissions boundary"
 QUALIFIER_KEY: Final = "@aws-cdk/core:bootstrapQualifier"
 BOUNDARY_KEY: Final = "@aws-cdk/core:permissionsBoundary"
 #: The CDK's defaults.
-QUALIFIER, TOOLKIT = "hnb659fds", "CDKToolkit"
+QUALIFIER = "hnb659fds"
+TOOLKIT = "CDKToolkit"
 PARAMETERS: Final = "/cdk-bootstrap"
 #: The version that the templates require.
 MIN_VERSION: Final = 6
@@ -89,7 +90,8 @@ def _explain_missing(connection: "Connection", expected: Expected) -> Finding:
     """Return the failure for an account without the parameter. Only if nothing hints at another bootstrap, it has `TOPIC`."""
     missing = f"{expected.parameter} does not exist"
     try:
-        qualifiers, stacks = _list_qualifiers(connection), _list_bootstrap_stacks(connection, expected.stack)
+        qualifiers = _list_qualifiers(connection)
+        stacks = _list_bootstrap_stacks(connection, expected.stack)
     except ClientError as error:
         found = f"{missing}, and other bootstraps cannot be listed: {message_of(error) or code_of(error)}"
         return fail(OWN_TOPIC, found, f"ask the account's administrator, or run `cdk bootstrap`; {LEFT_ALONE}")

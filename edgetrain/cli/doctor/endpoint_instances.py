@@ -15,7 +15,8 @@ def name_quota(instance: str) -> str:
 def check_instances(quotas: Mapping[str, int], instances: Iterable[str]) -> Iterator[Finding]:
     """Check each type of the endpoints' `instances`. SageMaker updates an endpoint on a new instance, before it stops the old one."""
     for instance, count in Counter(instances).items():
-        what, quota = f"endpoints on {instance}", quotas.get(name_quota(instance))
+        what = f"endpoints on {instance}"
+        quota = quotas.get(name_quota(instance))
         if quota is None:
             yield warn(what, "the quota was not found", "check SageMaker's quotas in the AWS console")
             continue

@@ -38,7 +38,8 @@ PYTHONS: Final = range(11, 14)
 #: The oldest macOS for which all locked packages have wheels.
 MIN_MACOS: Final = (14,)
 #: Free space that a day's work needs, and the minimum for unpacking the application.
-DISK_WANTED, DISK_NEEDED = 2_048 * limits.MIB, 300 * limits.MIB
+DISK_WANTED = 2_048 * limits.MIB
+DISK_NEEDED = 300 * limits.MIB
 #: What the CDK can use in place of Docker, and those that need no buildx for BuildKit.
 OTHER_BUILDERS: Final = ("podman", "finch")
 WITH_BUILDKIT: Final = ("finch", "nerdctl")
@@ -123,10 +124,13 @@ def _system() -> Finding:
     """Check that Edgetrain's packages exist for this system. Windows and Intel Macs are refused before any command starts."""
     machine = platform.machine()
     if sys.platform == "darwin":
-        name, version, oldest = "macOS", platform.mac_ver()[0], MIN_MACOS
+        name = "macOS"
+        version = platform.mac_ver()[0]
+        oldest = MIN_MACOS
         found = f"macOS {version} on {machine}"
     else:
-        (name, version), oldest = platform.libc_ver(), MAX_MANYLINUX
+        name, version = platform.libc_ver()
+        oldest = MAX_MANYLINUX
         found = f"Linux on {machine}, " + (f"{name} {version}" if name else "without glibc")
     if machine not in MACHINES or sys.maxsize < 2**32:
         return fail("system", found, "use a 64-bit system and Python, on x86-64 or arm64")

@@ -15,7 +15,8 @@ if TYPE_CHECKING:
     from edgetrain.sdk.cloud.connection import Connection
 
 #: Parts of the names of SageMaker's quotas.
-CONCURRENCY_QUOTA, NUMBER_QUOTA = "total concurrency", "number of serverless endpoints"
+CONCURRENCY_QUOTA = "total concurrency"
+NUMBER_QUOTA = "number of serverless endpoints"
 WITHOUT_SERVERLESS: Final = (
     "deploy with -c endpoints=no, which leaves out predictions, or with -c shared_instance_type=ml.c5.large "
     "(and -c instance_type=ml.c5.large if tasks have their own endpoints), which costs money while it is deployed"
@@ -52,7 +53,8 @@ def read_existing(connection: "Connection") -> Existing:
     """Return the serverless endpoints of the account."""
     outputs = stack_outputs(connection, f"{prefix_of()}EdgetrainInference")
     ids = {value: name.removesuffix(ENDPOINT) for name, value in outputs.items() if name.endswith(ENDPOINT)}
-    sagemaker, found = connection.client("sagemaker"), {}
+    sagemaker = connection.client("sagemaker")
+    found = {}
     for page in sagemaker.get_paginator("list_endpoints").paginate():
         for name in (one["EndpointName"] for one in page["Endpoints"]):
             variants = sagemaker.describe_endpoint(EndpointName=name).get("ProductionVariants", [])
@@ -76,7 +78,8 @@ def check_quotas(
     quotas: Mapping[str, int], existing: Existing, wanted: EndpointChoice, describe_steps: DescribeSteps
 ) -> Iterator[Finding]:
     """Check that the `wanted` endpoints fit beside those of others, and if so, that every moment of the update does."""
-    concurrency, number = find_quota(quotas, CONCURRENCY_QUOTA), find_quota(quotas, NUMBER_QUOTA)
+    concurrency = find_quota(quotas, CONCURRENCY_QUOTA)
+    number = find_quota(quotas, NUMBER_QUOTA)
     shares = sorted(wanted.allocate().values(), reverse=True)
     at_the_end = (
         _check_concurrency(concurrency, sum(existing.others), shares),
@@ -95,7 +98,8 @@ def _check_concurrency(quota: int | None, used: int, shares: Collection[int]) ->
     what = "serverless concurrency"
     if quota is None:
         return _warn_of_missing_quota(what)
-    free, needed = max(quota - used, 0), sum(shares)
+    free = max(quota - used, 0)
+    needed = sum(shares)
     in_use = f", of which others use {used}" if used else ""
     parts = f" ({' + '.join(map(str, shares))})" if len(shares) > 1 else ""
     found = f"{quota} for all endpoints of the account{in_use}; the application needs {needed}{parts}"

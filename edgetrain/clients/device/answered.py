@@ -34,9 +34,12 @@ class Answered:
     def __init__(self, own: Path, watched: Path, disk: Disk, say: Callable[[str], None]) -> None:
         """Nothing is read before `load`."""
         self._file = own / f"answered-{hashlib.sha256(os.fsencode(watched.resolve())).hexdigest()[:16]}.jsonl"
-        self._watched, self._disk, self._say = watched, disk, say
+        self._watched = watched
+        self._disk = disk
+        self._say = say
         self._files: dict[str, Progress] = {}
-        self._lines, self._has_failed = 0, False
+        self._lines = 0
+        self._has_failed = False
 
     def load(self, names: Collection[str]) -> dict[str, Progress]:
         """Return the stored progress of the files with these names."""
@@ -72,7 +75,8 @@ class Answered:
                 )
             self._has_failed = True
         else:
-            self._lines, self._has_failed = len(self._files) if name is None else self._lines + 1, False
+            self._lines = len(self._files) if name is None else self._lines + 1
+            self._has_failed = False
 
     def _line(self, name: str) -> bytes:
         return json.dumps([name, *self._files[name]]).encode() + b"\n"

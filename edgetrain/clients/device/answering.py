@@ -44,7 +44,10 @@ class Answerer:
         say: Callable[[str], None],
         is_stopped: Callable[[], bool],
     ) -> None:
-        self._device, self._tell, self._say, self._is_stopped = device, tell, say, is_stopped
+        self._device = device
+        self._tell = tell
+        self._say = say
+        self._is_stopped = is_stopped
         self._notes: set[str] = set()
         self._noted_at: dict[str, float] = {}
         self._is_cut_short = False
@@ -53,7 +56,9 @@ class Answerer:
 
     def answer(self, given: Input) -> bool:
         """Answer each instance once, or say why not. Return False if that was cut short, by a stop or because no version runs."""
-        models, done, self._is_cut_short = self._device.models, set[Place](), False
+        models = self._device.models
+        done = set[Place]()
+        self._is_cut_short = False
         while (running := models.running) is not None:
             parts = given.read_parts(running.predictor) if isinstance(given, Chunk) else [given]
             remarks = self._answer_parts(running, parts, done)
@@ -70,7 +75,8 @@ class Answerer:
 
     def _answer_parts(self, running: Running, parts: Iterable[Part], done: set[Place]) -> list[Notice | Refusal]:
         """Tell the answers of the instances whose places are not `done`, add these places, and return what is left to say."""
-        device, remarks = self._device, list[Notice | Refusal]()
+        device = self._device
+        remarks = list[Notice | Refusal]()
 
         def ask(part: InputImage | Instances) -> Seen:
             if isinstance(part, InputImage):
@@ -152,11 +158,14 @@ class Answerer:
         origins: list[dict[str, Any]]
         if isinstance(part, InputImage):
             frame = {} if part.frame is None else {"frame": part.frame}
-            origins, arrived = [{"picture": part.name, **frame}], part.time
+            origins = [{"picture": part.name, **frame}]
+            arrived = part.time
         elif part.spans:
-            origins, arrived = [{"file": part.file, **name_times(span)} for span in part.spans], None
+            origins = [{"file": part.file, **name_times(span)} for span in part.spans]
+            arrived = None
         else:
-            origins, arrived = [{"file": part.file, part.unit: number} for number in part.numbers], None
+            origins = [{"file": part.file, part.unit: number} for number in part.numbers]
+            arrived = None
         found = seen.answers.detections
         moment = datetime.fromtimestamp(arrived or time.time(), UTC).isoformat(timespec="milliseconds")
         answers, model = self._choose_answers(running, part, seen)
@@ -219,7 +228,8 @@ def _skip_answered(parts: Iterable[Part], done: Collection[Place]) -> Iterator[P
             continue
         end = 0
         for is_done, numbers in groupby(part.places, skipped.__contains__):
-            begin, end = end, end + len([*numbers])
+            begin = end
+            end = end + len([*numbers])
             if not is_done:
                 yield from (part.part(at, min(at + BATCH, end)) for at in range(begin, end, BATCH))
 
@@ -228,7 +238,8 @@ def _make_refusal(
     running: Running, part: InputImage | Instances, error: InputInvalid | PictureInvalid | ModelDiverged
 ) -> Refusal:
     """Return the refusal of one instance, with a message that says where it is."""
-    interface, where = running.predictor.interface, _name_place(part)
+    interface = running.predictor.interface
+    where = _name_place(part)
     if isinstance(part, InputImage):
         return classify_unanswered(f"{where}: {error}", error, interface)
     message = UNNAMED.sub(lambda _: where, str(error))

@@ -138,9 +138,13 @@ class DeviceApi:
         transfers: Transfers | None = None,
         say: Callable[[str], None] = lambda _message: None,
     ) -> None:
-        self._say, self._has_lost_counts = say, False
+        self._say = say
+        self._has_lost_counts = False
         self.transfers = transfers or Transfers(http)
-        self._identity, self._key, self._http, self._clock = identity, key, http, clock
+        self._identity = identity
+        self._key = key
+        self._http = http
+        self._clock = clock
         self._ahead = 0.0  # how far the API's clock is ahead of ours
         self._kept: tuple[str, float] = ("", 0.0)  # the token for reading requests, and the time until which it is used
 
@@ -259,7 +263,8 @@ class DeviceApi:
         try:
             return SiteTicket.model_validate_json(reply.body)
         except ValidationError as error:
-            named, field = self._read(_NamedWork, reply), ".".join(map(str, error.errors()[0]["loc"]))
+            named = self._read(_NamedWork, reply)
+            field = ".".join(map(str, error.errors()[0]["loc"]))
             message = f"this version of Edgetrain does not understand the ticket's {field}: upgrade the site"
             raise WorkUnknown(message, named.run_id, named.ticket) from error
 
@@ -349,7 +354,8 @@ class DeviceApi:
             return False
         if abs(ahead - self._ahead) < TRUSTED_SECONDS:
             return False
-        self._ahead, self._kept = ahead, ("", 0.0)
+        self._ahead = ahead
+        self._kept = ("", 0.0)
         return True
 
 

@@ -34,9 +34,13 @@ class Background:
     ) -> None:
         """`say` receives the failures, and `pause` is the seconds after each. The thread is one of `threads`, with this `name`."""
         self._name = name
-        self._train, self._say, self._pause = train, say, pause
-        self._started, self._stopped = threading.Event(), threading.Event()
-        self._threads, self._is_ending = threads or WatchedThreads(), False
+        self._train = train
+        self._say = say
+        self._pause = pause
+        self._started = threading.Event()
+        self._stopped = threading.Event()
+        self._threads = threads or WatchedThreads()
+        self._is_ending = False
 
     def __enter__(self) -> Self:
         self._thread = self._threads.start(self._name, self._work)

@@ -45,8 +45,11 @@ class Camera(Source):
     is_live = True
 
     def __init__(self, name: str, fps: float | None, clock: Callable[[], float] = time.monotonic) -> None:
-        self._name, self._period, self._clock = name, 0.0 if fps is None else 1 / fps, clock
-        self._changed, self._closed = threading.Condition(), threading.Event()
+        self._name = name
+        self._period = 0.0 if fps is None else 1 / fps
+        self._clock = clock
+        self._changed = threading.Condition()
+        self._closed = threading.Event()
         self._newest: InputImage | None = None
         self._decoded: InputImage | None = None
         self._problems: deque[InputInvalid] = deque(maxlen=MAX_PROBLEMS)
@@ -69,16 +72,19 @@ class Camera(Source):
     def read(self, predictor: Predictor, *, is_last: bool = False) -> Iterator[Input]:
         """See `Source`. It yields one image at most; if `is_last`, it waits for it."""
         with self._changed:
-            self._interface, self._needed_at = predictor.interface, -math.inf
+            self._interface = predictor.interface
+            self._needed_at = -math.inf
             self._start(is_once=is_last)
             if self._decoded is None:
                 self._changed.notify_all()
             if is_last:  # a damaged frame may be followed by an intact one
                 self._changed.wait_for(self._has_outcome, STALL_SECONDS)
             self._changed.wait_for(lambda: self._has_outcome() or self._problems, None if is_last else LOOK_SECONDS)
-            frame, self._decoded = self._decoded, None
+            frame = self._decoded
+            self._decoded = None
             problems = [self._problems.popleft() for _ in range(len(self._problems))]
-            self.has_ended, began = self._is_drained, self._clock()
+            self.has_ended = self._is_drained
+            began = self._clock()
             if frame is not None:
                 self._needed_at = began + self._answering_seconds - LEAD * self._decoding_seconds
                 self._changed.notify_all()
@@ -155,7 +161,8 @@ class Camera(Source):
                 self._report(f"{self._name}: a frame was skipped: {error}")
                 continue
             with self._changed:
-                self._decoded, self._decoding_seconds = frame, self._clock() - began
+                self._decoded = frame
+                self._decoding_seconds = self._clock() - began
                 self._changed.notify_all()
         with self._changed:
             self._is_drained = True
@@ -166,7 +173,8 @@ class Camera(Source):
         with self._changed:
             if not self._wait_until(self._compute_due_time):
                 return None
-            frame, self._newest = self._newest, None
+            frame = self._newest
+            self._newest = None
             now = self._clock()
             # A small delay is made up for, so that the rate is the one asked for.
             self._allowed_at = (self._allowed_at if now - self._allowed_at < self._period else now) + self._period
@@ -186,12 +194,15 @@ class HttpCamera(Camera):
 
     def __init__(self, url: str, feed: Feed, fps: float | None, clock: Callable[[], float] = time.monotonic) -> None:
         super().__init__("camera", fps, clock)
-        self._url, self._feed = url, feed
+        self._url = url
+        self._feed = feed
 
     def _receive(self) -> None:
-        pause, is_slow = RECONNECT_SECONDS[0], self._is_once
+        pause = RECONNECT_SECONDS[0]
+        is_slow = self._is_once
         while self._is_wanted():
-            began, before = self._clock(), self._frames
+            began = self._clock()
+            before = self._frames
             try:
                 self._request(READ_SECONDS if is_slow else STALL_SECONDS)
             except ApiUnavailable as error:
@@ -212,7 +223,10 @@ class HttpCamera(Camera):
 
     def _request(self, seconds: float) -> None:
         """Receive the images of one answer. Raise `ApiUnavailable` if it fails, stalls, or has none."""
-        frames, before, last, start = Frames(), self._frames, self._clock(), b""
+        frames = Frames()
+        before = self._frames
+        last = self._clock()
+        start = b""
         with closing(self._feed(seconds)) as pieces:
             for piece in pieces:
                 start += piece[: video.MARK_BYTES - len(start)]
@@ -247,7 +261,9 @@ class PipedCamera(Camera):
             thread.join()
 
     def _receive(self) -> None:
-        frames, last, start = Frames(), self._clock(), b""
+        frames = Frames()
+        last = self._clock()
+        start = b""
         while not self._closed.is_set() and (piece := next_piece(self._stream)) != b"":
             start += (piece or b"")[: video.MARK_BYTES - len(start)]
             video.refuse_piped(start)

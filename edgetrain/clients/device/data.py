@@ -56,7 +56,8 @@ def _has_class_folders(folder: Folder, spec: TaskSpec) -> bool:
 
 def _find_last_change(place: Path, files: Iterable[Path]) -> float:
     """Return when a file below `place` was last added, changed, moved or deleted, also one that was copied with its old date."""
-    paths, latest = set(files), 0.0
+    paths = set(files)
+    latest = 0.0
     for folder in {file.parent for file in paths}:
         paths.update(one for one in (folder, *folder.parents) if one.is_relative_to(place))
     for path in paths:
@@ -86,12 +87,17 @@ class DataFolder:
         Raises:
             DataFileInvalid: there is none, or one is invalid.
         """
-        self._path, self._say, self._settings = folder, say, settings or SiteData()
+        self._path = folder
+        self._say = say
+        self._settings = settings or SiteData()
         self._words = as_in_a_policy if settings is None else format_as_setting
-        self._told, self._decoded = dict[str, None](), Decoded()
+        self._told = dict[str, None]()
+        self._decoded = Decoded()
         self._read: tuple[TaskSpec, ClientExamples] | None = None
         self._divided: ClientExamples | None = None
-        self._may_be_own, self._is_own, self._cores = may_be_own, False, cores
+        self._may_be_own = may_be_own
+        self._is_own = False
+        self._cores = cores
         self._marks = list_versions(self._path)
         try:
             with limited_to(cores):
@@ -138,7 +144,8 @@ class DataFolder:
                 raise TicketDeclined(str(error)) from error
             raise
         self._tell(read.notes)
-        self._read, self._is_own = None, True
+        self._read = None
+        self._is_own = True
         if not program.spec.counts_own_data:
             self._count = len(read.x)
         if not isinstance(read.x, OwnData) or read.x.numbers is None:  # nothing can be held out
@@ -212,7 +219,8 @@ class DataFolder:
         elif not self._is_own:
             with for_the_owner(self._words):
                 self._count = len(self._marks) if self._may_be_own and self._marks else self._count_examples(folder)
-        self._folder, self._versions = folder, self._marks
+        self._folder = folder
+        self._versions = self._marks
         self.changed_at = _find_last_change(self._path, self._marks)
 
     def _keep(self, folder: Folder, spec: TaskSpec) -> ClientExamples:
@@ -228,7 +236,8 @@ class DataFolder:
             raise DataFileInvalid(
                 f"task {spec.task} does not name the columns of the tables in {self._path}: expected arrays, or a task with columns"
             )
-        self._read, self._count = (spec, read), len(read.x)
+        self._read = (spec, read)
+        self._count = len(read.x)
         self._tell(read.notes)
         return read
 

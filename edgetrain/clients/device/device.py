@@ -79,8 +79,14 @@ class Device:
         self._watcher = watcher
         self._stage: Stage | None = None
         self._shadow = Shadow()
-        self.task, self.models, self.queue, self.health = task, models, queue, health
-        self._api, self._choice, self._say, self.clock = api, choice, say, clock
+        self.task = task
+        self.models = models
+        self.queue = queue
+        self.health = health
+        self._api = api
+        self._choice = choice
+        self._say = say
+        self.clock = clock
         self._image_count = self._errors = 0
         self._reported: tuple[object, ...] | None = None
         #: Why the last poll's version was not installed.
@@ -176,7 +182,8 @@ class Device:
 
     def answer_windows(self, running: Running, windows: Instances) -> Seen | None:
         """Answer the windows that were cut for a version as `predict` does, and keep doubtful ones."""
-        predictor, seen = running.predictor, self.predict(windows.inputs, running)
+        predictor = running.predictor
+        seen = self.predict(windows.inputs, running)
         follower = find_follower(predictor)
         if seen is not None and self._keeper is not None and follower is not None and _can_keep_windows(predictor):
             for at, label in list_doubtful_windows(seen.answers):
@@ -192,13 +199,15 @@ class Device:
             PictureInvalid: it is not a valid image.
         """
         image = TrustedImage(file) if isinstance(file, bytes) else file
-        running, body = self.models.running, image.body
+        running = self.models.running
+        body = image.body
         if running is not None and running.predictor.interface.takes == "pictures":
             image.example(running.predictor.interface)  # so that its faults are not called those of a row
         seen = self.predict([image])
         if seen is None:
             return None
-        interface, found = seen.answers.interface, seen.answers.detections
+        interface = seen.answers.interface
+        found = seen.answers.detections
         if self._keeper is not None and _can_keep(interface):
             self._keeper.offer(
                 body,
@@ -237,7 +246,8 @@ class Device:
             DeviceRefused: the API does not accept this device.
         """
         self.requested_pause = 0
-        assigned, missing = self._api.model(self.task, self.models.state.etag, every, may_sleep=may_sleep), None
+        assigned = self._api.model(self.task, self.models.state.etag, every, may_sleep=may_sleep)
+        missing = None
         self.requested_pause = assigned.seconds
         self._stage = assigned.stage
         try:
@@ -250,7 +260,9 @@ class Device:
             done = f"cannot store a new version: {error.strerror or error}"
             self._obstacle = classify_disk_error(error)
         except ApiUnavailable as error:
-            done, missing, self._obstacle = None, error, "download_failed"
+            done = None
+            missing = error
+            self._obstacle = "download_failed"
         if done is not None:
             self._say(done)
         # The answer to a report says why a device is refused its version, and tells the operator.
@@ -274,16 +286,16 @@ class Device:
 
     def _report(self, seconds: float, *, is_urgent: bool = False) -> None:
         """Report news and shared counts at once, and an unchanged state if the last report is this old, or if it `is_urgent`."""
-        running, failure = self.models.running, self.models.state.failure
+        running = self.models.running
+        failure = self.models.state.failure
         found: list[DeviceProblem | None] = [self._obstacle, self.health.probe_disk()]
-        problems, refused = tuple(one for one in dict.fromkeys(found) if one is not None), self.sum_up_refusals()
+        problems = tuple(one for one in dict.fromkeys(found) if one is not None)
+        refused = self.sum_up_refusals()
         # Occasional bad input is news only once, so that it does not multiply a fleet's requests.
         serious = (refused.cause, refused.columns) if refused is not None and is_serious(refused) else None
         news = (running.version if running else None, failure, problems, serious, self.health.has_refused)
-        watcher, is_due = (
-            self._watcher,
-            news != self._reported or is_urgent or abs(self.clock() - self._reported_at) >= seconds,
-        )
+        watcher = self._watcher
+        is_due = news != self._reported or is_urgent or abs(self.clock() - self._reported_at) >= seconds
         watcher.end_days(news[0])
         if is_due and self._stage:
             watcher.share_early(self._stage.share_seconds)
@@ -312,7 +324,8 @@ class Device:
                 self._say(f"the API rejected counts of version {part.version}: {error}")
             watcher.forget_part(part)
             part = watcher.release_part()
-        self._reported, self._reported_at = news, self.clock()
+        self._reported = news
+        self._reported_at = self.clock()
 
     def _send_report(self, report: DeviceReport) -> None:
         try:

@@ -45,7 +45,9 @@ class CameraUrl:
             parts = urllib3.util.Url()
         if found is None or not parts.host:
             raise UsageError("the URL of --camera is malformed: expected http://HOST:PORT/PATH")
-        self._url, self._host, self._account = parts.url, parts.host, found[2]
+        self._url = parts.url
+        self._host = parts.host
+        self._account = found[2]
         self._session = requests.Session()
         self._session.trust_env = False  # it would send requests for the local network to a proxy, and read ~/.netrc
         trusted = ssl.get_default_verify_paths()

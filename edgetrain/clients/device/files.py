@@ -52,7 +52,9 @@ class KeptFiles:
     """The cached files in one folder."""
 
     def __init__(self, folder: Path, disk: Disk, download: Download) -> None:
-        self._folder, self._disk, self._download = folder, disk, download
+        self._folder = folder
+        self._disk = disk
+        self._download = download
         folder.mkdir(parents=True, exist_ok=True)
 
     def read(self, file: TaskFile) -> bytes:

@@ -61,15 +61,22 @@ class Files(Source):
         excluded: Collection[Path] = (),
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        self._path, self._endings, self._is_watched, self._answered = path, endings, is_watched, answered
-        self._reading, self._excluded, self._clock = reading or Reading(), {one.resolve() for one in excluded}, clock
+        self._path = path
+        self._endings = endings
+        self._is_watched = is_watched
+        self._answered = answered
+        self._reading = reading or Reading()
+        self._excluded = {one.resolve() for one in excluded}
+        self._clock = clock
         self._options = options or {}
         self._seen: dict[str, Progress] = {}
         #: The texts, each with the time at which its last change was seen.
         self._growing: dict[str, tuple[GrowingFile, float]] = {}
         #: The endings, the binary files and the faults of folders that were named.
         self._named: set[str] = set()
-        self._is_first, self.pause, self.ends_by_itself = True, pause, not is_watched
+        self._is_first = True
+        self.pause = pause
+        self.ends_by_itself = not is_watched
 
     def read(self, predictor: Predictor, *, is_last: bool = False) -> Iterator[Input]:
         """See `Source`."""
@@ -95,12 +102,15 @@ class Files(Source):
 
     def _list(self, predictor: Predictor) -> tuple[dict[str, Path], list[Input]]:
         """Return the files to read by their names, and a message for each new kind of thing that is not read."""
-        files, faults, problems = dict[str, Path](), list[DataFileInvalid](), dict[str, Input]()
+        files = dict[str, Path]()
+        faults = list[DataFileInvalid]()
+        problems = dict[str, Input]()
         endings = self._endings
         if endings == ENDINGS:
             endings |= {*find_served_kind(predictor.interface).endings} - {".txt"}
         for path in files_below(self._path, excluded=self._excluded, faults=faults):
-            name, ending = path.relative_to(self._path).as_posix(), path.suffix.lower()
+            name = path.relative_to(self._path).as_posix()
+            ending = path.suffix.lower()
             if ending in endings:
                 files[name] = path
             elif ending in video.ENDINGS:
@@ -117,7 +127,8 @@ class Files(Source):
 
     def _news(self, predictor: Predictor, name: str, path: Path, *, is_last: bool) -> Iterator[Input]:
         """Yield what a file has, if it has changed, or if its last line has waited long enough."""
-        about, before = path.stat(), self._seen.get(name)
+        about = path.stat()
+        before = self._seen.get(name)
         now = Progress(about.st_mtime_ns, about.st_size)
         is_new = before is None or before[:2] != now[:2]
         if is_new:
@@ -151,7 +162,8 @@ class Files(Source):
     def _read(
         self, predictor: Predictor, name: str, path: Path, before: Progress | None, *, is_last: bool
     ) -> Iterator[Input]:
-        ending, origin = path.suffix.lower(), InputOrigin(name, self._reading, self._options)
+        ending = path.suffix.lower()
+        origin = InputOrigin(name, self._reading, self._options)
         if ending in IMAGE_ENDINGS:
             if (size := path.stat().st_size) > limits.PHOTOGRAPH_BYTES:
                 raise InputInvalid(f"{name} has {size:,} bytes: expected at most {limits.PHOTOGRAPH_BYTES:,}")

@@ -48,7 +48,8 @@ class Frames:
 
     def __init__(self, largest: int = limits.PHOTOGRAPH_BYTES) -> None:
         """An image with more than `largest` bytes is given up."""
-        self._largest, self._bytes = largest, bytearray()
+        self._largest = largest
+        self._bytes = bytearray()
         #: Further images that belong to the last file.
         self._attached = 0
         self._is_first = True
@@ -60,10 +61,12 @@ class Frames:
         """Forget the first bytes, and look for a new image."""
         del self._bytes[:count]
         #: Where the image's next part is expected (0: none has begun), and where the next image may begin if it is not there.
-        self._at, self._sure = 0, 1
+        self._at = 0
+        self._sure = 1
         self._has_size = self._in_scan = False
         #: The bytes that were skipped since the last segment, and whether a segment was one that only an image has.
-        self._strays, self._has_header = 0, False
+        self._strays = 0
+        self._has_header = False
         self._image_count = 1
         self._parts = 0
 
@@ -110,7 +113,8 @@ class Frames:
             yield PictureInvalid(f"there is no JPEG or PNG in {MAX_GAP_BYTES:,} bytes: expected MJPEG")
 
     def _complete(self) -> Iterator[bytes]:
-        body, is_attached = bytes(self._bytes[: self._at]), self._attached > 0
+        body = bytes(self._bytes[: self._at])
+        is_attached = self._attached > 0
         self._attached = self._attached - 1 if is_attached else self._image_count - 1
         self._is_first = False
         self._gap_bytes = 0
@@ -144,7 +148,8 @@ class Frames:
                 if found is None:
                     self._at = max(self._at, len(data) - 1)
                     return False
-                self._at, self._in_scan = found.start(), False
+                self._at = found.start()
+                self._in_scan = False
                 self._sure = self._at
             at = self._at
             if len(data) < at + 2:
@@ -159,7 +164,8 @@ class Frames:
             if marker == 0xFF and (padding := PADDING.match(data, at)):
                 self._at = padding.end() - 1
                 continue
-            self._sure, self._strays = at, 0
+            self._sure = at
+            self._strays = 0
             if marker == END_OF_IMAGE and self._has_size:
                 self._at += 2
                 return True
@@ -173,13 +179,15 @@ class Frames:
             if several := IMAGES_IN_FILE.match(data, at, end):
                 self._image_count = ord(several[1] or several[2])
             self._has_size = self._has_size or marker in START_OF_FRAME
-            self._at, self._in_scan = end, marker == START_OF_SCAN
+            self._at = end
+            self._in_scan = marker == START_OF_SCAN
 
     def _png(self) -> bool:
         """Follow the chunks, and return whether the last one has arrived."""
         data = self._bytes
         while len(data) >= (at := self._at) + 8:
-            name, end = data[at + 4 : at + 8], at + 12 + int.from_bytes(data[at : at + 4])
+            name = data[at + 4 : at + 8]
+            end = at + 12 + int.from_bytes(data[at : at + 4])
             if not name.isalpha() or end > self._largest:
                 raise TornError
             self._has_size = True

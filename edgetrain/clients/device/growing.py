@@ -31,14 +31,19 @@ class GrowingFile:
         record: Callable[[Progress], None],
     ) -> None:
         """`before` is the progress of an earlier start, and `record` receives that of this one."""
-        self._path, self._origin, self._before, self._record = path, origin, before, record
+        self._path = path
+        self._origin = origin
+        self._before = before
+        self._record = record
         self._is_binary = follows_bytes(predictor) and path.suffix.lower() not in JSON_LINES_ENDINGS
         self._begin()
 
     def _begin(self) -> None:
         is_json = self._path.suffix.lower() in JSON_LINES_ENDINGS
         self._reader = BinaryRecording(self._origin) if self._is_binary else Lines(self._origin, is_json=is_json)
-        self._offset, self._head, self._tail = 0, b"", b""
+        self._offset = 0
+        self._head = b""
+        self._tail = b""
         self.has_grown = self._has_told = False
 
     @property
@@ -118,5 +123,6 @@ class GrowingFile:
     def _take(self, file: BinaryIO, count: int) -> bytes:
         piece = file.read(count)
         self._offset += len(piece)
-        self._head, self._tail = (self._head + piece)[:KNOWN_BYTES], (self._tail + piece)[-KNOWN_BYTES:]
+        self._head = (self._head + piece)[:KNOWN_BYTES]
+        self._tail = (self._tail + piece)[-KNOWN_BYTES:]
         return piece

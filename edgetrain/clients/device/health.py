@@ -29,9 +29,12 @@ class HealthMonitor:
     """The health of one task, whose `folder` keeps serious refusals over a restart. One thread may count while another asks."""
 
     def __init__(self, folder: Path, disk: Disk) -> None:
-        self._file, self._probe, self._disk = folder / "refused.json", folder / "probe", disk
+        self._file = folder / "refused.json"
+        self._probe = folder / "probe"
+        self._disk = disk
         self._lock = threading.Lock()
-        self._version, self._answered = 0, 0
+        self._version = 0
+        self._answered = 0
         self._causes: Counter[tuple[RefusalCause, tuple[str, ...]]] = Counter()
         #: Whether any input was refused since the program's start.
         self.has_refused = False
@@ -44,7 +47,9 @@ class HealthMonitor:
         """Count inputs that a version has answered, or one that it has refused."""
         with self._lock:
             if version != self._version:
-                self._version, self._answered, self._causes = version, 0, Counter()
+                self._version = version
+                self._answered = 0
+                self._causes = Counter()
             self._answered += answered
             if refusal is not None:
                 self._causes[refusal.cause, refusal.columns] += 1
@@ -62,7 +67,8 @@ class HealthMonitor:
                 self._latest = None
             if self._latest is not None and self._latest.version != version:
                 self._latest = None
-            self._answered, self._causes = 0, Counter()
+            self._answered = 0
+            self._causes = Counter()
             self._store(self._latest if self._latest is not None and is_serious(self._latest) else None)
             return self._latest
 

@@ -13,8 +13,10 @@ class Heartbeats:
     """Calls `beat` at regular intervals in a thread while the context is active. `refused` is the API's error that ended this."""
 
     def __init__(self, beat: Callable[[], None], seconds: float) -> None:
-        self._beat, self._seconds = beat, seconds
-        self._ended, self._threads = threading.Event(), WatchedThreads()
+        self._beat = beat
+        self._seconds = seconds
+        self._ended = threading.Event()
+        self._threads = WatchedThreads()
         self.refused: ApiRefused | DeviceRefused | None = None
 
     @property

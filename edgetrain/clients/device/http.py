@@ -53,7 +53,9 @@ class UrllibHttp:
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         timeout = urllib3.Timeout(connect=CONNECT_SECONDS, read=READ_SECONDS)
         self._open_pools = partial(pools, timeout=timeout, retries=False, maxsize=CONNECTIONS)
-        self._pools, self._clock, self._used_at = self._open_pools(), clock, clock()
+        self._pools = self._open_pools()
+        self._clock = clock
+        self._used_at = clock()
 
     def _choose_pool(self, url: str) -> urllib3.PoolManager:
         if self._clock() - self._used_at > MAX_IDLE_SECONDS:

@@ -42,7 +42,8 @@ def check_api_url(url: str) -> str:
         UsageError: it is not a valid URL, or is not encrypted.
     """
     parts = urlsplit(url)
-    host, local = parts.hostname or "", is_on_this_machine(url)
+    host = parts.hostname or ""
+    local = is_on_this_machine(url)
     if not host or parts.query or parts.fragment or not (parts.scheme == "https" or (parts.scheme == "http" and local)):
         raise UsageError(
             f"the API's URL is {url!r}: expected ApiUrl from `edgetrain outputs`, which starts with https://"

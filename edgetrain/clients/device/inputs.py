@@ -47,7 +47,8 @@ class Instances:
 
     def part(self, begin: int, end: int) -> Self:
         """Return some of them."""
-        inputs, rows = self.inputs, slice(begin, end)
+        inputs = self.inputs
+        rows = slice(begin, end)
         return replace(
             self,
             spans=self.spans[rows],
@@ -70,12 +71,15 @@ class Chunk:
     """A piece of one file that each version reads in its own way. Its source continues as it was read last, which gave its `parts`."""
 
     def __init__(self, read: Callable[[Predictor], Iterable[Part]], predictor: Predictor) -> None:
-        self._read, self._predictor, self.parts = read, predictor, read(predictor)
+        self._read = read
+        self._predictor = predictor
+        self.parts = read(predictor)
 
     def read_parts(self, predictor: Predictor) -> Iterable[Part]:
         """Return the parts as this version reads them."""
         if predictor is not self._predictor:
-            self._predictor, self.parts = predictor, self._read(predictor)
+            self.parts = self._read(predictor)
+            self._predictor = predictor
         return self.parts
 
 

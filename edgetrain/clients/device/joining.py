@@ -50,15 +50,25 @@ class Participant:
         sleep: Callable[[float], None] = time.sleep,
     ) -> None:
         """`tell` receives the outcome of each round, `say` other messages for people. `every` is the owner's interval between runs."""
-        self._terms, self._api, self._data, self._trainer = trainer.terms, api, data, trainer
-        self._machine, self._only_when, self._clock = machine, only_when, clock
-        self._tell, self._say, self._pauses, self._sleep = tell, say, pauses, sleep
-        self._every, self._said = every, ""
+        self._terms = trainer.terms
+        self._api = api
+        self._data = data
+        self._trainer = trainer
+        self._machine = machine
+        self._only_when = only_when
+        self._clock = clock
+        self._tell = tell
+        self._say = say
+        self._pauses = pauses
+        self._sleep = sleep
+        self._every = every
+        self._said = ""
         #: The last tickets whose work was refused or has failed, and would again, with their causes.
         self._declined: dict[OfferedTicket, str] = {}
         self._is_spent = False
         #: The rounds so far, and the time until which the ticket for the last run's evaluation may come.
-        self._rounds, self._awaited = 0, -math.inf
+        self._rounds = 0
+        self._awaited = -math.inf
 
     def once(self) -> None:
         """Ask for work once, and do it if there is some.
@@ -115,7 +125,8 @@ class Participant:
         offered = OfferedTicket(answer.ticket.ticket, answer.ticket.deadline)
         if offered in self._declined:
             return self._pauses.follow_request(answer.ticket.heartbeat_seconds)
-        began, self._awaited = self._clock(), -math.inf
+        began = self._clock()
+        self._awaited = -math.inf
         if not trains and not answer.ticket.is_evaluation:
             self._trainer.hand_back(answer.ticket)
             return None

@@ -70,7 +70,8 @@ class KeepOptions:
             raise UsageError(f"--keep-mb is {megabytes:g}: expected a positive number of megabytes")
         if source is None:
             raise UsageError("--keep is given without images: expected --camera or --input, too")
-        folder, path = folder.expanduser().resolve(), Path(os.path.expanduser(source))  # noqa: PTH111  # it may be a URL
+        folder = folder.expanduser().resolve()
+        path = Path(os.path.expanduser(source))  # noqa: PTH111  # it may be a URL
         if not os.path.exists(path):  # noqa: PTH110  # a URL may be too long for a path
             return cls(folder, megabytes or cls.megabytes)
         if path.resolve() == folder:
@@ -94,15 +95,15 @@ class Keeper:
         Raises:
             OSError: the folder cannot be changed.
         """
-        self._options, self._folder, self._scenes, self._disk = (
-            options,
-            options.folder,
-            Scenes(own / "scenes", disk),
-            disk,
-        )
+        self._options = options
+        self._folder = options.folder
+        self._scenes = Scenes(own / "scenes", disk)
+        self._disk = disk
         self._windows = KeptWindows(own / "windows", disk)
-        self._say, self._clock = say, clock
-        self._next_at, self._obstacle = clock(), ""
+        self._say = say
+        self._clock = clock
+        self._next_at = clock()
+        self._obstacle = ""
         for draft in self._folder.glob(f"{DRAFT}*{UNFINISHED}"):
             path = draft.with_name(draft.name.removeprefix(DRAFT).removesuffix(UNFINISHED))
             if path.suffix == ".jpg" and path.with_suffix(".txt").exists() and not path.exists():
@@ -152,9 +153,11 @@ class Keeper:
         with self._report_obstacles("windows"):
             self._folder.mkdir(exist_ok=True)
             if follower.form is None:
-                folder, name = self._make_class_folders(labels)[label], labels[label]
+                folder = self._make_class_folders(labels)[label]
+                name = labels[label]
             else:
-                folder, name = self._folder, _name_class_in_cell(label, labels, label_column)
+                folder = self._folder
+                name = _name_class_in_cell(label, labels, label_column)
             body = follower.write_example(x, (label_column, name))
             start = str(window.spans[0][0]).replace(":", "")
             tag = follower.tag_example(label_column)
@@ -231,7 +234,8 @@ class Keeper:
 
     def _classes(self, labels: Sequence[str]) -> dict[str, bytes]:
         """Return the list of classes if the folder lacks it. The owner's tool may have added classes at its end."""
-        path, names = self._folder / CLASSES_FILE, [" ".join(label.split()) for label in labels]
+        path = self._folder / CLASSES_FILE
+        names = [" ".join(label.split()) for label in labels]
         try:
             there = path.read_bytes().decode(errors="replace").splitlines()
         except FileNotFoundError:
@@ -264,7 +268,9 @@ def name_class_folders(labels: Sequence[str]) -> list[str]:
     Raises:
         UsageError: neither is possible.
     """
-    classes, splits, names = Classes(labels), splits_among_classes(labels), []
+    classes = Classes(labels)
+    splits = splits_among_classes(labels)
+    names = []
     for number, label in enumerate(labels):
         is_usable = FOLDER_NAME.fullmatch(label) and not label.startswith(HIDDEN) and label not in METADATA
         names.append(label if is_usable and label not in splits else str(number))

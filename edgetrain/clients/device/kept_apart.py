@@ -73,7 +73,8 @@ def claim_for_training(data: Path, training: Path, disk: Disk, settings: SiteDat
 
 def read_claimed_data(training: Path) -> tuple[Path, SiteData] | None:
     """Return the data and the settings that `claim_for_training` has last noted in a task's folder, if it has."""
-    data, file = _read_noted_path(training / DATA_NOTE), training / SETTINGS_NOTE
+    data = _read_noted_path(training / DATA_NOTE)
+    file = training / SETTINGS_NOTE
     if data is None:
         return None
     try:

@@ -20,7 +20,8 @@ class KeptWindows:
     """Remembers the latest kept windows in `file`, so that a recording that is read again adds nothing."""
 
     def __init__(self, file: Path, disk: Disk) -> None:
-        self._file, self._disk = file, disk
+        self._file = file
+        self._disk = disk
         self._digests = file.read_bytes().split() if file.exists() else []
         self._latest: dict[str, int] = {}
 

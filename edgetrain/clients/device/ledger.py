@@ -36,7 +36,9 @@ from edgetrain.federated.privacy.examples import compute_rdp_epsilon
 from edgetrain.federated.privacy.gaussian import compute_gaussian_epsilon
 from edgetrain.storage.folder import DurableFolder
 
-EARLIER_FILE, PLACE_FILE, LOCK_FILE = "privacy.json", "ledger.json", "privacy.lock"
+EARLIER_FILE = "privacy.json"
+PLACE_FILE = "ledger.json"
+LOCK_FILE = "privacy.lock"
 REMEDY: Final = "restore it, or remove {} and lower the limit by the epsilon that was printed last"
 Stored = TypeVar("Stored", bound=Contract)
 
@@ -79,7 +81,9 @@ class DeviceLedger(Ledger):
 
     def __init__(self, folder: Path, terms: Terms) -> None:
         super().__init__(DurableFolder(terms.home or folder))
-        self._folder, self._terms, self.checks_programs = folder, terms, terms.home is not None
+        self._folder = folder
+        self._terms = terms
+        self.checks_programs = terms.home is not None
         self._home = None if terms.home is None else str(terms.home.resolve())
         self._name = secrets.token_hex(8)
 
@@ -113,7 +117,8 @@ class DeviceLedger(Ledger):
         self._save_place()
 
     def _save_place(self) -> None:
-        spent, name = self.log.spent(), self._name
+        spent = self.log.spent()
+        name = self._name
         own = Spent().including(name, spent.parts[name], spent.sums.items())
         place = _Place(name=name, home=self._home, spent=own.including_steps(name, spent.example_parts.get(name, ())))
         if place != self._place():
@@ -121,7 +126,9 @@ class DeviceLedger(Ledger):
 
     def summary(self) -> str:
         """Return a sentence about what is spent."""
-        spent, policy, amounts = self.spent(), self._terms.policy, []
+        spent = self.spent()
+        policy = self._terms.policy
+        amounts = []
         if policy.max_epsilon is not None:
             updates = len(self._earlier) + spent.parts[self._name][1]
             amounts.append(
@@ -137,7 +144,8 @@ class DeviceLedger(Ledger):
         """Return whether only the earlier updates leave no room in `max_epsilon` for one with these terms."""
         if self._terms.policy.max_epsilon is None:
             return False
-        cost, policy = compute_update_cost(terms, self._terms.rules.mask_keeper, spec.parameters), self._terms.policy
+        cost = compute_update_cost(terms, self._terms.rules.mask_keeper, spec.parameters)
+        policy = self._terms.policy
         alone, total = (compute_gaussian_epsilon(cost + before, policy.delta) for before in (0, self.spent().cost))
         return alone <= (policy.max_epsilon or 0) < total
 

@@ -66,10 +66,16 @@ class Lines:
 
     def __init__(self, origin: InputOrigin, *, is_json: bool | None = None) -> None:
         """Without `is_json`, the first line shows the format."""
-        self._file, self._reading, self._is_json = origin.where, origin.reading or Reading(), is_json
-        self._records, self.cutting = Records(self._file, self._reading), Cutting(origin)
+        self._file = origin.where
+        self._reading = origin.reading or Reading()
+        self._is_json = is_json
+        self._records = Records(self._file, self._reading)
+        self.cutting = Cutting(origin)
         self._decoder: codecs.IncrementalDecoder | None = None
-        self._beginning, self._rest, self._number, self._after_return = b"", "", 0, False
+        self._beginning = b""
+        self._rest = ""
+        self._number = 0
+        self._after_return = False
         #: Whether its first bytes show that it is Unicode.
         self._is_marked = False
         #: Whether the unfinished line has been refused for its length, so that its rest is dropped.
@@ -138,7 +144,8 @@ class Lines:
             self._is_marked = bool(mark) or encoding != "utf-8"
             # Without a mark, wrong bytes are kept, because they may be letters of a code page.
             self._decoder = codecs.getincrementaldecoder(encoding)("replace" if self._is_marked else "surrogateescape")
-            piece, self._beginning = self._beginning[mark:], b""
+            piece = self._beginning[mark:]
+            self._beginning = b""
         decoded = self._decoder.decode(piece, is_last)
         text = decoded.removeprefix("\n") if self._after_return else decoded
         self._after_return = decoded.endswith("\r") if decoded else self._after_return
@@ -149,7 +156,8 @@ class Lines:
             del lines[0]
             self._is_within_long_line = False
         if lines:
-            lines[0], self._rest = self._rest + lines[0], ""
+            lines[0] = self._rest + lines[0]
+            self._rest = ""
         self._rest += rest
         if len(self._rest) > limits.MAX_LINE_CHARACTERS:
             # It is refused now, because its end may never come.
@@ -160,10 +168,14 @@ class Lines:
         return [*enumerate(lines, self._number - len(lines) + 1)]
 
     def _make_chunk(self, predictor: Predictor, lines: list[Line], *, is_last: bool) -> Chunk:
-        records, cutting, is_json = self._records, self.cutting, self._is_json
+        records = self._records
+        cutting = self.cutting
+        is_json = self._is_json
 
         def read(reader: Predictor) -> list[Part]:
-            self._records, self.cutting, self._is_json = copy(records), deepcopy(cutting), is_json
+            self._records = copy(records)
+            self.cutting = deepcopy(cutting)
+            self._is_json = is_json
             return [*self._cut(reader, lines, is_last=is_last)]
 
         return Chunk(read, predictor)

@@ -31,15 +31,19 @@ class Machine:
         times: Callable[[], os.times_result] = os.times,
     ) -> None:
         """`load` returns the average number of runnable threads, beginning with that of the last minute; `times` this process's times."""
-        self._supplies, self._load, self._times = supplies, load, times
+        self._supplies = supplies
+        self._load = load
+        self._times = times
         #: This process's part of the last minute's load, and the times at which it was computed.
-        self._own, self._seen = 0.0, times()
+        self._own = 0.0
+        self._seen = times()
 
     def availability(self, examples: int) -> Availability:
         """Return what is known; a machine without a battery reports no battery."""
         if sys.platform == "darwin" and self._supplies == SUPPLIES:
             return _availability_of_a_mac(examples)
-        levels, charging = [], []
+        levels = []
+        charging = []
         for battery in self._batteries():
             level = _text(battery / "capacity")
             if level.isdecimal():
@@ -64,8 +68,10 @@ class Machine:
         """Return the last minute's load without this process and its children, whose processor time is averaged in the same way."""
         now = self._times()
         if (seconds := now.elapsed - self._seen.elapsed) > 0:
-            busy, kept = (sum(now[:4]) - sum(self._seen[:4])) / seconds, math.exp(-seconds / LOAD_SECONDS)
-            self._own, self._seen = kept * self._own + (1 - kept) * busy, now
+            busy = (sum(now[:4]) - sum(self._seen[:4])) / seconds
+            kept = math.exp(-seconds / LOAD_SECONDS)
+            self._own = kept * self._own + (1 - kept) * busy
+            self._seen = now
         return self._load()[0] - self._own
 
     def _batteries(self) -> Iterator[Path]:

@@ -73,7 +73,9 @@ class Models:
 
     def __init__(self, folder: Path, task: str, publisher: PublicKey, load: Load, disk: Disk) -> None:
         """Start the version that ran last, or the previous one if that is damaged or fails. Only this task may use `folder`."""
-        self._task, self._publisher, self._load = task, publisher, load
+        self._task = task
+        self._publisher = publisher
+        self._load = load
         self._lock = threading.RLock()
         self.releases = Releases(folder / "versions", disk)
         self._file = StateFile(folder, disk)
@@ -122,7 +124,8 @@ class Models:
             return f"rejected version {version}: {error}"
 
     def _install(self, order: RolloutOrder, followed: dict[str, Any], offer: Offer, download: Download) -> str | None:
-        version, running = offer.manifest.version, self.running
+        version = offer.manifest.version
+        running = self.running
         if running is not None and running.release == offer.release and self.releases.lacks_reference(offer.release):
             self.releases.fetch(offer, download)
             with self._lock:
@@ -163,7 +166,9 @@ class Models:
 
     def _choose_fallback(self, order: RolloutOrder, offer: Offer) -> str | None:
         """Return the release to keep besides the offered one: what a rollback would need, but never what one has withdrawn."""
-        before, kept, version = self.running, self.state.fallback, offer.manifest.version
+        before = self.running
+        kept = self.state.fallback
+        version = offer.manifest.version
         if before is None:
             return None
         if version == order.version and order.previous is not None:
@@ -257,7 +262,8 @@ class Models:
 
     def open_fallback(self) -> Running | None:
         """Return the previous version, if there is one that works. It is loaded when it is first needed."""
-        release, compared = self.state.fallback, self._compared
+        release = self.state.fallback
+        compared = self._compared
         if release is None:
             return None
         if release not in compared:
@@ -336,7 +342,8 @@ class Models:
 
     def _run(self, running: Running) -> None:
         self._errors = self._proofs = 0
-        self.running, self._compared = running, {}
+        self.running = running
+        self._compared = {}
 
     def _change(self, **changes: Any) -> None:
         with self._lock:

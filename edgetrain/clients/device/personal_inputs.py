@@ -50,7 +50,8 @@ def list_training_files(spec: TaskSpec, manifest: Manifest) -> dict[str, FileEnt
 
 def identify_labelled(data: DataFolder, spec: TaskSpec) -> Keys:
     """Return a key for each of the folder's examples, which changes with its input and with its label."""
-    read, label = data.examples(spec), spec.y[0].name
+    read = data.examples(spec)
+    label = spec.y[0].name
     parts = (read.x, read.y), (read.test_x, read.test_y)
     return np.concatenate([hash_rows(as_array(x)) + hash_rows(y[label]) * np.uint64(3) for x, y in parts])
 
@@ -72,7 +73,8 @@ def divide_examples(data: DataFolder, spec: TaskSpec, trained: TrainedExamples, 
     if not trained.may_have_trained(manifest):
         return as_new
     read = data.examples(spec, least_tests=1)
-    x, test_x = as_array(read.x), as_array(read.test_x)
+    x = as_array(read.x)
+    test_x = as_array(read.test_x)
     is_seen = trained.find_seen(test_x, manifest)
     if not (trained.has_unknown_past or is_seen.any() or trained.find_seen(x, manifest).any()):
         return as_new

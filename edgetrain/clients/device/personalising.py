@@ -307,8 +307,11 @@ class _Pacer:
         sleep: Sleep | None,
         clock: Callable[[], float],
     ) -> None:
-        self._explain_pause, self._is_wanted, self._say = explain_pause, is_wanted, say
-        self._sleep, self._clock = sleep, clock
+        self._explain_pause = explain_pause
+        self._is_wanted = is_wanted
+        self._say = say
+        self._sleep = sleep
+        self._clock = clock
         self._checked_at = -math.inf
         #: The clock's time at the start, plus the pauses since.
         self._origin = clock()
@@ -350,7 +353,8 @@ def _describe_choice(made: PersonalModel, shared: Tensors) -> str:
     origin = "the shared model, continued on them"
     if made.choice == "alone":
         origin = "one that was trained only on them"
-    own, of_shared = made.measure(), made.measure(instead=shared)
+    own = made.measure()
+    of_shared = made.measure(instead=shared)
     sentence = f"this device answers with a personal model: {origin}"
     if (metric := main_metric(own)) not in own.keys() & of_shared.keys():
         return sentence

@@ -50,7 +50,11 @@ class Queue:
         clock: Callable[[], int] = time.time_ns,
     ) -> None:
         """Keep at most `images` images with at most `size` bytes in total."""
-        self._folder, self._disk, self._most, self._size, self._clock = folder, disk, images, size, clock
+        self._folder = folder
+        self._disk = disk
+        self._most = images
+        self._size = size
+        self._clock = clock
         folder.mkdir(parents=True, exist_ok=True)
         for left in folder.glob(f"*{UNFINISHED}"):
             disk.remove(left)

@@ -74,7 +74,8 @@ class Cutting:
     """The state of one recording, which each version continues with its own settings."""
 
     def __init__(self, origin: InputOrigin) -> None:
-        self._origin, self._count = origin, 0
+        self._origin = origin
+        self._count = 0
         self._cutter: Cutter | None = None
         self._settings: InputSettings | None = None
         #: The windows that `flush` has returned, and that the cutter may still complete.
@@ -94,7 +95,8 @@ class Cutting:
 
     def flush(self, predictor: Predictor) -> list[Part]:
         """Return the last windows, as if the recording had ended. If it goes on nevertheless, they are not returned again."""
-        was_waiting, self.is_waiting = self.is_waiting, False
+        was_waiting = self.is_waiting
+        self.is_waiting = False
         if not was_waiting or find_follower(predictor) is None:
             return []
         parts = deepcopy(self)._advance(predictor, None)
@@ -112,7 +114,8 @@ class Cutting:
         is_new = [span not in self._early for span in batch.spans]
         if not all(is_new):
             self._count += is_new.count(False)
-            early, self._early = self._early, self._early - {*batch.spans}
+            early = self._early
+            self._early = self._early - {*batch.spans}
             batch = replace(batch, x=batch.x[is_new], spans=tuple(one for one in batch.spans if one not in early))
         # A series that has a new window has completed all of its earlier ones.
         advanced = {get_series(span) for span in batch.spans}
@@ -122,7 +125,8 @@ class Cutting:
 
     def _prepare_cutter(self, predictor: Predictor) -> Cutter:
         """Return the cutter with a version's settings, or raise `InputInvalid` if the version takes another kind."""
-        follower, before = find_follower(predictor), self._settings
+        follower = find_follower(predictor)
+        before = self._settings
         if follower is None or (before and before.kind != follower.settings.kind):
             error = make_wrong_input_error(predictor.interface, "this recording")
             raise Refusal(f"{self._origin.where}: {error}", "wrong_kind")

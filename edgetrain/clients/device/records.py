@@ -29,7 +29,8 @@ class Records:
     """The rows of one table. No list is changed in place, so a shallow copy reads independently."""
 
     def __init__(self, file: str, reading: Reading) -> None:
-        self._file, self._reading = file, reading
+        self._file = file
+        self._reading = reading
         self._layout: Layout | None = None
         #: Lines that are no row yet: the table's beginning, or a row with an open quote.
         self._pending: list[Line] = []
@@ -55,7 +56,8 @@ class Records:
         if self._layout is None and self._passed and form is not self._passed_by:
             again = Records(self._file, self._reading)
             list(again.read(form, self._passed, is_last=False))
-            self._layout, self._passed_by = again._layout, form
+            self._layout = again._layout
+            self._passed_by = form
             self._pending = [*(again._pending if again._layout is None else ()), *self._pending]
         self._pending = [*self._pending, *lines]
         if self._layout is None:
@@ -81,13 +83,15 @@ class Records:
         if not any(line.strip() for _, line in self._pending):
             self._pending = []
             return
-        names, first = form.columns.names if form.columns else (), self._pending[0][0]
+        names = form.columns.names if form.columns else ()
+        first = self._pending[0][0]
         layout = self._try_layout(reading, names, 0)
         if layout is None:
             # Between spaces, only the row below shows that a line has columns.
             kept = not is_last and all(plain(name) in plain(self._pending[-1][1]) for name in names)
             passed = self._pending[: -1 if kept else None]
-            self._passed, self._passed_by = [*self._passed, *passed][:MAX_HEAD_LINES], form
+            self._passed = [*self._passed, *passed][:MAX_HEAD_LINES]
+            self._passed_by = form
             for number, line in passed:
                 if line.strip() and not line.lstrip('"').startswith(("#", "sep=")):
                     yield Refusal(
@@ -115,8 +119,11 @@ class Records:
 
     def _take_rows(self, reading: Reading, layout: Layout, *, is_last: bool) -> Iterator[Row | InputInvalid]:
         """Yield the pending rows, except a last one whose quote may still be closed."""
-        lines, self._pending, at = self._pending, [], 0
-        width, separator = len(layout.header.names), layout.sheet.separator
+        lines = self._pending
+        self._pending = []
+        at = 0
+        width = len(layout.header.names)
+        separator = layout.sheet.separator
         while at < len(lines):
             ahead = lines[at : at + (MAX_ROW_LINES if '"' in lines[at][1] else 1)]
             try:

@@ -20,7 +20,8 @@ class Releases:
     """The versions in one folder."""
 
     def __init__(self, folder: Path, disk: Disk) -> None:
-        self._folder, self._disk = folder, disk
+        self._folder = folder
+        self._disk = disk
         folder.mkdir(parents=True, exist_ok=True)
 
     def path(self, release: str) -> Path:

@@ -70,12 +70,15 @@ class Runner:
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
         """`tell` receives each instance's answer with its origin, time and version, `say` messages for people."""
-        self._device, self._source, self._pauses = device, source, pauses
+        self._device = device
+        self._source = source
+        self._pauses = pauses
         self._say = say
         self._stopped = threading.Event()
         #: The death of one of these ends `run`.
         self.threads = WatchedThreads(self.stop)
-        self._clock, self._poll_at = clock, -math.inf
+        self._clock = clock
+        self._poll_at = -math.inf
         self._answerer = Answerer(device, tell, say, self._stopped.is_set)
 
     @property
@@ -104,7 +107,8 @@ class Runner:
         """
         if self._source is not None and self._device.models.running is None:
             self._say(f"the input waits until a version of task {self._device.task} is rolled out to this device")
-        speaking, source = self.threads.start("api", self._speak), self._source
+        speaking = self.threads.start("api", self._speak)
+        source = self._source
         try:
             while not self._stopped.is_set():
                 self._look(is_last=False)
@@ -158,7 +162,8 @@ class Runner:
             answered = self._answers(partial(self._device.sync, self._pauses.seconds, may_sleep=self._pauses.may_sleep))
             if self._device.requested_pause:
                 self._poll_at = self._clock() + self._pauses.follow_request(self._device.requested_pause)
-        pause, left = self._pauses.after(answered=answered), self._poll_at - self._clock()
+        pause = self._pauses.after(answered=answered)
+        left = self._poll_at - self._clock()
         return min(pause, left) if left > 0 else pause
 
     def _speak(self) -> None:

@@ -41,7 +41,8 @@ def as_rgb(example: npt.NDArray[Any]) -> Rgb:
 
 def compute_sights(rgb: Rgb, detections: Sequence[Detection]) -> Sights:
     """Return the sights of detections in an upright image."""
-    image, sights = Image.fromarray(rgb), np.zeros(len(detections), SIGHT)
+    image = Image.fromarray(rgb)
+    sights = np.zeros(len(detections), SIGHT)
     for sight, one in zip(sights, detections, strict=True):
         place = (one.xmin * image.width, one.ymin * image.height, one.xmax * image.width, one.ymax * image.height)
         sight["box"] = one.xmin, one.ymin, one.xmax, one.ymax
@@ -53,7 +54,9 @@ class Scenes:
     """The sights of the last kept images, one file for each. They outlast a restart, and the images' move to another folder."""
 
     def __init__(self, folder: Path, disk: Disk, most: int = limits.DEVICE_KEEP_SCENES) -> None:
-        self._folder, self._disk, self._most = folder, disk, most
+        self._folder = folder
+        self._disk = disk
+        self._most = most
         self._scenes = deque[tuple[Path, Sights]]()
         for path in sorted(folder.glob("*")):
             body = path.read_bytes()

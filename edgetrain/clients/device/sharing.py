@@ -27,7 +27,8 @@ class Sharing:
             raise UsageError(
                 "--share-counts sends counts of a model's answers, which --no-metrics forbids: leave one out"
             )
-        self.terms, self._logged = terms, ""
+        self.terms = terms
+        self._logged = ""
         self._log: AuditLog | None = None
         self.min_group = TaskPolicy().min_group if terms.home is None else terms.rules.min_group
         self.min_answers = compute_min_answers(self.min_group)

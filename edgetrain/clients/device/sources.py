@@ -29,7 +29,8 @@ IMAGE_MARKS: Final = (b"\xff\xd8\xff", b"\x89PNG")
 #: How a multipart stream begins.
 PART_MARKS: Final = (b"--", b"\r\n--")
 #: After a piece of a log with few bytes, further rows may gather in the pipe: a piece of one row costs nearly as much as one of a hundred.
-FEW_BYTES, GATHER_SECONDS = 4096, 0.1
+FEW_BYTES = 4096
+GATHER_SECONDS = 0.1
 
 
 class StandardInput(Source):
@@ -40,7 +41,8 @@ class StandardInput(Source):
     ) -> None:
         self._origin = InputOrigin(STANDARD_INPUT, reading or Reading(), options or {})
         self._encoding = None if reading is None else reading.encoding
-        self._stream, self._frames = stream, Frames()
+        self._stream = stream
+        self._frames = Frames()
         self._reader: Lines | BinaryRecording = Lines(self._origin)
         #: The first bytes, until they show whether they are images or text.
         self._start = b""

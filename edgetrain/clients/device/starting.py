@@ -76,7 +76,8 @@ def open_device(
     """
     choice = Choice.parse(send, keeps=keep is not None)
     identity, key = load_enrolment(folder, task, api)
-    disk, own = Disk(), folder / "tasks" / task
+    disk = Disk()
+    own = folder / "tasks" / task
     own.mkdir(parents=True, exist_ok=True)
     remedy = ": stop the other process. If it is a Python program, let it open the device with updates=False"
     with alone(own / "lock", f"task {task} runs", remedy), ExitStack() as locks:

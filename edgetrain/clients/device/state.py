@@ -47,7 +47,8 @@ class StateFile:
 
     def __init__(self, folder: Path, disk: Disk) -> None:
         self._files = [folder / name for name in STATE_FILES]
-        self._folder, self._disk = folder, disk
+        self._folder = folder
+        self._disk = disk
         self.state = self._stored = self._read()
         for mark in self._list_marks():
             if int(mark[1]) > self.state.sequence:

@@ -27,7 +27,8 @@ class TrainedExamples:
     """The record in a task's training `folder`, which every device keeps, because its owner may want a personal model later."""
 
     def __init__(self, folder: Path, disk: Disk) -> None:
-        self._file, self._disk = folder / FILE, disk
+        self._file = folder / FILE
+        self._disk = disk
         #: Whether the device has had rounds that are not recorded, as under an earlier release.
         self.has_unknown_past = not self._file.exists() and any((folder / "files").glob("*"))
         self._added: object = None

@@ -127,15 +127,18 @@ class Trainer:
         clock: Callable[[], float] = time.monotonic,
         sleep: Callable[[float], None] = time.sleep,
     ) -> None:
-        self._api, self._data, self.terms, self._clock, self._sleep = api, data, terms, clock, sleep
+        self._api = api
+        self._data = data
+        self.terms = terms
+        self._clock = clock
+        self._sleep = sleep
         self._cores = cores
         #: The last run of whose unmasked sums the owner was told.
         self._warned_of = ""
-        self._folder, self._home = folder / "training" / terms.task, terms.home or folder
-        self._store, self._files = (
-            DurableFolder(self._folder),
-            KeptFiles(self._folder / "files", Disk(), api.transfers.download),
-        )
+        self._folder = folder / "training" / terms.task
+        self._home = terms.home or folder
+        self._store = DurableFolder(self._folder)
+        self._files = KeptFiles(self._folder / "files", Disk(), api.transfers.download)
         self._personal = PersonalStore(folder / "tasks" / terms.task, Disk(), lambda _: None)
         self._trained = TrainedExamples(self._folder, Disk())
         #: The files of the current ticket, by their SHA-256.
@@ -199,13 +202,17 @@ class Trainer:
             ):
                 self._work(ticket, terms, about, beats, done)
         except ApiRefused as error:
-            done.state, done.reason = "late" if error.code == LATE else "refused", str(error)
+            done.state = "late" if error.code == LATE else "refused"
+            done.reason = str(error)
         except (ApiUnavailable, UpdateLate) as error:
-            done.state, done.reason = "late", str(error)
+            done.state = "late"
+            done.reason = str(error)
         except (TicketDeclined, UpdateRefused, ProgramInvalid, DataInvalid, StrategyInvalid) as error:
-            done.state, done.reason = "refused", str(error)
+            done.state = "refused"
+            done.reason = str(error)
         except WorkRefused as refusal:
-            done.state, done.reason = "refused", self.terms.explain_refusal(refusal)
+            done.state = "refused"
+            done.reason = self.terms.explain_refusal(refusal)
             if refusal.code in DECLINE_CAUSES:
                 done.cause = refusal.code
             if self._ledger is not None:
@@ -249,14 +256,16 @@ class Trainer:
         self, ticket: Ticket, terms: SiteTerms, about: AuditedWork, beats: Heartbeats, done: Contribution
     ) -> None:
         """Make the ticket's result unless it is stored, charge it, and send it."""
-        began, model = self._clock(), make_model_order(ticket, _by_hash)
+        began = self._clock()
+        model = make_model_order(ticket, _by_hash)
         is_masked = terms.masks is not None
         if ticket.learner is not None and not ticket.is_evaluation:
             is_masked = ticket.masks is not None and (is_masked or not terms.wants_metrics)
             if ticket.masks is None and self._warned_of != ticket.run_id:
                 self._warned_of = ticket.run_id
                 done.notes.append(PLAIN_SUMS)
-        until, allowed = began + ticket.seconds, self.terms.make_rules(is_masked=is_masked)
+        until = began + ticket.seconds
+        allowed = self.terms.make_rules(is_masked=is_masked)
         # The files' URLs expire after this time; a later request with the same ticket returns new ones.
         spec, base = self._retry_until(
             min(until, began + limits.DOWNLOAD_SECONDS), lambda: self._download(ticket, model)
@@ -314,7 +323,8 @@ class Trainer:
         if not spec.counts_own_data:  # also for a stored result
             done.tested = 0 if output.result.tally is None else len(examples.test_x)
         elif terms.wants_metrics and output.result.tally is None:
-            can_measure, done.tested = False, 0
+            can_measure = False
+            done.tested = 0
         done.awaits_evaluation = can_measure and asked is not None and asked.is_last_round and not ticket.is_evaluation
         done.seconds = self._clock() - began
         self._retry_until(until, lambda: self._send(ticket, output, update, can_measure, done))
@@ -331,7 +341,8 @@ class Trainer:
 
         With a policy's file, the ledger also records and charges work that ends without one.
         """
-        result, policy = self._recover_result(order), self.terms.policy
+        result = self._recover_result(order)
+        policy = self.terms.policy
         if self._ledger is not None:
             with usable(self._home):
                 self._ledger.admit(policy, order, spec, self._store)
@@ -366,7 +377,8 @@ class Trainer:
         files += ticket.files
         self._named = {file.sha256: file for file in files}
         self._files.sweep(files)
-        spec, base = self._turns.program_of(model).spec, weights.decode_as_views(self._files.read(ticket.weights))
+        spec = self._turns.program_of(model).spec
+        base = weights.decode_as_views(self._files.read(ticket.weights))
         if ticket.strategy is not None:
             self._files.read(ticket.strategy)
         return spec, base

@@ -27,12 +27,17 @@ class Transfers:
     def __init__(
         self, http: Http, say: Callable[[str], None] = lambda _: None, clock: Callable[[], float] = time.time
     ) -> None:
-        self._http, self._say, self._clock, self.until = http, say, clock, math.inf
-        self._part_bytes, self.uploaded_bytes = limits.TRANSFER_PART_BYTES, 0
+        self._http = http
+        self._say = say
+        self._clock = clock
+        self.until = math.inf
+        self._part_bytes = limits.TRANSFER_PART_BYTES
+        self.uploaded_bytes = 0
 
     def download(self, url: str, size: int, start: int = 0) -> Iterator[bytes]:
         """Yield a file of `size` bytes from byte `start` on. The caller checks its size and its hash."""
-        report, done = self._progress("downloaded", size), start
+        report = self._progress("downloaded", size)
+        done = start
         while done < size:
             before = done
             try:
@@ -53,12 +58,15 @@ class Transfers:
 
         `offer` calls the API with the size of the parts that this link can carry.
         """
-        report, reply, last_sent = self._progress("uploaded", update.size), offer(self._part_bytes), -1
+        report = self._progress("uploaded", update.size)
+        reply = offer(self._part_bytes)
+        last_sent = -1
         setbacks = 0
         while (upload := reply.upload) is not None:
             offset = upload.parts[0].offset if upload.parts else 0
             if offset <= last_sent:
-                setbacks, last_sent = setbacks + 1, -1
+                setbacks = setbacks + 1
+                last_sent = -1
             if setbacks > limits.UPLOAD_SETBACKS:
                 raise ApiUnavailable("the API did not find the uploaded update")
             try:
@@ -99,7 +107,8 @@ class Transfers:
         """Reduce the size of parts after a failed upload. Returns False if the size cannot be reduced."""
         tried = failed.parts[0].size if failed.parts else size
         smaller = max(min(tried, self._part_bytes) // SHRINK, limits.MIN_PART_BYTES)
-        is_smaller, self._part_bytes = smaller < min(tried, self._part_bytes), min(smaller, self._part_bytes)
+        is_smaller = smaller < min(tried, self._part_bytes)
+        self._part_bytes = min(smaller, self._part_bytes)
         return is_smaller
 
     def put(self, url: str, headers: dict[str, str], body: bytes) -> None:
@@ -117,7 +126,8 @@ class Transfers:
             nonlocal said_at
             now = self._clock()
             if done < size and (now >= self.until or now >= said_at + PROGRESS_SECONDS):
-                said_at, line = now, f"{verb} {done / 1e6:,.1f} of {size / 1e6:,.1f} MB"
+                said_at = now
+                line = f"{verb} {done / 1e6:,.1f} of {size / 1e6:,.1f} MB"
                 self._say(line)
                 if now >= self.until:
                     raise TransferUnfinished(f"{line}: the next attempt continues")

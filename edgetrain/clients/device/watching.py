@@ -68,24 +68,33 @@ class Watcher:
         clock: Callable[[], float] = time.time,
     ) -> None:
         """Without `sharing`, no part is made. What was counted under another choice never leaves."""
-        self._file, self._disk, self._say = folder / "counts.json", disk, say
-        self.sharing, self._day_seconds, self._clock = sharing, day_seconds, clock
+        self._file = folder / "counts.json"
+        self._disk = disk
+        self._say = say
+        self.sharing = sharing
+        self._day_seconds = day_seconds
+        self._clock = clock
         self._lock = threading.RLock()
         #: By version: the state and the faults that the owner has last heard of.
         self._told: dict[int, set[str]] = {}
-        self._state, self._failure = self._read(), ""
-        self._stored, self._stored_at = self._state.model_dump_json(), clock()
+        self._state = self._read()
+        self._failure = ""
+        self._stored = self._state.model_dump_json()
+        self._stored_at = clock()
         if (min_group := sharing.min_group if sharing else None) != self._state.min_group:
-            self._state.min_group, self._state.waiting = min_group, []
+            self._state.min_group = min_group
+            self._state.waiting = []
             for own in self._state.versions.values():
                 self._add_latest(own)
-                own.unsent, own.has_open_day = None, False
+                own.unsent = None
+                own.has_open_day = False
             self.store()
 
     def count(self, running: Running, counts: Counts) -> None:
         """Add some answers. If the latest ones are far outside the training data, they are judged at once, apart from earlier ones."""
         with self._lock:
-            own, now = self._open_version(running), self._clock()
+            own = self._open_version(running)
+            now = self._clock()
             if self._is_day_over(own):
                 self._end_day(own)
             if own.day_began_at is None:
@@ -145,7 +154,8 @@ class Watcher:
     def store(self) -> bool:
         """Write what has changed, and return whether the disk has it. A failure is reported once."""
         with self._lock:
-            body, self._stored_at = self._state.model_dump_json(), self._clock()
+            body = self._state.model_dump_json()
+            self._stored_at = self._clock()
             try:
                 if body != self._stored:
                     replace_file(self._disk, self._file, body.encode())
@@ -154,7 +164,8 @@ class Watcher:
                     self._say(f"cannot store the counts of answers, so they stay in memory: {failure}")
                 self._failure = failure
                 return False
-            self._stored, self._failure = body, ""
+            self._stored = body
+            self._failure = ""
             return True
 
     def _store_if_due(self) -> None:
@@ -172,12 +183,14 @@ class Watcher:
 
     def _open_version(self, running: Running) -> VersionCounts:
         """Return a version's counts, and make them the newest. Those with other bins are dropped."""
-        state, number = self._state, running.version
+        state = self._state
+        number = running.version
         reference = None if running.predictor.reference is None else running.predictor.reference.counts
         newest = next(reversed(state.versions.values()), None)
         own = state.versions.pop(number, None)
         if own is not None and (own.release, own.reference is None) != (running.release, reference is None):
-            own, state.waiting = None, [part for part in state.waiting if part.version != number]
+            own = None
+            state.waiting = [part for part in state.waiting if part.version != number]
         if own is None:
             watch = Watch(version=number, histories=newest.watch.histories if newest else {})
             own = VersionCounts(release=running.release, reference=reference, watch=watch)
@@ -205,7 +218,8 @@ class Watcher:
             return
         self._add_latest(own)
         was_unusual = own.watch.drift is not None and own.watch.drift.state not in USUAL
-        own.watch, own.day_began_at = advance_watch(own.watch, None, own.reference, ends_day=True), None
+        own.watch = advance_watch(own.watch, None, own.reference, ends_day=True)
+        own.day_began_at = None
         if own.watch.drift is not None:
             self._tell_owner(own.watch.version, own.watch.drift, was_unusual=was_unusual)
         self._make_part(own, ends_day=True)
@@ -222,9 +236,11 @@ class Watcher:
 
     def _make_part(self, own: VersionCounts, *, ends_day: bool) -> None:
         """Move the unsent counts into a part. Too few stay for the next one."""
-        counts, sharing = None, self.sharing
+        counts = None
+        sharing = self.sharing
         if sharing is not None and own.unsent is not None and own.unsent.answers >= sharing.min_answers:
-            counts, own.unsent = trim_counts(hide_small_groups(own.unsent, sharing.min_group)), None
+            counts = trim_counts(hide_small_groups(own.unsent, sharing.min_group))
+            own.unsent = None
         if counts is not None or (ends_day and own.has_open_day):
             part = CountsPart(id=secrets.token_hex(16), version=own.watch.version, counts=counts, ends_day=ends_day)
             self._state.waiting = [*self._state.waiting, part][-MAX_WAITING_PARTS:]

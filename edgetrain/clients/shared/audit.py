@@ -16,7 +16,8 @@ class AuditLog:
     """The write-once records in a site's bucket or folder. It remembers the newest one that it has seen."""
 
     def __init__(self, store: ObjectStore, clock: Callable[[], float] = time.time) -> None:
-        self._store, self._clock = store, clock
+        self._store = store
+        self._clock = clock
         self._newest: tuple[AuditRecord, str] | None = None
 
     def today(self) -> str:
@@ -55,7 +56,8 @@ class AuditLog:
                 if self._store.put_once(layout.record(fresh.number), body, content_type="application/json").created:
                     self._newest = fresh, hashlib.sha256(body).hexdigest()
                     return fresh
-            self._newest, is_current = next(self._read(), None), True
+            self._newest = next(self._read(), None)
+            is_current = True
 
     def records(self) -> Iterator[AuditRecord]:
         """Yield the records, newest first.

@@ -36,7 +36,8 @@ class SecretOrder:
     """Random numbers that only an owner knows. Their secret is created on first use, where the courier cannot read it."""
 
     def __init__(self, store: ObjectStore) -> None:
-        self._store, self._secret = store, b""
+        self._store = store
+        self._secret = b""
 
     def draws(self, model: ModelOrder) -> np.random.Generator:
         """Return numbers that are the same only for the same training: its run, round, program, weights and settings.
@@ -79,7 +80,8 @@ def draw_training_sample(
     if rules.order == "seed":
         rows = sample_for(terms, count)
         return _take_rows(examples, rows, OwnChoices(min(count, terms.max_examples)))
-    draws, least = own_draws(), get_min_batch_size(rules, spec)
+    draws = own_draws()
+    least = get_min_batch_size(rules, spec)
     # A sample that lacks only a few rows would differ from all rows by just these.
     size = count if count <= terms.max_examples else max(1, min(terms.max_examples, count - least))
     # A task's own trainer may ignore the batches, and take the rows as they come. One with `read` gets its object as it is.

@@ -150,7 +150,9 @@ class _ObjectTail:
     """An object from byte `start` on. It is looked up when it is first read."""
 
     def __init__(self, store: ObjectStore, key: str, start: int) -> None:
-        self._store, self._key, self._start = store, key, start
+        self._store = store
+        self._key = key
+        self._start = start
 
     @cached_property
     def _source(self) -> ByteSource:

@@ -12,9 +12,11 @@ IDENTITY: Final = "identity/"
 #: What the owner changes without a deployment.
 CONTROL: Final = "control/"
 #: From the courier to the function that trains, and back.
-INBOX, OUTBOX = "inbox/", "outbox/"
+INBOX = "inbox/"
+OUTBOX = "outbox/"
 #: Write-once records of all events; and sentences that may quote the data, which only the owner reads.
-AUDIT, NOTES = "audit/", "notes/"
+AUDIT = "audit/"
+NOTES = "notes/"
 WAKES: Final = "wakes/"
 #: On a device or a server: the folder with a running trainer's copy of its files.
 RUNNING: Final = "running"

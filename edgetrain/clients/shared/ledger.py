@@ -24,7 +24,8 @@ class Ledger:
     checks_programs = True
 
     def __init__(self, store: ObjectStore, clock: Callable[[], float] = time.time) -> None:
-        self._store, self.log = store, AuditLog(store, clock)
+        self._store = store
+        self.log = AuditLog(store, clock)
 
     def spent(self) -> Spent:
         """Return the totals."""
@@ -78,7 +79,8 @@ class Ledger:
         Returns:
             The `record`'s output; or if the limits have no room, their own refusal, which does not depend on how the work ended.
         """
-        attempt, task = (record.about.attempt if record.about else "")[:DIGITS], order.terms.task
+        attempt = (record.about.attempt if record.about else "")[:DIGITS]
+        task = order.terms.task
 
         def count_only(spent: Spent) -> Spent:
             return (
@@ -121,7 +123,8 @@ class Ledger:
         self, policy: SitePolicy, order: SiteOrder, spec: TaskSpec | None, output: SiteOutput | None, spent: Spent
     ) -> Spent:
         """Return the totals after an order's output. The same bytes are charged once."""
-        name, model = order.result[:DIGITS], order.model if order.terms.work == "train" else None
+        name = order.result[:DIGITS]
+        model = order.model if order.terms.work == "train" else None
         digest = "" if output is None else hashlib.sha256(output.model_dump_json().encode()).hexdigest()[:DIGITS]
         if spent.recent.get(name) == digest:
             return spent

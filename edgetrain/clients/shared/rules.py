@@ -177,7 +177,8 @@ def check_examples(
 
     With their `persons`, the rows that are trained on count as the fewest people who have so many.
     """
-    steps, privacy = min(steps_of(examples, settings), _count_visible_steps(settings)), settings.example_privacy
+    steps = min(steps_of(examples, settings), _count_visible_steps(settings))
+    privacy = settings.example_privacy
     if privacy is None:
         seen = min(examples, examples_trained(examples, settings.model_copy(update={"steps": steps})))
         if persons is not None:

@@ -17,7 +17,8 @@ from edgetrain.federated.privacy.norm_limits import compute_noise_deviation
 from edgetrain.federated.sums.number_format import MAX_FRACTION_BITS
 
 #: In steps of the sum: coarser noise differs from the Gaussian that is accounted, and larger numbers are not rounded exactly.
-MIN_SIGMA, MAX_SENSITIVITY = 16.0, 2.0**50
+MIN_SIGMA = 16.0
+MAX_SENSITIVITY = 2.0**50
 REMEDY: Final = (
     'ask the operator for a run with privacy.where "client", or for one with privacy and secure_aggregation whose keeper you name with '
     "mask_keeper"
@@ -53,7 +54,8 @@ def check_trusted(ticket: RoundTerms, mask_keeper: str | None) -> ClientPrivacy:
 
 
 def _check_keeper(ticket: RoundTerms, mask_keeper: str | None) -> None:
-    masks, form = ticket.masks, ticket.number_format
+    masks = ticket.masks
+    form = ticket.number_format
     if not isinstance(masks, Masks) or form.masked_noise is None:
         raise _make_refusal(f"the service adds the run's noise, which this client cannot check: {REMEDY}")
     if masks.keeper != mask_keeper:
@@ -76,8 +78,10 @@ def compute_update_cost(ticket: RoundTerms, mask_keeper: str | None, parameters:
     Raises:
         WorkRefused: no trusted noise covers the update.
     """
-    privacy, form = check_trusted(ticket, mask_keeper), ticket.number_format
-    own, sensitivity = privacy.noise_multiplier, compute_noise_deviation(privacy.clip_norm, 1.0, form, parameters)
+    privacy = check_trusted(ticket, mask_keeper)
+    form = ticket.number_format
+    own = privacy.noise_multiplier
+    sensitivity = compute_noise_deviation(privacy.clip_norm, 1.0, form, parameters)
     sigma = (form.masked_noise or 0) if own is None else own * sensitivity
     if not MIN_SIGMA <= sigma <= MAX_SIGMA or sensitivity > MAX_SENSITIVITY:
         raise _make_refusal(

@@ -80,7 +80,10 @@ class Turns:
         constant_box: bool = False,
     ) -> None:
         self._constant_box = constant_box
-        self._store, self._read, self._load, self._deliver = store, read, load, deliver
+        self._store = store
+        self._read = read
+        self._load = load
+        self._deliver = deliver
         self._order = SecretOrder(store)
         self._program: tuple[object, Program] | None = None
         self._delivery = NO_FILES
@@ -91,7 +94,8 @@ class Turns:
         wanted = (model.program.sha256, model.spec.sha256, terms.trainer, terms.learner, terms.thresholds)
         self._delivery = self._deliver(model)  # a kept program restores a file from the newest copy
         if self._program is None or self._program[0] != wanted:
-            body, spec = self._read(model.program), parse_spec(self._read(model.spec))
+            body = self._read(model.program)
+            spec = parse_spec(self._read(model.spec))
             check_named(spec, terms)
             spec = apply_thresholds(spec, terms.thresholds)
             self._program = None  # so that two copies of a trainer's files are never on the disk
@@ -132,8 +136,11 @@ class Turns:
             WorkRefused: there are too few examples for the policy.
             UpdateRefused, StrategyInvalid, DataInvalid: see `make_update`.
         """
-        program, own = self.program_of(model), self.state_of(order, model)
-        state, result, tested = own.read(note), SiteResult(), 0
+        program = self.program_of(model)
+        own = self.state_of(order, model)
+        state = own.read(note)
+        result = SiteResult()
+        tested = 0
         if order.terms.wants_metrics and {"metrics", "own_metrics"} & set(allowed.shares):
             personal = own.own_model(program.spec, base, state) if "own_metrics" in allowed.shares else None
             is_told = model.wants_omissions and not has_budget and not order.terms.wants_noisy_tally
@@ -228,7 +235,8 @@ def _measure_with_noise(
         )
         return None
     rows = slice(None) if examples.test_persons is None else np.unique(examples.test_persons, return_index=True)[1]
-    x, labels = as_array(examples.test_x)[rows], examples.test_y[program.spec.y[0].name][rows]
+    x = as_array(examples.test_x)[rows]
+    labels = examples.test_y[program.spec.y[0].name][rows]
     return encode_tally(
         noisy_tally_of(program, drop_auxiliary_tensors(base), x, labels, noise), order.terms, order.site, order.peers
     )
@@ -251,7 +259,8 @@ def _measure_exactly(
     measure = cache(
         lambda: tallies.tally_of(program, drop_auxiliary_tensors(base), x, examples.test_y, constant_box=constant_box)
     )
-    count, people = len(x), examples.test_people
+    count = len(x)
+    people = examples.test_people
     if program.spec.counts_own_data:
         count = people = tallies.examples_of(measure())
     if people < allowed.min_group:

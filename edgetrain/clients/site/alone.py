@@ -69,7 +69,8 @@ def make_site_model(
     clock: Callable[[], float],
 ) -> PersonalModel | None:
     """Run the local step, in which the site's test set chooses; None unless the run has `personal`."""
-    terms, model = order.terms.alone, order.model
+    terms = order.terms.alone
+    model = order.model
     if terms is None or terms.personal is None or model is None:
         return None
     if model.terms.norm_statistics == "local" and isinstance(program, TrainingProgram):

@@ -70,7 +70,10 @@ class Courier:
     ) -> None:
         self._transfers = Transfers(http, say, clock)
         self._downloads = Downloads(store, self._transfers, clock)
-        self._store, self._http, self._clock, self._ledger = store, http, clock, Ledger(store, clock)
+        self._store = store
+        self._http = http
+        self._clock = clock
+        self._ledger = Ledger(store, clock)
         self._declaring = Declaring(store, self._ledger.spent)
         self._apis: dict[tuple[str | None, str | None], DeviceApi] = {}
         self._last: tuple[str, SiteOrder] | None = None
@@ -79,7 +82,8 @@ class Courier:
 
     def serve(self, request: SiteStep, until: float = math.inf) -> Asked:
         """Do one step of the courier's function. A transfer that is not done at the time `until` raises `TransferUnfinished`."""
-        policy, self._transfers.until = request.policy, until
+        policy = request.policy
+        self._transfers.until = until
         if request.step == "ask":
             return self.ask(policy, request.run_id)
         if request.step == "key":
@@ -114,7 +118,9 @@ class Courier:
             return Asked()
         if ticket is None:
             return Asked()
-        attempt, deadline, training = secrets.token_hex(16), self._clock() + ticket.seconds, ticket.training
+        attempt = secrets.token_hex(16)
+        deadline = self._clock() + ticket.seconds
+        training = ticket.training
         try:
             order = self._admitted(policy, ticket, deadline)
         except WorkRefused as refusal:
@@ -135,7 +141,8 @@ class Courier:
         order = (
             self._last[1] if self._last is not None and self._last[0] == attempt else open_order(self._store, attempt)
         )
-        ticket, model = order.ticket, order.model
+        ticket = order.ticket
+        model = order.model
         about = describe_work(attempt, order.terms, model, None if model is None else model.spec)
         order, found = open_result(self._store, order, attempt)
         found = found or open_output(self._store, attempt)
@@ -161,7 +168,8 @@ class Courier:
             record = AuditRecord(
                 event="refused", policy=policy.sha256, about=about, output=told, reason=str(refusal) or None
             )
-            output, update = self._withheld(policy, attempt, order, record, found and found[0]) or told, b""
+            output = self._withheld(policy, attempt, order, record, found and found[0]) or told
+            update = b""
         self._answer(policy, ticket, about, output, update)
 
     def give_up(self, policy: SitePolicy, run_id: str | None, attempt: str | None = None) -> None:
@@ -200,7 +208,8 @@ class Courier:
 
     def _admitted(self, policy: SitePolicy, ticket: SiteTicket, deadline: float) -> SiteOrder:
         """Return the order for a ticket that the policy allows."""
-        terms, training = ticket.terms, ticket.training
+        terms = ticket.terms
+        training = ticket.training
         if training is not None:
             if (lack := find_reason_to_decline(training.requires)) is not None:
                 raise WorkRefused(lack, code="version")
@@ -253,7 +262,8 @@ class Courier:
         self, policy: SitePolicy, ticket: str, about: AuditedWork, output: SiteOutput, update: bytes | ByteSource
     ) -> None:
         """Send an output that is in the audit log, and record it if the API refuses."""
-        sent, offer = output.update, None
+        sent = output.update
+        offer = None
         if sent is not None:
             offer = UpdateOffer(
                 ticket=ticket,

@@ -35,7 +35,8 @@ class Declaring:
     """Keeps the last declaration that the operator has stored, so that it is sent only once. `spent` reads the ledger."""
 
     def __init__(self, store: ObjectStore, spent: Callable[[], Spent]) -> None:
-        self._store, self._spent = store, spent
+        self._store = store
+        self._spent = spent
         self._offered: SiteDeclaration | None = None
 
     def keep_current(self, policy: SitePolicy, send: Callable[[SiteDeclaration], bool], *, again: bool = False) -> None:

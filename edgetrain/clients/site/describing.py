@@ -101,7 +101,8 @@ def tally_of(folder: Path, options: SiteData, question: TallyQuestion, min_group
 
 def _counted(asked: ColumnQuestion, groups: Groups) -> list[int]:
     """Return a column's part of a tally."""
-    numbers, words = groups.numbers, {plain(word): count for word, count in groups.words.items()}
+    numbers = groups.numbers
+    words = {plain(word): count for word, count in groups.words.items()}
     _, digits, _, bins = asked.sizes
     sums = (
         encode_digits([compute_sum(numbers), compute_sum_of_products(numbers, numbers)]).tolist()
@@ -130,7 +131,8 @@ def _read(folder: Path, options: SiteData) -> tuple[list[Table], dict[str, Cells
         raise DataFileInvalid(f"the tables in {folder} have no rows: expected at least one")
     if options.person_column is not None:
         tables = _one_row_of_each(tables, options.person_column)
-    first, ignored = tables[0], files.places(tables[0])[1]
+    first = tables[0]
+    ignored = files.places(tables[0])[1]
     has_numbers = any(not first.numbers(place).words.any() for place in range(len(first.names)))
     if first.has_header and options.header is None and (any(map(is_number, first.names)) or not has_numbers):
         raise DataFileInvalid(
@@ -244,7 +246,8 @@ def _words(cells: Cells, min_group: int) -> Counter[str]:
             texts, np.bincount(codes[~table.numbers(place).gaps], minlength=len(texts)).tolist(), strict=True
         ):
             spellings[" ".join(text.split())] += count
-    chosen, counts = dict[str, str](), Counter[str]()
+    chosen = dict[str, str]()
+    counts = Counter[str]()
     for text, count in (+spellings).most_common():
         counts[chosen.setdefault(plain(text), text if count >= min_group else plain(text))] += count
     return counts

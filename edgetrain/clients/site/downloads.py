@@ -20,7 +20,9 @@ class Downloads:
     """Downloads into a store. What has arrived of a large file is stored in parts, until all of it is there."""
 
     def __init__(self, store: ObjectStore, transfers: Transfers, clock: Callable[[], float] = time.time) -> None:
-        self._store, self._transfers, self._clock = store, transfers, clock
+        self._store = store
+        self._transfers = transfers
+        self._clock = clock
 
     def store(self, key: str, file: TaskFile, head: bytes = b"") -> None:
         """Store `head` and then the file under `key`, if it has its SHA-256.
@@ -53,14 +55,16 @@ class Downloads:
 
     def _download_rest(self, file: TaskFile, prefix: str, offset: int) -> int:
         """Store parts from `offset` on, and return where they end."""
-        buffer, start = bytearray(), offset
+        buffer = bytearray()
+        start = offset
         try:
             for piece in self._transfers.download(file.url, file.size, offset):
                 buffer += piece
                 if offset + len(buffer) > file.size:
                     break
                 if len(buffer) >= limits.TRANSFER_PART_BYTES:
-                    body, buffer = bytes(buffer), bytearray()
+                    body = bytes(buffer)
+                    buffer = bytearray()
                     self._store.put_once(part_key(prefix, offset), body)
                     offset += len(body)
             end = offset + len(buffer)

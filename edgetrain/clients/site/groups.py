@@ -73,8 +73,10 @@ def groups_of_numbers(numbers: Numbers, gaps: int, min_group: int) -> Groups:
     different, which, counts = np.unique(ordered, return_inverse=True, return_counts=True)
     is_frequent = counts >= min_group
     is_rare = ~is_frequent[which]
-    frequent, sizes = different[is_frequent], np.bincount(which[counted])[is_frequent]
-    rare, of_rare = ordered[is_rare], (is_rare.cumsum() - 1)[counted[is_rare[counted]]]
+    frequent = different[is_frequent]
+    sizes = np.bincount(which[counted])[is_frequent]
+    rare = ordered[is_rare]
+    of_rare = (is_rare.cumsum() - 1)[counted[is_rare[counted]]]
     if len(frequent) and len(rare) < min_group:
         np.add.at(sizes, np.abs(rare[of_rare][:, None] - frequent).argmin(1), 1)
         return Groups(rows - gaps, gaps, {}, frequent, sizes, frequent)
@@ -90,7 +92,8 @@ def groups_of_numbers(numbers: Numbers, gaps: int, min_group: int) -> Groups:
 def _without_outliers(ordered: Numbers, min_group: int) -> tuple[int, int]:
     """Return the slice of sorted numbers that is left without the outliers, which are fewer than `min_group` at each end."""
     few = min(min_group - 1, (len(ordered) - 1) // 4)
-    low, high = ordered[few], ordered[-1 - few]
+    low = ordered[few]
+    high = ordered[-1 - few]
     reach = (high / 2 - low / 2) * (2 * REACH)
     return int(np.searchsorted(ordered, low - reach)), int(np.searchsorted(ordered, high + reach, side="right"))
 
@@ -102,7 +105,8 @@ def _rounded_means(ordered: Numbers, starts: Counts, ends: Counts) -> Numbers:
         sums: Numbers = np.add.reduceat(np.append(numbers, 0), np.c_[starts, ends].ravel())[::2]
         return sums / (ends - starts)
 
-    low, high = ordered[starts], ordered[ends - 1]
+    low = ordered[starts]
+    high = ordered[ends - 1]
     steps = np.ldexp(1.0, np.frexp(high / 2 - low / 2)[1] - 1)
     steps = np.where(means((ordered % 1 == 0).astype(np.float64)) > 1 / 2, np.maximum(steps, 1), steps)
     return np.where(low == high, low, np.round(means(ordered) / steps) * steps + 0.0)

@@ -31,13 +31,15 @@ def mirror(store: ObjectStore, prefix: str, folder: Path) -> str:
             Nothing was changed.
         TransientError: an object changed while it was copied.
     """
-    objects, copied = data_objects(store, prefix), _recorded(folder)
+    objects = data_objects(store, prefix)
+    copied = _recorded(folder)
     present = {path.relative_to(folder).as_posix(): path.stat().st_size for path in folder.rglob("*") if path.is_file()}
     present.pop(RECORD, None)
     kept = {
         name: one.tag for name, one in objects.items() if (copied.get(name), present.get(name)) == (one.tag, one.size)
     }
-    stale, missing = present.keys() - kept.keys(), [name for name in objects if name not in kept]
+    stale = present.keys() - kept.keys()
+    missing = [name for name in objects if name not in kept]
     folder.mkdir(parents=True, exist_ok=True)
     room = shutil.disk_usage(folder).free + sum(_on_disk(present[name]) for name in stale)
     if (needed := sum(_on_disk(objects[name].size) for name in missing)) > room:

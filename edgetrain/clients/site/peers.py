@@ -74,14 +74,16 @@ def use_masks(store: ObjectStore, order: SiteOrder, output: SiteOutput) -> None:
     Raises:
         WorkRefused: they cover something else already.
     """
-    update, tally = output.update, output.result.tally
+    update = output.update
+    tally = output.result.tally
     if order.peers is None or (update is None and tally is None):
         return
     covered = [
         None if update is None else update.sha256,
         None if tally is None else tally.numbers + (tally.omissions or ""),
     ]
-    key, digest = layout.used_masks(order.peers.context), hashlib.sha256(json.dumps(covered).encode()).hexdigest()
+    key = layout.used_masks(order.peers.context)
+    digest = hashlib.sha256(json.dumps(covered).encode()).hexdigest()
     if not store.put_once(key, digest.encode()).created and store.get(key) != digest.encode():
         raise _used()
     if update is not None and order.model is not None and order.model.terms.settings.has_state:

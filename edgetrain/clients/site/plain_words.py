@@ -39,7 +39,8 @@ def budget_words(epsilon: float | None, specs: Iterable[TaskSpec | None], *, cou
     protected = " or ".join(f"{noun or 'row'}s" for noun in nouns)
     unit = " or ".join(noun or "example" for noun in nouns)
     if counts_people:
-        protected, unit = "people", "person"
+        protected = "people"
+        unit = "person"
     return (
         f"This site trains only with noise (DP-SGD), which protects single {protected} also against the operator. All runs together "
         f"may spend epsilon {epsilon:g} for each {unit}"

@@ -153,7 +153,8 @@ def first_policy(
     ]
     for name, task in invitation.tasks.items():
         trainer = None if task.spec is None else task.spec.trainer
-        reads, has_own_order = trainer is not None and trainer.reads, trainer is not None and trainer.has_own_order
+        reads = trainer is not None and trainer.reads
+        has_own_order = trainer is not None and trainer.has_own_order
         sums = ["sums"] if epsilon is None and task.spec is not None and task.spec.learner is not None else []
         lines += [
             f"\n[tasks.{name}]",
@@ -230,7 +231,8 @@ def _validated(kind: type[Document], settings: Any, where: str) -> Document:
         return kind.model_validate(settings)
     except ValidationError as error:
         fault = min(error.errors(), key=lambda fault: fault["type"] != "extra_forbidden")
-        place, message = fault["loc"], fault["msg"].removeprefix("Value error, ")
+        place = fault["loc"]
+        message = fault["msg"].removeprefix("Value error, ")
         name = ".".join(map(str, place))
         if fault["type"] == "extra_forbidden" and kind is SitePolicy:
             raise SiteInvalid(f"{where}: there is no setting {name}: {_meant(str(place[-1]), len(place))}") from error

@@ -58,7 +58,8 @@ def keep_working(
     sleep: Callable[[float], None] = time.sleep,
 ) -> None:
     """Call `once` without end. The pauses grow while the API does not answer. Raises `DeviceRefused` as `work_once` does."""
-    pauses, said = Pauses(limits.SITE_POLL_SECONDS, limits.DEVICE_POLL_SECONDS), ""
+    pauses = Pauses(limits.SITE_POLL_SECONDS, limits.DEVICE_POLL_SECONDS)
+    said = ""
     swept_at = -math.inf
     while True:
         try:

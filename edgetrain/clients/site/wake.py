@@ -23,7 +23,10 @@ class Waking:
     def __init__(
         self, store: ObjectStore, executions: Executions, per_day: int, clock: Callable[[], float] = time.time
     ) -> None:
-        self._store, self._executions, self._per_day, self._clock = store, executions, per_day, clock
+        self._store = store
+        self._executions = executions
+        self._per_day = per_day
+        self._clock = clock
         self._counted = ("", 0)
 
     def wake(self, event: Mapping[str, Any]) -> None:

@@ -74,7 +74,10 @@ class Worker:
 
         `limited` keeps a block within the policy's `cores`. If `load` accepts trainers, it has to bind their libraries, too.
         """
-        self._store, self._open_data, self._clock, self._limited = store, open_data, clock, limited
+        self._store = store
+        self._open_data = open_data
+        self._clock = clock
+        self._limited = limited
         self._turns = Turns(store, self._read, load, lambda model: delivery_of(store, model, running))
         self._opened: dict[Path, TaskPolicy] = {}
         self._examples: tuple[object, ClientExamples] | None = None
@@ -133,13 +136,16 @@ class Worker:
         In a run with `personal`, the site also makes its personal model. Raises as `work` does.
         """
         order, last = read_order(self._store, attempt)
-        notes, comparison, model = list[str](), None, order.model
+        notes = list[str]()
+        comparison = None
+        model = order.model
         with self._quietly(attempt, notes), self._limited(policy.cores):
             if model is not None and model.first is not None:
                 allowed = self._allowed(policy, order)
                 program = self._turns.program_of(model)
                 examples = self._examples_of(order, allowed, program, self._folder_of(order.terms.task, allowed), [])
-                first, shared = weights.decode(self._read(model.first)), weights.decode(last)
+                first = weights.decode(self._read(model.first))
+                shared = weights.decode(last)
                 own = self._turns.state_of(order, model)
                 personal = own.own_model(program.spec, shared, own.read(notes.append))
                 has_local_step = order.terms.alone is not None and order.terms.alone.personal is not None
@@ -218,7 +224,8 @@ class Worker:
         notes: list[str],
     ) -> tuple[SiteOutput, bytes]:
         """Do the work on the `opened` folder, which comes with the hash of its files. The caller has applied the policy."""
-        allowed, model = policy.tasks[order.terms.task], order.model
+        allowed = policy.tasks[order.terms.task]
+        model = order.model
         if model is None:
             return SiteOutput(result=_described(opened[0], order, allowed)), b""
         program = self._turns.program_of(model)
@@ -261,7 +268,8 @@ class Worker:
     def _examples_of(
         self, order: SiteOrder, allowed: TaskPolicy, program: Program, opened: tuple[Path, str], notes: list[str]
     ) -> ClientExamples:
-        spec, (folder, data) = program.spec, opened
+        spec = program.spec
+        folder, data = opened
         rules.check_own_order(allowed, spec)
         wanted = (folder, data, spec, allowed.read, order.site)
         is_new = self._examples is None or self._examples[0] != wanted

@@ -61,7 +61,8 @@ def _find_npm_settings(node: Path) -> Path | None:
 
 def _without_launchers(path: str) -> tuple[str, list[str]]:
     """Return `path` without this virtual environment's folder of programs, and that folder if it was in it."""
-    folders, own = path.split(os.pathsep), str(LAUNCHERS)
+    folders = path.split(os.pathsep)
+    own = str(LAUNCHERS)
     if sys.prefix == sys.base_prefix or own not in folders:
         return path, []
     return os.pathsep.join(folder for folder in folders if folder != own), [own]
@@ -118,7 +119,8 @@ def main(arguments: list[str]) -> int:
     """Run a program with Node on its PATH, and return its exit code."""
     folder = None
     if arguments[:1] == ["-C"]:
-        folder, arguments = arguments[1], arguments[2:]
+        folder = arguments[1]
+        arguments = arguments[2:]
     if not arguments:
         sys.stderr.write("usage: python -m edgetrain.common.application.node [-C FOLDER] PROGRAM [ARGUMENT ...]\n")
         return 2

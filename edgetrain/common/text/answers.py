@@ -28,7 +28,8 @@ def answers_among(values: Iterable[str]) -> dict[str, bool]:
 def one_spelling(values: Iterable[str]) -> dict[str, str]:
     """Return the spelling that stands for each value: itself, or for an answer the first word with its meaning."""
     values = sorted(values, key=lambda value: plain(value) in DIGITS)
-    answers, first = answers_among(values), dict[bool, str]()
+    answers = answers_among(values)
+    first = dict[bool, str]()
     return {
         value: first.setdefault(answers[plain(value)], value) if plain(value) in answers else value for value in values
     }
@@ -36,7 +37,8 @@ def one_spelling(values: Iterable[str]) -> dict[str, str]:
 
 def same_answers(known: Sequence[str], values: Sequence[str]) -> dict[str, int]:
     """Return, for each of a column's values that is an answer, the position of the only `known` value with its meaning."""
-    theirs, own = answers_among(known), answers_among(values)
+    theirs = answers_among(known)
+    own = answers_among(values)
     if len(theirs) == len(known) == len(DIGITS) and all(plain(value) in EVERY for value in values):
         own = EVERY  # a few rows may have only one of the two
     places = {

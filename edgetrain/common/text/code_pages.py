@@ -77,7 +77,8 @@ def _collect_cells(file: BinaryIO) -> set[bytes]:
 
 def _code_page(cells: set[bytes], where: str, known: set[str]) -> str | None:
     """Return the first code page with the most known words. None: no code page can decode the text."""
-    best, most = None, set[str]()
+    best = None
+    most = set[str]()
     lines = b"\n".join(cells)
     for page in CODE_PAGES:
         try:
@@ -86,7 +87,8 @@ def _code_page(cells: set[bytes], where: str, known: set[str]) -> str | None:
             continue
         right = _find_known_words(words, known)
         if best is None or len(right) > len(most):
-            best, most = page, right
+            best = page
+            most = right
         elif len(right) == len(most) and right != most:
             raise DataFileInvalid(
                 f"{where} may be encoded in {best} or in {page}: choose the encoding with {option('encoding')}"

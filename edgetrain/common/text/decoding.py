@@ -136,7 +136,8 @@ class _Recoded(io.RawIOBase):
             self._ready = self._decoder.decode(part, final=not part).encode()
             if not part:
                 break
-        decoded, self._ready = self._ready[: len(room)], self._ready[len(room) :]
+        decoded = self._ready[: len(room)]
+        self._ready = self._ready[len(room) :]
         room[: len(decoded)] = decoded
         return len(decoded)
 

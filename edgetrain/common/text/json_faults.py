@@ -5,7 +5,8 @@ from dataclasses import dataclass
 from typing import Final
 
 #: Characters shown before and after an error.
-BEFORE, AFTER = 30, 20
+BEFORE = 30
+AFTER = 20
 WORD_CHARACTERS: Final = 40
 BARE: Final = re.compile(r"[\w.+-]*")
 NUMBER: Final = re.compile(r"-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?")
@@ -35,7 +36,8 @@ class Fault:
 
 def fault_at(text: str, place: int, *, beyond: bool = False) -> Fault:
     """Explain the error at the position where a parser stopped. `beyond`: a complete document ends before it."""
-    before, rest = text[:place].rstrip(), text[place:]
+    before = text[:place].rstrip()
+    rest = text[place:]
     if not rest.strip():
         whole = "the JSON is incomplete: expected the rest of it"
         return Fault(len(text.rstrip()), whole if before else "the text is empty: expected JSON")
@@ -72,7 +74,8 @@ def _word_fault(text: str, place: int) -> Fault | None:
     if BARE.fullmatch(text[place]):
         place -= len(re.findall(r"[\w.+-]*$", text[max(0, place - WORD_CHARACTERS) : place])[0])
     match = BARE.match(text, place)
-    word, before = match.group()[:WORD_CHARACTERS] if match else "", text[:place].rstrip()
+    word = match.group()[:WORD_CHARACTERS] if match else ""
+    before = text[:place].rstrip()
     if word in WORDS:
         return Fault(place, f"{word}: expected {WORDS[word]}")
     if word.lstrip("+-").casefold() in NO_NUMBERS:

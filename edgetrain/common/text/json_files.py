@@ -92,7 +92,8 @@ class _Object(dict[str, Any]):
 
     def __init__(self, faulty: list[str], only: Collection[str]) -> None:
         super().__init__()
-        self._faulty, self._only = faulty, only
+        self._faulty = faulty
+        self._only = only
 
     def __setitem__(self, name: str, value: Any) -> None:
         if self._only and name not in self._only:

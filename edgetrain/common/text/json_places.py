@@ -9,7 +9,8 @@ from edgetrain.common.text.json_text import JsonInvalid, place_fault
 #: Bytes kept before the last part, to show the text around an error.
 KEPT: Final = 256
 #: yajl, ijson's parser, shows the text around the position where it stopped: this many characters before it, the first ones blank.
-SHOWN_BEFORE, BLANKS = 40, 10
+SHOWN_BEFORE = 40
+BLANKS = 10
 #: Bytes of UTF-8 that continue a character.
 CONTINUED: Final = bytes(range(0x80, 0xC0))
 
@@ -19,8 +20,11 @@ class PlacedStream:
 
     def __init__(self, opened: BinaryIO) -> None:
         self._opened = opened
-        self._line, self._column = 1, 1  # of the first byte that is kept
-        self._held, self._part = b"", b""
+        # of the first byte that is kept
+        self._line = 1
+        self._column = 1
+        self._held = b""
+        self._part = b""
         self._nesting = Nesting()
 
     def read(self, size: int = -1) -> bytes:
@@ -32,7 +36,8 @@ class PlacedStream:
         if part:
             left = max(0, len(self._held) - KEPT)
             self._move(self._held[:left])
-            self._held, self._part = self._held[left:] + part, part
+            self._held = self._held[left:] + part
+            self._part = part
             self._nesting.feed(part)
         if self._nesting.deepest > MAX_NESTING:
             raise JsonInvalid(self._line, self._column, f"after this, {TOO_DEEP}")
@@ -59,7 +64,8 @@ class PlacedStream:
         lines = passed.count(b"\n")
         rest = passed[passed.rfind(b"\n") + 1 :]
         characters = len(rest) if rest.isascii() else len(rest.translate(None, CONTINUED))
-        self._line, self._column = self._line + lines, (1 if lines else self._column) + characters
+        self._line = self._line + lines
+        self._column = (1 if lines else self._column) + characters
 
 
 def _fault(text: str, stop: int, message: bytes) -> Fault:

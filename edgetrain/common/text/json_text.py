@@ -20,7 +20,9 @@ class JsonInvalid(ValueError):
 
     def __init__(self, line: int, column: int, cause: str, near: str = "") -> None:
         super().__init__(f"line {line}, column {column}: {cause}" + (f" (near {near!r})" if near else ""))
-        self.line, self.column, self.cause = line, column, cause
+        self.line = line
+        self.column = column
+        self.cause = cause
 
 
 class _Refused(ValueError):
@@ -71,7 +73,8 @@ def _finite(word: str) -> float:
 def _refused_at(text: str) -> Fault | None:
     """Find the first duplicate name in an object, or the first number that is not finite. Up to there the text is valid JSON."""
     names: list[set[str]] = []  # those of each open list (none) or object
-    name, place = "", 0
+    name = ""
+    place = 0
     for token in PIECES.finditer(text):
         piece = token.group()
         if token.start() > LOOKED_AT:
@@ -85,7 +88,8 @@ def _refused_at(text: str) -> Fault | None:
                 return Fault(place, f"{decoded!r} is given twice: expected it only once")
             names[-1].add(decoded)
         elif piece[0] == '"':
-            name, place = piece, token.start()
+            name = piece
+            place = token.start()
         elif (number := NUMBER.match(piece)) and not math.isfinite(float(number[0])):
             return Fault(token.start(), no_number(number[0]))
     return None

@@ -48,7 +48,8 @@ def read_sources(file: Path, module: str | None = None) -> dict[str, bytes | Pat
             modules[name] = ParsedModule(tree_of(source), parent)
             folders[name] = path.parent
             for imported in _imported(ast.walk(modules[name].tree), parent):
-                top, beside = imported.partition(".")[0], file_of_module(root, imported)
+                top = imported.partition(".")[0]
+                beside = file_of_module(root, imported)
                 if beside is not None and beside != file and top != OURS and package in (None, top):
                     waiting.append((imported, imported, beside))
     # Most sources have no such ending anywhere, and analysing those of a wide table takes a second.

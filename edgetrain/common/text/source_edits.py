@@ -85,9 +85,11 @@ class SourceFile:
         begin, end = self._locate(entry)
         end = comma.end() if (comma := COMMA.match(self._text, end)) else end
         end = len(self._text) - len(self._text[end:].lstrip(b" \t"))
-        first, last = self._text.rfind(b"\n", 0, begin) + 1, self._text.find(b"\n", end) + 1
+        first = self._text.rfind(b"\n", 0, begin) + 1
+        last = self._text.find(b"\n", end) + 1
         if last and not (self._text[first:begin] + self._text[end:last]).strip():
-            begin, end = first, last
+            begin = first
+            end = last
         self._splice(begin, end, "")
 
     def _locate(self, node: Placed) -> tuple[int, int]:

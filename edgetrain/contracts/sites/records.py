@@ -128,7 +128,8 @@ class Spent(Contract):
         added = Counter(dict(steps)) - known
         if not added:
             return self
-        total, own = Counter(dict(self.example_steps)) + added, known + added
+        total = Counter(dict(self.example_steps)) + added
+        own = known + added
         parts = {**self.example_parts, name: tuple(own.items())}
         return self.model_copy(update={"example_steps": tuple(total.items()), "example_parts": parts})
 
@@ -142,7 +143,8 @@ class Spent(Contract):
 
     def including(self, name: str, part: tuple[float, int], sums: Iterable[tuple[str, int]]) -> Self:
         """Return totals that include a part and its sums. What they include of it already is not added again."""
-        known, last = self.parts.get(name, (0.0, 0)), dict(self.sums)
+        known = self.parts.get(name, (0.0, 0))
+        last = dict(self.sums)
         for run, number in sums:
             last[run] = max(number, last.get(run, 0))
         part = max(part, known)

@@ -137,7 +137,8 @@ class ArrayFiles:
         shape = None
         for path in self.names:
             arrays = self._loaded[path] = read_arrays(path, ARRAYS)
-            x, y = arrays["x"], arrays["y"]
+            x = arrays["x"]
+            y = arrays["y"]
             if x.shape[:1] == y.shape[:1] == (0,):
                 continue
             check_form(str(path), x, y)
@@ -164,8 +165,10 @@ class NpzSource(ClientSource):
         self, task: Task, files: Path | ArrayFiles, hold_out: HoldOut, *, skips_new_classes: bool = False
     ) -> None:
         self._skips_new_classes = skips_new_classes and task.kind == "classification" and not task.y[0].shape
-        self._task, self._files = task, ArrayFiles(ClientFolder(files, (NPZ,))) if isinstance(files, Path) else files
-        self._folder, self._names = self._files.folder, self._files.names
+        self._task = task
+        self._files = ArrayFiles(ClientFolder(files, (NPZ,))) if isinstance(files, Path) else files
+        self._folder = self._files.folder
+        self._names = self._files.names
         self._hold_out = replace(hold_out, clients=len({*self._folder.clients.values()}))
         self.weighted = any(name.lower() == SAMPLE_WEIGHT for names in self._names.values() for name in names)
 
@@ -179,20 +182,22 @@ class NpzSource(ClientSource):
 
     def __iter__(self) -> Iterator[ClientPart]:
         """Yield the parts, client by client, sorted by name."""
-        remarks, beginnings, owned = self._folder.remarks(), Beginnings(), defaultdict[str, list[Path]](list)
+        remarks = self._folder.remarks()
+        beginnings = Beginnings()
+        owned = defaultdict[str, list[Path]](list)
         for key, path in self._folder.files.items():
             owned[self._folder.clients[key]].append(path)
-        sides, counts = Sides(self.earlier_sides), SourceCounts()
+        sides = Sides(self.earlier_sides)
+        counts = SourceCounts()
         self._counts = counts
-        neighbours, self.origins = Neighbours(self._hold_out), {"train": [], "test": []}
+        neighbours = Neighbours(self._hold_out)
+        self.origins = {"train": [], "test": []}
         for client, paths in owned.items():
             read = {path: one for path in paths if (one := self._read(path, remarks, beginnings, counts)) is not None}
             tests = {path: test for path, (_, test) in read.items() if test is not None}
             if read:
-                examples, hold_out = (
-                    join_parts([own for own, _ in read.values()]),
-                    HoldOut(0) if tests else self._hold_out,
-                )
+                examples = join_parts([own for own, _ in read.values()])
+                hold_out = HoldOut(0) if tests else self._hold_out
                 files = repeat_files([(path, len(own[1])) for path, (own, _) in read.items()])
                 yield from make_parts(self._task, client, str(paths[0]), examples, hold_out, sides, files=files)
                 if not tests:
@@ -209,7 +214,8 @@ class NpzSource(ClientSource):
         self, path: Path, remarks: Remarks, beginnings: Beginnings, counts: SourceCounts
     ) -> tuple[Examples, tuple[Array, Array] | None] | None:
         """Return a file's examples, and its test set if it has one; None if it is empty."""
-        arrays, task = self._files.read(path), self._task
+        arrays = self._files.read(path)
+        task = self._task
         if self._skips_new_classes:
             arrays = _skip_new_classes(arrays, task.labels, counts)
         if arrays["x"].shape[:1] == arrays["y"].shape[:1] == (0,):
@@ -260,7 +266,8 @@ def _assign_clients(folder: Path, paths: Sequence[str], remarks: Remarks) -> dic
             f"{folder}: {listed([*names])} are parts of one data set: expected one file per client, or "
             "one table with --clients or --client-column"
         )
-    clients, (name, count) = client_ids(names.values(), remarks), Counter(names.values()).most_common(1)[0]
+    clients = client_ids(names.values(), remarks)
+    name, count = Counter(names.values()).most_common(1)[0]
     if count > 1:
         same = listed([top for top in names if names[top] == name])
         raise DataFileInvalid(f"{folder}: {same} belong to client {clients[name]}: expected one file per client")

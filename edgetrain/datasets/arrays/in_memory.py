@@ -32,10 +32,13 @@ class ArraySource(ClientSource):
     def __init__(
         self, task: Task, clients: Mapping[str, Arrays], hold_out: HoldOut, columns: tuple[str, ...] = ()
     ) -> None:
-        ids, self._names = client_ids(clients), [*clients]
+        ids = client_ids(clients)
+        self._names = [*clients]
         empty = self._empty = [name for name, (x, y, *_) in clients.items() if x.shape[:1] == y.shape[:1] == (0,)]
         self.weighted = any(weights for _, _, *weights in clients.values())
-        self._task, self._hold_out, self.columns = task, replace(hold_out, clients=len(clients)), columns
+        self._task = task
+        self._hold_out = replace(hold_out, clients=len(clients))
+        self.columns = columns
         self._clients = {ids[name]: clients[name] for name in sorted(clients, key=ids.__getitem__) if name not in empty}
 
     def list_labels(self) -> list[npt.NDArray[Any]]:
@@ -81,8 +84,10 @@ class WithTestSet(ClientSource):
     has_common_test: ClassVar[bool] = True
 
     def __init__(self, task: Task, source: ClientSource, test: Arrays) -> None:
-        self._source, self._test = source, checked_examples(task, "the test set", *test)
-        self.kind, self.weighted = source.kind, source.weighted  # type: ignore[misc]
+        self._source = source
+        self._test = checked_examples(task, "the test set", *test)
+        self.kind = source.kind  # type: ignore[misc]
+        self.weighted = source.weighted
 
     def description(self) -> Mapping[str, Any]:
         """See `ClientSource`."""
@@ -97,7 +102,8 @@ class WithTestSet(ClientSource):
         """See `ClientSource`."""
         self._source.earlier_sides = self.earlier_sides
         yield from self._source
-        self.notes, self.columns = self._source.notes, self._source.columns
+        self.notes = self._source.notes
+        self.columns = self._source.columns
         yield ClientPart(NO_CLIENT, True, *self._test)
 
 

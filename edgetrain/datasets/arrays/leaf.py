@@ -83,7 +83,8 @@ def _files(folder: Path) -> list[tuple[Path, bool]]:
     there = {path.name.lower(): path for path in sorted(folder.iterdir())} if folder.is_dir() else {}
     files = []
     for half, held_out in HALVES.items():
-        inside, single = there.get(half, folder / half), there.get(f"{half}.json")
+        inside = there.get(half, folder / half)
+        single = there.get(f"{half}.json")
         paths = files_in(inside, {".json"}) if inside.is_dir() else []
         if not paths and single is not None and single.is_file():
             paths = [single]
@@ -171,7 +172,8 @@ def _parts(task: Task, file: LeafFile) -> Iterator[ClientPart]:
             raise DataFileInvalid(f"{where} is in user_data twice: expected each writer only once")
         seen.add(user)
         samples = read_user_lists(where, data)
-        samples_found, counted = len(samples[0]), file.users[user]
+        samples_found = len(samples[0])
+        counted = file.users[user]
         if samples_found != counted and not (
             file.held_out and task.characters and samples_found == counted - task.x.size + 1
         ):

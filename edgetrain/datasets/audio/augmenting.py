@@ -18,7 +18,8 @@ CORNER_HZ: Final = 100
 
 def add_copies(x: Float32, copies: int) -> Float32:
     """Return examples [n, samples], each followed by so many shifted, noisy copies. These depend only on their example."""
-    examples, length = np.repeat(x[:, None], 1 + copies, 1), x.shape[1]
+    examples = np.repeat(x[:, None], 1 + copies, 1)
+    length = x.shape[1]
     frequencies = np.maximum(np.fft.rfftfreq(length, 1 / RATE), CORNER_HZ)
     for original, *others in examples:
         rng = np.random.default_rng(zlib.crc32(original.tobytes()))

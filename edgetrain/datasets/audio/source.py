@@ -82,7 +82,8 @@ class SoundFolders(ClassFolders):
 
     def encode_file(self, path: Path, remarks: Remarks, *, is_training: bool) -> Array:
         """Return a file's examples, with their copies if it `is_training`. Raises `DataFileInvalid` if they are too many."""
-        settings, examples = self._settings, list[Array]()
+        settings = self._settings
+        examples = list[Array]()
         most = limits.RECORDING_EXAMPLES_BYTES // (4 * settings.window * (1 + settings.copies))
         with path.open("rb") as file:
             for batch in encode_file(settings, file, InputOrigin(str(path))):

@@ -16,9 +16,11 @@ from edgetrain.inputs.audio.silence import INAUDIBLE_DB, detect_silence, measure
 from edgetrain.inputs.audio.spec import CLIP_WINDOWS, RATE, Sound
 from edgetrain.inputs.examples import InputOrigin
 
-FILES_PER_CLASS, WINDOWS_PER_FILE = 30, 16
+FILES_PER_CLASS = 30
+WINDOWS_PER_FILE = 16
 #: The range of a chosen window, in seconds.
-MIN_CHOSEN_SECONDS, MAX_CHOSEN_SECONDS = 1, 5
+MIN_CHOSEN_SECONDS = 1
+MAX_CHOSEN_SECONDS = 5
 #: Recorders and encoders add up to so many seconds to a round length.
 EXCESS: Final = 0.1
 #: So large a share of the files may be longer than the window, have a lower rate, or be silent by mistake.
@@ -64,7 +66,8 @@ def _measure_start(path: Path) -> tuple[float, int]:
 
 def choose_silence_level(settings: Sound, classes: Mapping[str, Sequence[Path]]) -> tuple[int, list[str]]:
     """Return the level in dB below which steady sound is silence, and the classes that are steady themselves."""
-    level, steady = 0, []
+    level = 0
+    steady = []
     for name, paths in classes.items():
         starts = [_read_start(path, settings) for path in paths]
         x = np.concatenate(starts)

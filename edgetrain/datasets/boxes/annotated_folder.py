@@ -77,7 +77,9 @@ class AnnotatedFolder(ImageCollection):
         classes: Sequence[str],
         most_images: int = MAX_EXAMPLES,
     ) -> None:
-        self._folder, self._left_out, self._seen = folder, left_out, Remarks()
+        self._folder = folder
+        self._left_out = left_out
+        self._seen = Remarks()
         try:
             if not any(len(subset.content.annotations) for subset in subsets):
                 raise DataFileInvalid(". ".join([self.no_boxes, *left_out.sentences()]))
@@ -139,7 +141,8 @@ class AnnotatedFolder(ImageCollection):
         If this leaves a client without training images, its other images go to a neighbour in the list of clients.
         """
         self._seen = Remarks()
-        client, waiting = "", list[AnnotatedImage]()
+        client = ""
+        waiting = list[AnnotatedImage]()
         for image in self._usable():
             if not image.held_out and not image.validation:
                 client = image.client
@@ -182,7 +185,8 @@ class AnnotatedFolder(ImageCollection):
             self.objects_by_class[categories[at].name] += int(counts[at])
         labels, numbers = own_classes(categories, counts > 0, self._left_out)
         if classes:
-            labels, numbers = tuple(classes), match_categories(classes, categories, counts, self._left_out)
+            labels = tuple(classes)
+            numbers = match_categories(classes, categories, counts, self._left_out)
         self._other_objects = Counter[str]()
         for at in np.flatnonzero((numbers < 0) & (counts > 0)).tolist() if classes else ():
             self._other_objects[categories[at].name] += int(counts[at])
@@ -202,11 +206,14 @@ class AnnotatedFolder(ImageCollection):
 
     def _find_frame(self) -> tuple[bool, Frame]:
         """Find out from some images whether sizes and boxes refer to the rotated image, and whether Label Studio wrote them."""
-        turned, beyond = False, False
+        turned = False
+        beyond = False
         for place in range(0, len(self._images), -(-len(self._images) // SAMPLE)):
-            image, header = self._images[place], self._header(self._images[place])
+            image = self._images[place]
+            header = self._header(self._images[place])
             if isinstance(header, Header) and is_size_before_turn((image.width, image.height), header):
-                boxes, turned = self._get_annotations(place)["box"], True
+                boxes = self._get_annotations(place)["box"]
+                turned = True
                 ends = (boxes[:, :2] + boxes[:, 2:]) / (image.width, image.height)
                 beyond = beyond or bool((ends > 1 + BEYOND).any())
         if not turned:
@@ -219,7 +226,8 @@ class AnnotatedFolder(ImageCollection):
 
     def _annotate_image(self, place: int, header: Header | PictureInvalid) -> AnnotatedImage | None:
         """Return the upright image with its objects; None, with a remark, if it is useless for training."""
-        image, annotations = self._images[place], self._get_annotations(place)
+        image = self._images[place]
+        annotations = self._get_annotations(place)
         if isinstance(header, PictureInvalid):
             self._seen.add(UNREADABLE, f"{image.path}: {header}")
             return None
@@ -245,7 +253,8 @@ class AnnotatedFolder(ImageCollection):
         if header.is_large:
             self._seen.add(SCALED, image.path)
             small = fitting(size, DETECTION_SIDE)
-            boxes, size = boxes * (np.array(small * 2) / np.array(size * 2)), small
+            boxes = boxes * (np.array(small * 2) / np.array(size * 2))
+            size = small
             read = partial(_scale_file, path)
         return AnnotatedImage(
             id=image.id,

@@ -30,7 +30,10 @@ class AnnotationTable:
     """A table to which objects are added one by one."""
 
     def __init__(self) -> None:
-        self._ids, self._places, self._boxes, self._flags = array("q"), array("i"), array("d"), array("b")
+        self._ids = array("q")
+        self._places = array("i")
+        self._boxes = array("d")
+        self._flags = array("b")
         self._areas = array("d")
 
     def add(
@@ -45,7 +48,8 @@ class AnnotationTable:
 
     def corners(self) -> tuple[int, int]:
         """Count the boxes as `count_corners` does."""
-        boxes, areas = np.frombuffer(self._boxes).reshape(-1, 4), np.frombuffer(self._areas)
+        boxes = np.frombuffer(self._boxes).reshape(-1, 4)
+        areas = np.frombuffer(self._areas)
         parts = [slice(first, first + AT_ONCE) for first in range(0, len(areas), AT_ONCE)]
         counts = [count_corners(boxes[part], areas[part]) for part in parts]
         return sum(corners for corners, _ in counts), sum(others for _, others in counts)
@@ -70,7 +74,8 @@ def each_once(annotations: Annotations) -> Annotations:
         mixed ^= mixed >> np.uint64(32)
     order = np.argsort(mixed, kind="stable")
     alike = np.flatnonzero(mixed[order[1:]] == mixed[order[:-1]])
-    first, second = annotations[order[alike]], annotations[order[alike + 1]]
+    first = annotations[order[alike]]
+    second = annotations[order[alike + 1]]
     same = (first["image"] == second["image"]) & (first["category"] == second["category"])
     again = order[alike + 1][same & (first["box"] == second["box"]).all(1)]
     return np.delete(annotations, again) if len(again) else annotations
@@ -103,15 +108,18 @@ def read_box(annotation: Mapping[str, Any]) -> BoxNumbers | None:
 
 def around_points(points: Sequence[float]) -> BoxNumbers:
     """Return the box (x, y, width, height) around the points x1, y1, x2, y2, ..."""
-    x, y = min(points[::2]), min(points[1::2])
+    x = min(points[::2])
+    y = min(points[1::2])
     return x, y, max(points[::2]) - x, max(points[1::2]) - y
 
 
 def around_rotated(box: BoxNumbers, degrees: float) -> BoxNumbers:
     """Return the upright box around one that is rotated about its centre, as in CVAT."""
     x, y, width, height = box
-    cosine, sine = abs(math.cos(math.radians(degrees))), abs(math.sin(math.radians(degrees)))
-    wide, high = width * cosine + height * sine, width * sine + height * cosine
+    cosine = abs(math.cos(math.radians(degrees)))
+    sine = abs(math.sin(math.radians(degrees)))
+    wide = width * cosine + height * sine
+    high = width * sine + height * cosine
     return x + (width - wide) / 2, y + (height - high) / 2, wide, high
 
 

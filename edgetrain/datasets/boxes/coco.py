@@ -36,14 +36,17 @@ class CocoFolder(AnnotatedFolder):
         classes: Sequence[str] = (),
         most_images: int = MAX_EXAMPLES,
     ) -> None:
-        remarks, subsets = Remarks(), []
+        remarks = Remarks()
+        subsets = []
         if annotations.is_dir():
-            folder, files = images or annotations, annotation_files(annotations, remarks)
+            folder = images or annotations
+            files = annotation_files(annotations, remarks)
             for split, file in files.items():
                 content = read_coco(file, remarks)
                 subsets.append(Subset(split, folder_of_images(file, split, content.images, folder), content))
         else:
-            folder, files = images or annotations.parent, {Split.TRAINING: annotations}
+            folder = images or annotations.parent
+            files = {Split.TRAINING: annotations}
             subsets.append(Subset(Split.TRAINING, folder, read_coco(annotations, remarks)))
         self._file = files[min(files)]
         super().__init__(

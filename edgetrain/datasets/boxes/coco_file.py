@@ -82,7 +82,8 @@ def read_coco(file: Path, remarks: Remarks) -> CocoFile:
 
 class _Reader:
     def __init__(self, file: Path, remarks: Remarks) -> None:
-        self._file, self._remarks = file, remarks
+        self._file = file
+        self._remarks = remarks
 
     def categories(self) -> tuple[tuple[Category, ...], Places]:
         """Return the categories sorted by id, and the position of each id."""
@@ -124,13 +125,19 @@ class _Reader:
 
     def annotations(self, rows: Places, columns: Places) -> Annotations:
         """Return the annotations that have a box and belong to an image."""
-        table, annotated, unknown = AnnotationTable(), set[int](), set[Key | None]()
+        table = AnnotationTable()
+        annotated = set[int]()
+        unknown = set[Key | None]()
         for entry in read_entries(self._file, "annotations", OF_ANNOTATIONS):
             if not isinstance(entry, dict):
                 raise self._wrong(f"an annotation is {entry!r}: expected an object with image_id, category_id and bbox")
-            image, where = _key(entry.get("image_id")), f"annotation {entry.get('id')}"
-            row, column = rows.get(image), columns.get(_key(entry.get("category_id")))
-            box, crowd, id_ = read_box(entry), flag_of(entry.get("iscrowd")), _key(entry.get("id"))
+            image = _key(entry.get("image_id"))
+            where = f"annotation {entry.get('id')}"
+            row = rows.get(image)
+            column = columns.get(_key(entry.get("category_id")))
+            box = read_box(entry)
+            crowd = flag_of(entry.get("iscrowd"))
+            id_ = _key(entry.get("id"))
             if row is None:
                 unknown.add(image)
                 self._remarks.add(NO_IMAGE, f"image {image}")
@@ -169,11 +176,13 @@ class _Reader:
 
     def _entries(self, part: str, only: Collection[str]) -> Iterator[tuple[Key, Mapping[str, Any]]]:
         """Yield the entries of one of the file's lists with their ids."""
-        read, place = read_member(self._file, part, only), -1
+        read = read_member(self._file, part, only)
+        place = -1
         entries = deque(read if isinstance(read, list) else ())
         del read
         while entries:  # free each entry after its use, to save memory
-            place, entry = place + 1, entries.popleft()
+            place = place + 1
+            entry = entries.popleft()
             key = _key(entry.get("id")) if isinstance(entry, dict) else None
             if key is None:
                 raise self._wrong(f"entry {place} of {part} has no id: expected a number")

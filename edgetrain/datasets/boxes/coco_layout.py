@@ -51,7 +51,8 @@ def annotation_files(folder: Path, remarks: Remarks) -> dict[Split, Path]:
 def folder_of_images(file: Path, split: Split, images: Sequence[Image], top: Path) -> Path:
     """Return the folder, `top` or below, that has most of a sample of a file's images; `top` if none has any."""
     paths = [normalise_path(image.name) for image in images]
-    shared, sample = find_common_folder(paths), [path for path in paths[:: -(-len(paths) // TRIED)] if path]
+    shared = find_common_folder(paths)
+    sample = [path for path in paths[:: -(-len(paths) // TRIED)] if path]
 
     def count(folder: Path) -> int:
         finder = ImageFolder(folder, shared)

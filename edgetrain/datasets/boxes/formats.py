@@ -41,7 +41,10 @@ class Format:
         return self.text.format(**{name: option(name) for name in ("coco", "voc", "yolo")})
 
 
-JSON, XML, CSV, TEXT = (".json",), (".xml",), (".csv",), (".txt",)
+JSON = (".json",)
+XML = (".xml",)
+CSV = (".csv",)
+TEXT = (".txt",)
 COCO: Final = Format(
     JSON,
     r'\A\s*\{.*"(?:images"\s*:\s*\[|image_id")',

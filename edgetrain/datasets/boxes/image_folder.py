@@ -40,7 +40,8 @@ class ImageFolder:
     """The images below a folder. `shared` is the folder with which all paths begin: it may exist below `folder`, or correspond to it."""
 
     def __init__(self, folder: Path, shared: str) -> None:
-        self._folder, self._shared = folder, shared
+        self._folder = folder
+        self._shared = shared
         #: Folder -> its names in normalised form -> the real names.
         self._names: dict[str, dict[str, str]] = {}
         parts = shared.split("/") if shared else []

@@ -114,7 +114,8 @@ def _add_existing(
             continue
         rows.append(places.setdefault((file[0], image.original_name), len(found)))
         if rows[-1] == len(found):
-            whole, owner = posixpath.join(below, file[0]), image.camera or finder.find_first_folder(file[0])
+            whole = posixpath.join(below, file[0])
+            owner = image.camera or finder.find_first_folder(file[0])
             name = whole if one_of_several else image.name
             found.append(FoundImage(image.id, name, whole, file[1], owner, image.width, image.height, subset.split))
     if not places:

@@ -138,9 +138,13 @@ class ImageSource(ClientSource):
             raise UsageError(f"task {task.name} is not a detector: only detectors can use images with boxes")
         self.kind = collection.kind  # type: ignore[misc]  # of this source, and not of its class
         self.labels = collection.labels
-        self._task, self._collection, self._is_whole = task, collection, is_whole
+        self._task = task
+        self._collection = collection
+        self._is_whole = is_whole
         self._hold_out = replace(hold_out, clients=len(collection.clients()))
-        self._is_public, self._owner, self._decoded = is_public, owner, decoded
+        self._is_public = is_public
+        self._owner = owner
+        self._decoded = decoded
         self._named: dict[str, str] = {}
         self._pool = ThreadPoolExecutor(usable_cores(THREADS), thread_name_prefix="pictures")
 
@@ -149,9 +153,11 @@ class ImageSource(ClientSource):
         usual = task.model_for(is_generated=self.kind == GENERATED)
         self._named = {} if model is None or usual is None else {MODEL: model}
         most = PUBLIC_OBJECTS if self._is_public else self._collection.most_objects
-        self._task, self.model_reason = super().fit(task, model or usual).with_objects(most), ""
+        self._task = super().fit(task, model or usual).with_objects(most)
+        self.model_reason = ""
         if model is None and usual == PRETRAINED and (choice := self._choice()) is not None:
-            self._task, self.model_reason = self._task.with_model(choice.model), choice.reason
+            self._task = self._task.with_model(choice.model)
+            self.model_reason = choice.reason
         return self._task
 
     def description(self) -> Mapping[str, Any]:
@@ -171,8 +177,10 @@ class ImageSource(ClientSource):
 
     def __iter__(self) -> Iterator[ClientPart]:
         """Yield the parts, client by client. Images are decoded when a part's `x` is read."""
-        remarks, most = Remarks(), self._task.y[0].shape[0]
-        has_images, (height, width) = False, self._task.x.shape[:2]
+        remarks = Remarks()
+        most = self._task.y[0].shape[0]
+        has_images = False
+        height, width = self._task.x.shape[:2]
         sides = Sides(self.earlier_sides)
         for client, images, (training, validation, test) in self._by_client(sides):
             has_images = True
@@ -244,7 +252,8 @@ class ImageSource(ClientSource):
             )
             seen += len(images)
             if client in self.test_clients:  # none of its images may choose the threshold
-                training, validation = [*training, *validation], []
+                training = [*training, *validation]
+                validation = []
             trained += len(training) + len(validation)
             yield client, images, (training, validation, test)
 
@@ -268,13 +277,16 @@ class ImageSource(ClientSource):
         Earlier clients had `seen` images, and `before` of the first two kinds. Validation images that are drawn by position are counted
         over all clients, so that many small clients together give only the task's share. For `owner`, see `KnownSides.find`.
         """
-        groups, rows, share = self._groups, seen + np.arange(len(images)), self._validation_share
+        groups = self._groups
+        rows = seen + np.arange(len(images))
+        share = self._validation_share
         files = (image.read() for image in images)
         if groups is not None:
             earlier = sides.known.find(groups.keys[rows], groups.fingerprints[seen : seen + len(images)], owner)["side"]
             drawn = groups.choose_test(sides, client, rows, earlier)
         else:
-            drawn, earlier = self._hold_out.mark_by_content(client, len(images), files), np.full(len(images), UNKNOWN)
+            drawn = self._hold_out.mark_by_content(client, len(images), files)
+            earlier = np.full(len(images), UNKNOWN)
             if len(sides.known) and not self._hold_out.last:
                 earlier = sides.known.find(hash_contents(image.read() for image in images))["side"]
                 drawn = np.where(earlier == UNKNOWN, drawn, earlier == TEST)
@@ -342,7 +354,9 @@ class _Resized:
         pool: ThreadPoolExecutor,
         decoded: Decoded | None,
     ) -> None:
-        self._images, self._pool, self._decoded = images, pool, decoded
+        self._images = images
+        self._pool = pool
+        self._decoded = decoded
         self.shape = (len(images), *shape)
 
     def __len__(self) -> int:

@@ -36,8 +36,10 @@ class TextFiles:
     """Reads the text files of the data set in `folder`. `encoding` is for those that are not Unicode; `known` words help to detect it."""
 
     def __init__(self, folder: Path, encoding: str | None, known: Collection[str]) -> None:
-        self.folder, self.remarks = folder, Remarks()
-        self._encoding, self._known = encoding, known
+        self.folder = folder
+        self.remarks = Remarks()
+        self._encoding = encoding
+        self._known = known
 
     def remark(self, remark: str, path: Path) -> None:
         """Count a file in a remark, under its path in the data set."""
@@ -99,7 +101,8 @@ class LabelledImages:
     def add(self, split: Split, image: Path, size: tuple[int, int], objects: Iterable[Labelled]) -> None:
         """Add an image with its annotated size (0: none)."""
         if split not in self._tables:
-            self._images[split], self._tables[split] = [], AnnotationTable()
+            self._images[split] = []
+            self._tables[split] = AnnotationTable()
         for name, box, ignored in objects:
             number = self.names.setdefault(name, len(self.names))
             self._tables[split].add(-1, len(self._images[split]), number, box, 0.0, crowd=ignored, drawn=False)

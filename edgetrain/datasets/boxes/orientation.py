@@ -41,7 +41,8 @@ def upright_boxes(
 
     `recorded` is the size in the file. `drawn` boxes were computed as fractions of that, even in a `MIXED` frame.
     """
-    stored, upright = (header.width, header.height), upright_size(header)
+    stored = (header.width, header.height)
+    upright = upright_size(header)
     before = is_size_before_turn(recorded, header)
     if frame is Frame.MIXED and before:
         return np.where(drawn[:, None], boxes * _factors(upright, recorded), boxes)
@@ -59,7 +60,8 @@ def _factors(to: Size, from_: Size) -> Numbers:
 def _rotate_boxes(boxes: Numbers, stored: Size, orientation: int) -> Numbers:
     """Rotate boxes as EXIF's orientation rotates the image."""
     x, y, width, height = boxes.T
-    right, below = stored[0] - x - width, stored[1] - y - height
+    right = stored[0] - x - width
+    below = stored[1] - y - height
     left, top = {
         1: (x, y),
         2: (right, y),

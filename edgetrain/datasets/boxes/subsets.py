@@ -32,7 +32,8 @@ def join_subsets(subsets: Sequence[Subset]) -> tuple[tuple[Category, ...], Annot
         own = annotations[first : first + len(subset.content.annotations)]
         own["category"] = np.array(numbers, np.int32)[own["category"]]
         own["image"] += images
-        first, images = first + len(own), images + len(subset.content.images)
+        first = first + len(own)
+        images = images + len(subset.content.images)
     if len(np.unique(annotations["id"])) < len(annotations):
         annotations["id"] = np.arange(1, len(annotations) + 1)
     return tuple(places), annotations

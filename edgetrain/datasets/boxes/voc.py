@@ -49,7 +49,8 @@ class VocFolder(AnnotatedFolder):
                 f"{folder} contains none of the images of its {len(read):,} XML files: expected the folder that has both, such as the "
                 "one above Annotations and JPEGImages"
             )
-        splits, labelled = assign_splits(images, files, texts), LabelledImages()
+        splits = assign_splits(images, files, texts)
+        labelled = LabelledImages()
         for file, content in read.items():
             if file not in images:
                 texts.remark(NO_IMAGE, file)

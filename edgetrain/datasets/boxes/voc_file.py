@@ -59,7 +59,8 @@ def read_voc(file: Path, texts: TextFiles) -> VocFile | None:
 
 def _boxes(entry: Element, where: str) -> list[Labelled]:
     """Return an object's boxes, usually one. The boxes of its parts, such as a person's head, are not objects."""
-    name, difficult = " ".join(_text(entry, "name").split()), _text(entry, "difficult")
+    name = " ".join(_text(entry, "name").split())
+    difficult = _text(entry, "difficult")
     ignored = flag_of("" if difficult.casefold() == "unspecified" else difficult)
     if not name:
         raise DataFileInvalid(f"{where} has no name: expected its class in <name>")
@@ -114,7 +115,8 @@ def _parse(file: Path, text: str) -> Element:
         builder.start(open_names[-1], {})
 
     open_names: list[str] = []
-    builder, parser = TreeBuilder(), expat.ParserCreate()
+    builder = TreeBuilder()
+    parser = expat.ParserCreate()
     parser.StartElementHandler = start
     parser.EndElementHandler = lambda _: builder.end(open_names.pop())
     parser.CharacterDataHandler = builder.data

@@ -58,12 +58,14 @@ def match_images(filenames: Mapping[Path, str], files: Sequence[Path], texts: Te
     stems = {plain(image.stem) for image in images}
     owners: dict[Path, Path] = {}
     for anywhere, by_filename in product((False, True), repeat=2):
-        done, named = set(owners.values()), defaultdict[tuple[object, str], list[Path]](list)
+        done = set(owners.values())
+        named = defaultdict[tuple[object, str], list[Path]](list)
         for image in images:
             if image not in owners:
                 named[anywhere or place(image.parent), plain(image.stem)].append(image)
         for file in (file for file in filenames if file not in done):
-            stem, written = _stem(file.stem), _stem(filenames[file])
+            stem = _stem(file.stem)
+            written = _stem(filenames[file])
             fitting = [
                 image
                 for image in named.get((anywhere or place(file.parent), written if by_filename else stem), ())

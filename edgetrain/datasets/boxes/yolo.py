@@ -46,7 +46,8 @@ class YoloFolder(AnnotatedFolder):
         # A description may be in a large folder that has little to do with its data.
         files = [] if described and Split.TRAINING in described.splits else list(files_below(texts.folder))
         config = described or find_config(path, files, texts, classes if has_owner else ())
-        labels, labelled = LabelFiles(), LabelledImages()
+        labels = LabelFiles()
+        labelled = LabelledImages()
         splits = find_splits(config, files, labels, texts)
         if not any(labels.claim(image) for images in splits.values() for image in images):
             raise DataFileInvalid(

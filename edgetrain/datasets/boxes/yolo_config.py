@@ -154,7 +154,8 @@ def _yaml(file: Path, text: str) -> dict[str, Any]:
         ValueError,
         OverflowError,
     ) as error:  # the last two: an escape beyond Unicode
-        mark, problem = getattr(error, "problem_mark", None), getattr(error, "problem", None) or "it is not plain text"
+        mark = getattr(error, "problem_mark", None)
+        problem = getattr(error, "problem", None) or "it is not plain text"
         raise DataFileInvalid(
             f"{file}{f', line {mark.line + 1}' if mark else ''}: the YAML is invalid ({problem}): expected train, val and names"
         ) from error

@@ -40,12 +40,15 @@ class ImageGroups:
             body = file[1]()
             return file[0], *identify_file(body), [draw_by_content([body], hold_out.seed + one)[0] for one in (0, 1)]
 
-        found, files = [], iter(files)
+        found = []
+        files = iter(files)
         with ThreadPoolExecutor(usable_cores(THREADS), thread_name_prefix="copies") as pool:
             while some := [*islice(files, AT_ONCE)]:
                 found += [*pool.map(survey, some)]
-        self._hold_out, self.is_apart = hold_out, hold_out.is_apart
-        self.keys, self.fingerprints = np.array([one[1] for one in found], np.uint64), [one[2] for one in found]
+        self._hold_out = hold_out
+        self.is_apart = hold_out.is_apart
+        self.keys = np.array([one[1] for one in found], np.uint64)
+        self.fingerprints = [one[2] for one in found]
         self._originals = self._find_originals([""] * len(found))
         self._deciding = self._find_originals([one[0] for one in found]) if hold_out.is_apart else self._originals
         self._draws = np.array([one[3] for one in found]).reshape(-1, 2)[self._deciding]
@@ -55,7 +58,8 @@ class ImageGroups:
 
     def _find_originals(self, owners: Sequence[str]) -> Array:
         """For each image, return the row that represents its copies at the same owner, regardless of names and order."""
-        owned, originals = dict[str, list[int]](), np.empty(len(owners), np.int64)
+        owned = dict[str, list[int]]()
+        originals = np.empty(len(owners), np.int64)
         for row in np.argsort(self.keys).tolist():
             owned.setdefault(owners[row], []).append(row)
         for rows in owned.values():

@@ -24,7 +24,9 @@ ENOUGH: Final = 0.8
 def make_entries(keys: Keys, sides: Array | int, trained: Array | bool) -> Array:
     """Return an `ENTRY` for each key."""
     entries = np.empty(len(keys), ENTRY)
-    entries["key"], entries["side"], entries["trained"] = keys, sides, trained
+    entries["key"] = keys
+    entries["side"] = sides
+    entries["trained"] = trained
     return entries
 
 
@@ -67,7 +69,8 @@ class KnownSides:
 
     def merge(self, later: Self) -> Self:
         """Return these sides with those of a later data set, whose entries may be unsorted and repeat keys."""
-        entries, owned = _merge_entries(self.entries, later.entries), _merge_entries(self.owned, later.owned)
+        entries = _merge_entries(self.entries, later.entries)
+        owned = _merge_entries(self.owned, later.owned)
         columns = (*later.columns, *(one for one in self.columns if one not in later.columns))
         return type(self)(entries, {**self.fingerprints, **later.fingerprints}, columns, owned)
 
@@ -76,7 +79,8 @@ class KnownSides:
 
         A smaller test set loses its trained examples first. `owned` is forgotten, because `had` depends on all clients.
         """
-        entries, draws = self.entries.copy(), draw_by_content((key.tobytes() for key in self._keys), round(had * 1e9))
+        entries = self.entries.copy()
+        draws = draw_by_content((key.tobytes() for key in self._keys), round(had * 1e9))
         if wanted < had:
             tested = np.flatnonzero(entries["side"] == TEST)
             ranked = tested[np.argsort((draws + entries["trained"])[tested])]

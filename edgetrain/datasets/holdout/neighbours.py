@@ -47,8 +47,10 @@ class Neighbours:
         """Add the examples of one client, or of a table that is yet to be divided. Invalid ones are left to their reader."""
         is_valid = x.dtype.kind in "fiub" and x.ndim > 0 and x.shape[:1] == y.shape[:1] and min(x.size, y.size) > 1
         if is_valid and len(x) > 1 and self.hold_out.share and not self.hold_out.last and self._clients < MAX_CLIENTS:
-            rows, labels = x.reshape(len(x), -1), y.reshape(len(y), -1)
-            self._clients, self._examples = self._clients + 1, self._examples + len(x)
+            rows = x.reshape(len(x), -1)
+            labels = y.reshape(len(y), -1)
+            self._clients = self._clients + 1
+            self._examples = self._examples + len(x)
             self._logged += len(x) * (_are_windows(rows) or is_log(rows, labels))
 
     def list_caveats(self, *, is_divided: bool = False, is_one_owner: bool = False) -> list[str]:
@@ -73,15 +75,19 @@ def is_log(rows: Array, labels: Array) -> bool:
         return False
     classes = np.unique(labels[:, 0], return_inverse=True)[1]
     if labels.dtype.kind == "f" and classes.max() * MIN_PAIRS > len(rows):  # numbers
-        changes, by_chance = np.abs(np.diff(classes)).mean(), np.abs(classes - classes.mean()).mean()
+        changes = np.abs(np.diff(classes)).mean()
+        by_chance = np.abs(classes - classes.mean()).mean()
         classes = np.zeros_like(classes)
     else:
-        changes, by_chance = np.mean(np.diff(classes) != 0), 1 - np.sum((np.bincount(classes) / len(rows)) ** 2)
+        changes = np.mean(np.diff(classes) != 0)
+        by_chance = 1 - np.sum((np.bincount(classes) / len(rows)) ** 2)
     if changes > ALIKE * by_chance:
         return False
-    order, sizes = np.argsort(classes, kind="stable"), np.bincount(classes)
+    order = np.argsort(classes, kind="stable")
+    sizes = np.bincount(classes)
     own = classes[order]
-    draws, longest = np.random.default_rng(0), np.maximum(MIN_DISTANCE, DISTANT_SHARE * sizes[own]).astype(np.int64)
+    draws = np.random.default_rng(0)
+    longest = np.maximum(MIN_DISTANCE, DISTANT_SHARE * sizes[own]).astype(np.int64)
     distant = np.arange(len(rows)) + draws.integers(longest // 2, longest) + 1  # a fixed distance may be a whole cycle
     firsts = np.flatnonzero(distant < sizes.cumsum()[own])
     if len(firsts) < MIN_PAIRS:
@@ -91,8 +97,10 @@ def is_log(rows: Array, labels: Array) -> bool:
     here, following, far = (
         rows[np.ix_(order[places], columns)].astype(np.float64) for places in (firsts, firsts + 1, distant[firsts])
     )
-    near, apart = np.abs(following - here), np.abs(far - here)
-    rises, falls = (far > here).sum(0), (far < here).sum(0)
+    near = np.abs(following - here)
+    apart = np.abs(far - here)
+    rises = (far > here).sum(0)
+    falls = (far < here).sum(0)
     is_unsorted = np.minimum(rises, falls) > BOTH_WAYS * (rises + falls)
     is_rare = rises + falls < RARE * len(firsts)
     is_alone = is_unsorted & ~is_rare

@@ -56,7 +56,8 @@ class RecordingSource(ClientSource):
         Raises:
             UsageError: the chosen clients lack classes, and a task for private runs may not adapt its test set to that.
         """
-        hold_out, settings = self._hold_out, find_settings(self._task)
+        hold_out = self._hold_out
+        settings = find_settings(self._task)
         if not (isinstance(hold_out, ImportHoldOut) and hold_out.is_default and self.has_owners):
             return
         if settings is None or not settings.tests_new_clients or len(classes := self.list_classes()) < MIN_CLIENTS:
@@ -76,9 +77,11 @@ class RecordingSource(ClientSource):
         tested = earlier.source.get("test_clients", ()) if earlier else ()
         visible = dict.fromkeys(classes, ()) if hold_out.is_apart else classes
         chosen = draw_test_clients(visible, hold_out.seed, trained, tested)
-        of_all, of_some = option("test_share", "0.1"), option("test_clients", "A,B")
+        of_all = option("test_share", "0.1")
+        of_some = option("test_clients", "A,B")
         if chosen and _has_enough_classes(classes, chosen):
-            self.test_clients, self._hold_out = chosen, replace(hold_out, share=0, together=0)
+            self.test_clients = chosen
+            self._hold_out = replace(hold_out, share=0, together=0)
             self.test_reason = (
                 f"So the verdict is for new clients, but the model learns from only {len(classes) - len(chosen):,} clients, "
                 f"which can make it worse. To train on all {len(classes):,}, add {of_all}"
@@ -117,7 +120,8 @@ def draw_test_clients(
 
     None has `trained` before. Each class keeps a client that trains, and gets one that tests if that is possible.
     """
-    draw, chosen = ClientChoice(seed=seed).draw, set[str]()
+    draw = ClientChoice(seed=seed).draw
+    chosen = set[str]()
     candidates = sorted({*classes} - {*trained}, key=draw)
     holders = _count_holders(classes)
     most = (len(classes) - 1) // 2

@@ -29,6 +29,7 @@ class Recurrences:
 
     def list_inputs(self) -> Keys:
         """Return the hashes of the inputs that several readings have."""
-        inputs, readings = np.concatenate(self._inputs), np.concatenate(self._readings)
+        inputs = np.concatenate(self._inputs)
+        readings = np.concatenate(self._readings)
         _, firsts, groups = np.unique(inputs, return_index=True, return_inverse=True)
         return np.unique(inputs[readings != readings[firsts][groups]])

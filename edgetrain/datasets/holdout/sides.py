@@ -21,7 +21,9 @@ class Sides:
         self.known = known
         #: The number of all examples, if Edgetrain divides them among the clients. No side then depends on that division.
         self.pooled: int | None = None
-        self._identifier, self._first_identifier, self._keys = RowIdentifier(), RowIdentifier(), list[Keys]()
+        self._identifier = RowIdentifier()
+        self._first_identifier = RowIdentifier()
+        self._keys = list[Keys]()
         #: Whether an example is tested, for those whose copy another client could decide differently.
         self._decided: dict[int, bool] = {}
         #: The hash that a row had with earlier columns, by its present one.
@@ -47,7 +49,8 @@ class Sides:
         if not isinstance(hold_out, ImportHoldOut) or persons is not None:
             return hold_out.mark_tests(client, x if first_x is None else first_x, persons)
         if hold_out.is_apart:
-            self._identifier, self._first_identifier = RowIdentifier(client), RowIdentifier(client)
+            self._identifier = RowIdentifier(client)
+            self._first_identifier = RowIdentifier(client)
         total = self._estimate_total(hold_out, len(x))
         rows = self._identifier.identify(x, y, total)
         first = rows if first_x is None else self._first_identifier.identify(first_x, y, total)
@@ -70,7 +73,8 @@ class Sides:
         self._keys.append(keys)
         if hold_out.last or not hold_out.share or not len(keys):
             return hold_out.rows(client, len(keys))
-        total, is_free = self._estimate_total(hold_out, len(keys)), earlier == UNKNOWN
+        total = self._estimate_total(hold_out, len(keys))
+        is_free = earlier == UNKNOWN
         share = hold_out.choose_share(total)
         tested = np.where(is_free, draws < share, earlier == TEST)
         if tested.all():  # the whole client was a test client
@@ -80,7 +84,8 @@ class Sides:
             tested &= ~np.isin(keys, keys[earlier < TEST])
         for row, key in enumerate(keys.tolist() if self._decided else ()):
             if key in self._decided and earlier[row] >= TEST:
-                tested[row], is_free[row] = self._decided[key], False
+                tested[row] = self._decided[key]
+                is_free[row] = False
         different = 1 + np.count_nonzero(np.diff(np.sort(keys)))
         is_tiny = share * total * different / len(keys) < MIN_EXPECTED
         if is_tiny and different == 1:  # nothing else can be tested on, and the import counts these copies

@@ -90,7 +90,9 @@ class ImageClassFolders(ClassFolders):
     def __iter__(self) -> Iterator[ClientPart]:
         """Yield the parts, client by client."""
         seen = Remarks()
-        sides, groups, before = Sides(self.earlier_sides), None, 0
+        sides = Sides(self.earlier_sides)
+        groups = None
+        before = 0
         if isinstance(self._hold_out, ImportHoldOut):
             ordered = (one for _, images in sorted(self._by_client.items()) for one in images)
             groups = ImageGroups(((one.client, one.path.read_bytes) for one in ordered), self._hold_out)
@@ -107,7 +109,8 @@ class ImageClassFolders(ClassFolders):
                 files = (image.path.read_bytes() for image in images)
                 held_out = own if self._has_test else self._hold_out.mark_by_content(client, len(y), files)
             else:
-                rows, before = before + np.arange(len(y)), before + len(y)
+                rows = before + np.arange(len(y))
+                before = before + len(y)
                 owner = client if groups.is_apart and self.has_owners else None
                 drawn = groups.choose_test(sides, client, rows, self._find_earlier_sides(x, owner))
                 held_out = own if self._has_test else drawn

@@ -73,7 +73,8 @@ def group_copies(fingerprints: Sequence[Fingerprint]) -> list[int]:
 
     Each image is a copy of its group's first, so a scene that changes slowly does not become one group.
     """
-    index, firsts = CopyIndex(fingerprints), dict[int, int]()
+    index = CopyIndex(fingerprints)
+    firsts = dict[int, int]()
     for position, fingerprint in enumerate(fingerprints):
         if position not in firsts:
             for copy in index.find(fingerprint):
@@ -128,7 +129,8 @@ class CopyIndex:
                 node.column = int(spans.argmax())
                 node.level = int(self._thumbnails[sample, node.column].min()) + int(spans.max()) // 2
                 is_low = self._thumbnails[rows, node.column] <= node.level
-                node.rows, node.children = np.empty(0, np.intp), (_Node(rows[is_low]), _Node(rows[~is_low]))
+                node.rows = np.empty(0, np.intp)
+                node.children = (_Node(rows[is_low]), _Node(rows[~is_low]))
                 return node.children
         node.rows = rows[:LEAF_SIZE]  # all look the same, and these are already more than MAX_VERSIONS
         return ()

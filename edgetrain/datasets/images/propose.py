@@ -166,11 +166,13 @@ def _settle_network(model: str | None, suitable: str, why: str, say: Say) -> tup
     try:
         _fetch_weights(suitable, say)
     except HubUnavailable as error:
-        network, reasons = MOBILENET.name, [f"{error}. Then delete the task's file, and repeat the command."]
+        network = MOBILENET.name
+        reasons = [f"{error}. Then delete the task's file, and repeat the command."]
         try:
             _fetch_weights(MOBILENET.name, say)
         except (PackageMissing, NodeMissing, BuildFailed) as missing:
-            network, reasons = SMALL, [*reasons, f"{MOBILENET.name} is not available either: {missing}."]
+            network = SMALL
+            reasons = [*reasons, f"{MOBILENET.name} is not available either: {missing}."]
         return network, [*reasons, f"For now the model is {network}, {describe_network(network)}. It is less accurate."]
     return suitable, [
         f"The model is {suitable}, {describe_network(suitable)}, because {why} (use --model {others} to change it)."

@@ -19,7 +19,8 @@ FILES: Final = IMAGE_FILES
 
 def open_source(task: Task, folder: Folder) -> ClientSource:
     """Return the images in folders of classes, or those with annotations."""
-    chosen, options = folder.format(task), folder.options
+    chosen = folder.format(task)
+    options = folder.options
     if chosen not in BOXES:
         return ImageClassFolders(task, folder.path, options)
     from edgetrain.datasets.boxes.images import open_box_source
@@ -41,7 +42,8 @@ def find_growth(task: Task, folder: Folder) -> Growth:
         return find_class_growth(task, folder, FILES)
     if task.kind != "detection" or task.takes_labels():
         return Growth()
-    counts, own = folder.open_annotated(chosen, ()).objects_by_class, {*map(plain, task.labels)}
+    counts = folder.open_annotated(chosen, ()).objects_by_class
+    own = {*map(plain, task.labels)}
     return Growth(merge_counts({name: count for name, count in counts.items() if plain(name) not in own}))
 
 

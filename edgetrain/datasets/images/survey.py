@@ -45,7 +45,8 @@ def survey_images(paths: Iterable[Path]) -> ImageSurvey:
     Raises:
         DataFileInvalid: one cannot be read.
     """
-    sides, deep = [], []
+    sides = []
+    deep = []
     for path in paths:
         with name_image_in_errors(path):
             size, is_deep = read_own_header(path)

@@ -65,7 +65,8 @@ def format_pretrained_task(
 ) -> str:
     """Return the source of a task that classifies images of `side` pixels with a linear layer on a backbone (ADR 52)."""
     scaling = "" if pixels == USUAL_PIXELS else f"\n            {_format_rescaling(pixels, 255)},"
-    arguments, rate = [str(side), *BACKBONES[backbone].arguments], ONE_STEP_RATE
+    arguments = [str(side), *BACKBONES[backbone].arguments]
+    rate = ONE_STEP_RATE
     if backbone == DINOV2.name and origin.kind == "public":
         arguments.append(LAST_BLOCK)
     elif backbone == DINOV2.name:

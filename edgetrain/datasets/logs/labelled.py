@@ -39,9 +39,12 @@ def cut_labelled(
     Its `pieces` have seconds, values, and labels [rows, n], which are NaN where a row has none. A window lies within one class; for
     numbers, its label is the last of them or their mean, as `label_at` says.
     """
-    width, own_counts = len(settings.channels), Counter[str]()
+    width = len(settings.channels)
+    own_counts = Counter[str]()
     stretch = _Stretch(settings, 0, own_counts, are_classes=are_classes)
-    before, last_time, last_class = 0, np.nan, -1.0
+    before = 0
+    last_time = np.nan
+    last_class = -1.0
     for times, cells, are_last in _order_pieces(settings, pieces, counts):
         if len(times):
             is_first = np.diff(times, prepend=last_time) * settings.rate > settings.max_gap + SLACK
@@ -108,7 +111,8 @@ class _Stretch:
         yield from self._label_until(times[-1], self._grid.cut(Rows(times, values, False)))
         earliest = min(times[-1], self._grid.next_start, *(start for start, _ in self._waiting))
         passed = int(np.searchsorted(self._times, earliest + self._extent[0]))
-        self._times, self._labels = self._times[passed:], self._labels[passed:]
+        self._times = self._times[passed:]
+        self._labels = self._labels[passed:]
         self._first_row += passed
 
     def close(self) -> Iterator[LabelledWindows]:
@@ -145,7 +149,8 @@ class _Stretch:
                 y[at] = _find_last_numbers(inside) if settings.label_at == "end" else np.nanmean(inside, 0)
         if not is_kept.all():
             self._counts[WITHOUT_NUMBER] += int((~is_kept).sum())
-        reach, overlaps = (settings.length + 2 * self._grid.margin - 1) / settings.rate, []
+        reach = (settings.length + 2 * self._grid.margin - 1) / settings.rate
+        overlaps = []
         for start in starts[is_kept].tolist():
             while self._starts and start - self._starts[0] >= reach:
                 self._starts.popleft()
@@ -180,7 +185,8 @@ def estimate_windows(settings: Windows, seconds: Array, labels: Array, *, are_cl
 
 def find_overlapping(chosen: Array, overlaps: Array) -> Array:
     """Return which windows share a row with one of the `chosen`, including these."""
-    places, before = np.arange(len(chosen)), np.append(0, chosen.cumsum())
+    places = np.arange(len(chosen))
+    before = np.append(0, chosen.cumsum())
     firsts = places - overlaps
     return np.asarray(before[np.searchsorted(firsts, places, side="right")] > before[firsts])
 
@@ -193,7 +199,8 @@ def choose_last(classes: Array, overlaps: Array, share: float, earlier: Array, e
     """
     tested = earlier == TEST
     if tested.all():  # the whole client was a test client
-        tested, earlier = ~tested, np.full_like(earlier, UNKNOWN)
+        tested = ~tested
+        earlier = np.full_like(earlier, UNKNOWN)
     is_free = (earlier == UNKNOWN) & ~find_overlapping(earlier < TEST, overlaps)
     for label in np.unique(classes):
         own = np.flatnonzero(classes == label)

@@ -288,7 +288,8 @@ class _Opener:
     def label_by_files(self, column: str, classes: Sequence[str], with_column: Collection[str] = ()) -> Logs:
         """Return the logs with the classes of their paths or of a table in a new column, except those `with_column`."""
         layout = self._sort(classes, with_column)
-        owner, clients = self._options.owner, self._options.clients
+        owner = self._options.owner
+        clients = self._options.clients
         logs = [Log(name, self._logs[name], owner or "", name) for name in sorted(with_column)]
         for one in layout.files:
             name = one.path.relative_to(self._top).as_posix()

@@ -218,7 +218,9 @@ def _hide_clock(logs: Logs, clock: Clock) -> Logs:
 
 def _choose_channels(logs: Logs | None, columns: Columns, wanted: Iterable[str]) -> tuple[list[Number], dict[str, str]]:
     """Return the channels among a table's inputs, and why each other one is none. The user has named the `wanted` ones."""
-    channels, left_out, kept = [], {}, {TEMPERATURE, *map(plain, wanted)}
+    channels = []
+    left_out = {}
+    kept = {TEMPERATURE, *map(plain, wanted)}
     for column in columns.columns:
         name = plain(column.name)
         if not isinstance(column, Number) or column.unit:

@@ -49,7 +49,8 @@ VALID_STEPS: Final = 3
 #: A step of this many times the usual one is a gap.
 LONG_STEP: Final = 5
 #: A clock is regular if this share of its steps are within this fraction of the usual one. Its other steps are lost rows.
-REGULAR, NEAR = 0.85, 0.02
+REGULAR = 0.85
+NEAR = 0.02
 #: The fractions by which a forecast's usual steps may differ: as much as months do, or else with much jitter.
 SERIES_TOLERANCES: Final = (0.1, 1 / 3)
 #: A rate is rounded to a whole number, or to that of a whole number of seconds, if that changes it by at most this fraction.
@@ -193,7 +194,8 @@ def find_slow_channels(logs: Logs, settings: Windows) -> dict[str, float]:
 
 def measure_period(times: Array) -> float:
     """Return the usual time from one row to the next, in spite of jitter, rounding, late rows and gaps."""
-    steps, changes = measure_steps(times), np.diff(times)
+    steps = measure_steps(times)
+    changes = np.diff(times)
     usual = float(np.median(steps))
     if (is_near := np.abs(steps / usual - 1) < NEAR).mean() >= REGULAR and not (
         abs(steps[~is_near] / usual - 1) < 1 / 3
@@ -242,7 +244,8 @@ def _read_logs(tables: Logs, fewest: int = limits.MIN_WINDOW_SAMPLES) -> Iterato
 
 def _select_readings(log: Table, taken: Collection[str]) -> Table:
     """Return the rows of the fastest sensor, if each of several writes rows of its own; otherwise all rows."""
-    top, others = log.rows(slice(MAX_SEARCHED_ROWS)), {*map(log.find, taken), *list_named_clocks(log, ())}
+    top = log.rows(slice(MAX_SEARCHED_ROWS))
+    others = {*map(log.find, taken), *list_named_clocks(log, ())}
     shares = {at: np.isfinite(top.numbers(at).values).mean() for at in range(len(log.names)) if at not in others}
     if not 0 < max(shares.values(), default=0) < REGULAR:
         return log
@@ -256,7 +259,10 @@ def _measure_clock(
     log, place = found.join(written)
     if Notation.detect(log, place) is None and (words := log.numbers(place).words).any():
         raise DataFileInvalid(f"{log.cell(int(words.argmax()), place)}: expected numbers, or {EXPECTED_TIMES}")
-    notation, name, day_first, unit = Notation.detect(log, place) or Notation(), found.name, log.day_first, None
+    notation = Notation.detect(log, place) or Notation()
+    name = found.name
+    day_first = log.day_first
+    unit = None
     if notation.form == "number":
         times = read_clock_numbers(log, place, None, alone=False)
     else:
@@ -276,7 +282,8 @@ def _measure_clock(
     if len(ticks) and (period := measure(times)) > 0:
         if notation.form == "number":
             unit = find_named_unit(name) or _guess_unit(log, place, float(np.median(times)), period, window, rate)
-        tick, period = np.median(ticks) * SECONDS[unit or "s"], period * SECONDS[unit or "s"]
+        tick = np.median(ticks) * SECONDS[unit or "s"]
+        period = period * SECONDS[unit or "s"]
         _refuse_bursts(log, found, ticks * SECONDS[unit or "s"], LONG_STEP * max(tick, period), window)
         if tick <= max(MAX_TICK, UNUSUAL * MAX_COPIES * period, window):
             clock = Clock(name, _round_rate(1 / period), unit, day_first, is_dated, found.names, found.has_short_dates)

@@ -16,7 +16,8 @@ from edgetrain.datasets.tables.survey import TableSurvey
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.tables.columns import Number
 
-LINEAR, SMALL = "linear", "small"
+LINEAR = "linear"
+SMALL = "small"
 DESCRIPTIONS: Final = {
     LINEAR: "a layer on fixed features, solved in one round, or trained by DP-SGD with --example-epsilon "
     f"(use --model {SMALL} for other options that need gradients)",
@@ -47,7 +48,8 @@ def write_window_task(
         "layers.Input(input_kind.shape),",
         f"edgetrain.backbones.motion(input_kind.length, means, deviations{trends}{clip}),",
     ]
-    imports, training = ["TaskOrigin"], SOLVED
+    imports = ["TaskOrigin"]
+    training = SOLVED
     if model == SMALL:
         imports += ["ClientSettings", "RunDefaults", "Schedule"]
         training = IN_STEPS

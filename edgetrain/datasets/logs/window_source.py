@@ -97,15 +97,21 @@ class LogSource(RecordingSource):
         skips_new_classes: bool = False,
     ) -> None:
         """`given` are the options for logs. Raises `UsageError` if they contradict the task."""
-        settings, options = require_settings(task, Windows), tables.options
-        self._task, self._tables, self._hold_out, self._settings = task, tables, hold_out, settings
-        self._rate, self._time_column = parse_rate(given.get("rate")), given.get("time_column")
+        settings = require_settings(task, Windows)
+        options = tables.options
+        self._task = task
+        self._tables = tables
+        self._hold_out = hold_out
+        self._settings = settings
+        self._rate = parse_rate(given.get("rate"))
+        self._time_column = given.get("time_column")
         self._has_classes = task.kind == "classification"
         self._skips_new_classes = skips_new_classes and self._has_classes
         label = options.label_column or (task.label_column if self._has_classes else None)
         channels = Columns(*map(Number, settings.channels), missing=settings.missing)
         self._form = Form.create(task.name, task.kind, task.labels, label, channels)
-        self._clients, self.has_owners = options.clients or len(tables), options.clients is None
+        self._clients = options.clients or len(tables)
+        self.has_owners = options.clients is None
         #: The columns that divide the log that was read last.
         self._series_columns: list[str] = []
         self._kept: tuple[list[WindowBatch], Remarks] | None = None
@@ -166,7 +172,8 @@ class LogSource(RecordingSource):
 
     def __iter__(self) -> Iterator[ClientPart]:
         """Yield the parts, client by client."""
-        options, remarks = self._tables.options, self._tables.remarks()
+        options = self._tables.options
+        remarks = self._tables.remarks()
         batches: Iterable[WindowBatch] = self._cut_logs(remarks)
         if self._kept is not None and not self.earlier_settings:
             batches, remarks = self._kept
@@ -190,14 +197,18 @@ class LogSource(RecordingSource):
         spool = Spool()
         cut = Counter[str]()
         first_files: dict[str, str] = {}
-        settings, read, total, lack = self._settings, SourceCounts(), 0, ""
+        settings = self._settings
+        read = SourceCounts()
+        total = 0
+        lack = ""
         self._counts = read
         self.origins = {"train": [], "test": []}
         self._earlier = self.restore_settings(settings)
         self._untraced = [*self._earlier]
         self.has_traced_sides = {one.missing for one in self._earlier} == {settings.missing}
         for client, table in self._tables.read(self._form.adapt_reading(self._tables.options.reading), remarks):
-            counts, before = Counter[str](), total
+            counts = Counter[str]()
+            before = total
             places = Places()
             for name, person, series, log in self._split_series(client, table):
                 parser = RowParser(settings, counts, self._rate, self._time_column)
@@ -294,9 +305,12 @@ class LogSource(RecordingSource):
 
     def _trace_rows(self, name: str, log: Table, labels: Array, *, has_clock: bool) -> tuple[Array, set[int]]:
         """Cut a client's log with the earlier settings. Return the side of each ordered row, and the numbers of skipped copies."""
-        sides, copies, rate = np.full(len(log), UNKNOWN, np.uint8), set[int](), None if has_clock else self._rate
+        sides = np.full(len(log), UNKNOWN, np.uint8)
+        copies = set[int]()
+        rate = None if has_clock else self._rate
         for settings in self._earlier:
-            counts, owner = Counter[str](), self._choose_owner(client_id(name))
+            counts = Counter[str]()
+            owner = self._choose_owner(client_id(name))
             try:
                 parser = RowParser(settings, counts, rate, self._time_column)
                 for windows in self._cut_log(parser, log, *parser.order_whole(log), labels):
@@ -362,7 +376,8 @@ class LogSource(RecordingSource):
     def _make_parts(self, client: str, batches: list[WindowBatch], remarks: Remarks) -> Iterator[ClientPart]:
         """Yield the training and the test part of a client, or those of all clients if Edgetrain divides the windows."""
         options = self._tables.options
-        x, sizes = JoinedRows([one.x for one in batches]), [len(one.x) for one in batches]
+        x = JoinedRows([one.x for one in batches])
+        sizes = [len(one.x) for one in batches]
         y = np.concatenate([one.y for one in batches])
         files = repeat_files([(one.file, len(one.x)) for one in batches])
         persons = None if options.person_column is None else np.repeat([one.person for one in batches], sizes)

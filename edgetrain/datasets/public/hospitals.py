@@ -27,7 +27,8 @@ def tables() -> dict[str, str]:
     """Return each hospital's table as CSV. Each of the 569 patients is in one."""
     from sklearn.datasets import load_breast_cancer
 
-    data, rng = load_breast_cancer(), np.random.default_rng(SEED)
+    data = load_breast_cancer()
+    rng = np.random.default_rng(SEED)
     places = np.array(
         [rng.choice(len(SHARES), p=[shares[label] for shares in SHARES.values()]) for label in data.target]
     )

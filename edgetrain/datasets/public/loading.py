@@ -110,11 +110,14 @@ def fetch_and_read(
     note(format_credit(dataset))
     read = dataset.read(_files(dataset, counting))
     if isinstance(read, Owned):
-        clients, tests = dict(sorted(read.train.items())), dict(sorted(read.test.items()))
+        clients = dict(sorted(read.train.items()))
+        tests = dict(sorted(read.test.items()))
         xs, ys = zip(*tests.values(), strict=True)
         test = np.concatenate(xs), np.concatenate(ys)
     else:
-        (x, y), test, tests = read.train, read.test, {}
+        x, y = read.train
+        test = read.test
+        tests = {}
         try:
             parts = dirichlet(y, *division.values, division.seed)
         except ValueError as error:

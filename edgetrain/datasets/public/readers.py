@@ -19,7 +19,9 @@ Pair = tuple[npt.NDArray[Any], npt.NDArray[Any]]
 
 CIFAR_SIDE: Final = 32
 #: FLamby's split of each hospital's patients. It is stratified if each class has more than `FEW` patients.
-HEART_SHARE, HEART_SEED, FEW = 0.66, 43, 2
+HEART_SHARE = 0.66
+HEART_SEED = 43
+FEW = 2
 
 
 @dataclass(frozen=True)
@@ -81,7 +83,8 @@ def read_heart(files: Sequence[Path]) -> Owned:
     """
     from sklearn.model_selection import train_test_split
 
-    train, test = {}, {}
+    train = {}
+    test = {}
     for file in files:
         table = np.delete(np.genfromtxt(io.BytesIO(read_unpacked(file)), delimiter=","), [10, 11, 12], axis=1)
         table = table[~np.isnan(table).any(axis=1)]
@@ -94,9 +97,11 @@ def read_heart(files: Sequence[Path]) -> Owned:
             random_state=HEART_SEED,
             stratify=y if np.bincount(y).min() > FEW else None,
         )
-        tested, hospital = np.isin(np.arange(len(y)), rows), file.name.split(".")[1]
+        tested = np.isin(np.arange(len(y)), rows)
+        hospital = file.name.split(".")[1]
         x = ((x - x[~tested].mean(0)) / (x[~tested].std(0, ddof=1) + 1e-9)).astype(np.float32)
-        train[hospital], test[hospital] = (x[~tested], y[~tested]), (x[tested], y[tested])
+        train[hospital] = (x[~tested], y[~tested])
+        test[hospital] = (x[tested], y[tested])
     return Owned(train, test)
 
 
@@ -112,9 +117,11 @@ def read_plays(files: Sequence[Path]) -> Owned:
         speaker, _, speech = paragraph.strip().partition(":\n")
         if speech:
             spoken[speaker.upper()].append(" ".join(speech.split()))
-    train, test = {}, {}
+    train = {}
+    test = {}
     for speaker, client in client_ids(name for name in spoken if len(spoken[name]) > 1).items():
         speeches = spoken[speaker]
         cut = len(speeches) * 4 // 5
-        train[client], test[client] = examples_of(speeches[:cut]), examples_of(speeches[cut:])
+        train[client] = examples_of(speeches[:cut])
+        test[client] = examples_of(speeches[cut:])
     return Owned(train, test)

@@ -40,7 +40,8 @@ class PublicSource(ClientSource):
     kind: ClassVar[str] = "public"
 
     def __init__(self, task: Task, data: Dataset) -> None:
-        self._task, self._data = task, data
+        self._task = task
+        self._data = data
 
     def description(self) -> Mapping[str, Any]:
         """Return the data set's name, and the hash of all clients' examples."""

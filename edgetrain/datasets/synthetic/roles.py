@@ -30,7 +30,9 @@ class GeneratedRoles(ClientSource):
             raise UsageError(f"task {task.name}: generated roles are only available for shakespeare")
         if not 1 <= roles <= MAX_ROLES:
             raise UsageError(f"cannot generate {roles} roles: expected 1 to {MAX_ROLES:,}")
-        self._roles, self._seed, self._hold_out = roles, seed, hold_out
+        self._roles = roles
+        self._seed = seed
+        self._hold_out = hold_out
 
     def description(self) -> Mapping[str, Any]:
         """Return the seed, the number of roles, and the versions of everything that affects the lines."""

@@ -33,7 +33,8 @@ PHOTOGRAPHS: Final = (
 OF_SKLEARN: Final = frozenset({"china", "flower"})
 #: Side length in pixels of a scene, and of a digit in it.
 SIDE: Final = 192
-MIN_DIGIT_SIZE, MAX_DIGIT_SIZE = 28, 80
+MIN_DIGIT_SIZE = 28
+MAX_DIGIT_SIZE = 80
 MAX_DIGITS: Final = 6
 #: Digits from this row of the collection on occur only in test scenes.
 FIRST_HELD_OUT: Final = 1437
@@ -124,9 +125,11 @@ def _paste(rng: np.random.Generator, scene: Any, placed: list[Placed], *, held_o
     wide = max(MIN_DIGIT_SIZE // 2, round(size * float(rng.uniform(0.7, 1.1))))
     drawn = Image.fromarray(images[row]).resize((wide, size), Image.Resampling.BICUBIC)
     ink = np.asarray(drawn, np.float32) / 255
-    rows, columns = np.flatnonzero(ink.max(1) > INK), np.flatnonzero(ink.max(0) > INK)
+    rows = np.flatnonzero(ink.max(1) > INK)
+    columns = np.flatnonzero(ink.max(0) > INK)
     for _ in range(TRIES):
-        left, top = int(rng.integers(0, SIDE - wide + 1)), int(rng.integers(0, SIDE - size + 1))
+        left = int(rng.integers(0, SIDE - wide + 1))
+        top = int(rng.integers(0, SIDE - size + 1))
         candidate = Placed(
             int(targets[row]),
             left + int(columns[0]),
@@ -197,7 +200,9 @@ class GeneratedScenes(ImageCollection):
     def __init__(self, scenes: int, seed: int, cameras: int = len(PHOTOGRAPHS)) -> None:
         if not 2 * cameras <= scenes <= MAX_SCENES:
             raise UsageError(f"cannot generate {scenes} scenes: expected {2 * cameras} to {MAX_SCENES:,}")
-        self._scenes, self._seed, self._cameras = scenes, seed, cameras
+        self._scenes = scenes
+        self._seed = seed
+        self._cameras = cameras
 
     def description(self) -> Mapping[str, Any]:
         """Return the seed, the number of scenes, and the versions of everything that affects the drawing."""

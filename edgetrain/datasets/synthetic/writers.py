@@ -32,7 +32,10 @@ class GeneratedWriters(ClientSource):
             raise UsageError(f"task {task.name}: generated writers are only available for femnist")
         if not 1 <= writers <= MAX_WRITERS:
             raise UsageError(f"cannot generate {writers} writers: expected 1 to {MAX_WRITERS:,}")
-        self._task, self._writers, self._seed, self._hold_out = task, writers, seed, hold_out
+        self._task = task
+        self._writers = writers
+        self._seed = seed
+        self._hold_out = hold_out
         self._alphabets = alphabets()
 
     def description(self) -> Mapping[str, Any]:

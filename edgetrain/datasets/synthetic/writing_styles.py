@@ -19,7 +19,8 @@ STRANGE: Final = 0.15
 #: LEAF's FEMNIST: 805,263 samples of 3,550 writers, mean 226.83, standard deviation 88.94.
 MEAN_SAMPLES: Final = 226.83
 DEVIATION: Final = 88.94
-MIN_SAMPLES, MAX_SAMPLES = 19, 600
+MIN_SAMPLES = 19
+MAX_SAMPLES = 600
 #: Digits, capitals and small letters in EMNIST's ByClass, the source of LEAF's writers.
 GROUPS: Final = ((10, 0.495), (26, 0.27), (26, 0.235))
 FloatArray = npt.NDArray[np.float32]
@@ -53,7 +54,8 @@ def draw_writing_style(rng: np.random.Generator, alphabets: int) -> WritingStyle
     spread = np.sqrt(np.log1p((DEVIATION / MEAN_SAMPLES) ** 2))
     samples = rng.lognormal(np.log(MEAN_SAMPLES) - spread**2 / 2, spread)
     labels = sum(count for count, _ in GROUPS)
-    own, strange = rng.integers(alphabets), rng.random(labels) < STRANGE
+    own = rng.integers(alphabets)
+    strange = rng.random(labels) < STRANGE
     return WritingStyle(
         slant=rng.normal(0.12, 0.2),
         turn=rng.normal(0, 0.06),
@@ -117,13 +119,17 @@ def _glyph_points(hand: WritingStyle, count: int, rng: np.random.Generator) -> t
         return rng.normal(0, deviation * hand.unsteady, (count, 1, 1)).astype(np.float32)
 
     steps = ((np.arange(SIDE * FINE) + 0.5) / FINE - SIDE / 2).astype(np.float32)
-    across, along = steps[None, None, :] - deviations(0.4), steps[None, :, None] - deviations(0.4)
-    turn, slant = np.float32(hand.turn) + deviations(0.05), np.float32(hand.slant) + deviations(0.06)
-    larger, wider = np.exp(deviations(0.06)), np.float32(hand.width) * np.exp(deviations(0.06))
+    across = steps[None, None, :] - deviations(0.4)
+    along = steps[None, :, None] - deviations(0.4)
+    turn = np.float32(hand.turn) + deviations(0.05)
+    slant = np.float32(hand.slant) + deviations(0.06)
+    larger = np.exp(deviations(0.06))
+    wider = np.float32(hand.width) * np.exp(deviations(0.06))
     y = np.cos(turn) * along - np.sin(turn) * across
     x = np.cos(turn) * across + np.sin(turn) * along + slant * y
     phases = rng.uniform(0, 2 * np.pi, (2, count, 1, 1)).astype(np.float32)
-    wave, often = np.float32(hand.wave) + abs(deviations(0.15)), np.float32(2 * np.pi / hand.wave_length)
+    wave = np.float32(hand.wave) + abs(deviations(0.15))
+    often = np.float32(2 * np.pi / hand.wave_length)
     # The waves run along the image's axes, so a sine is computed for each row and column, and not for each point.
     x = x + wave * np.sin(often * along + phases[0])
     y = y + wave * np.sin(often * across + phases[1])

@@ -231,7 +231,8 @@ def _ask_for_statistics(
     if tally.shape != (question.size,):
         raise DataInvalid(f"the sites' tally has the shape {list(tally.shape)}: expected {question.size} numbers")
     pieces = iter(np.split(tally[1:], np.cumsum([size for column in columns for size in column.sizes], dtype=np.int64)))
-    rows, parts = int(tally[0]), [[next(pieces) for _ in column.sizes] for column in columns]
+    rows = int(tally[0])
+    parts = [[next(pieces) for _ in column.sizes] for column in columns]
     if rows < 0 or any(
         ((part < 0) | (part > rows)).any() for counts, _, words, bins in parts for part in (counts, words, bins)
     ):
@@ -242,8 +243,11 @@ def _ask_for_statistics(
 
 
 def _with_counts(column: ColumnDescription, part: Sequence[Tally]) -> ColumnDescription:
-    (values, gaps, numbers), sums, words = part[0].tolist(), decode_digits(part[1]), part[2].tolist()
-    spelling, counted = one_spelling(column.words), Counter[str]()
+    values, gaps, numbers = part[0].tolist()
+    sums = decode_digits(part[1])
+    words = part[2].tolist()
+    spelling = one_spelling(column.words)
+    counted = Counter[str]()
     for word, count in zip(column.words, words, strict=True):
         counted[spelling[word]] += count
     known = {"values": values, "gaps": gaps, "words": dict(counted.most_common())}
@@ -299,7 +303,8 @@ def _scale_questions(columns: Sequence[ColumnDescription], others: Sequence[Colu
 def _two_scales(question: ColumnQuestion, bins: Tally) -> list[str]:
     """Return a sentence if empty bins divide a column's positive numbers into two narrow groups, at least about tenfold apart."""
     counts = bins[1:]  # each from its edge on
-    below, total = counts.cumsum(), int(counts.sum())
+    below = counts.cumsum()
+    total = int(counts.sum())
     for lower, empty in Counter(below[counts == 0].tolist()).items():
         if min(lower, total - lower) >= max(MIN_VALUES, (GROUP if empty > 1 else NEAR_GROUP) * total):
             ranks = np.linspace((0, lower), (lower, total), 5)[1:-1]  # of both groups' quartiles
@@ -320,7 +325,8 @@ def _label(
     description: Description, columns: Sequence[ColumnDescription], name: str | None
 ) -> tuple[ColumnDescription, str]:
     """Return the label column, and the reason if the user has not named it."""
-    names, why = [column.name for column in columns], ""
+    names = [column.name for column in columns]
+    why = ""
     if name is None:
         at, why = choose_label(
             "the sites' tables", names, lambda at: description.has_header and columns[at].kind == "words"

@@ -74,7 +74,8 @@ def _has_abbreviation(groups: Sequence[Collection[str]]) -> bool:
 
 def _note_replaced_value(column: str, counts: Mapping[str, Mapping[str, int]]) -> list[str]:
     """Return a sentence if clients have one of two lists of values, and frequent values replace each other: 0, 1 and 1, 2."""
-    groups, rows = defaultdict[frozenset[str], list[str]](list), Counter[str]()
+    groups = defaultdict[frozenset[str], list[str]](list)
+    rows = Counter[str]()
     for client, own in counts.items():
         groups[frozenset(own)].append(client)
         rows.update(own)
@@ -100,7 +101,10 @@ class Differences:
     """
 
     def __init__(self, task: Task, columns: Columns | None, learned: Sequence[str], *, are_owners: bool) -> None:
-        self._task, self._columns, self._learned, self._are_owners = task, columns, learned, are_owners
+        self._task = task
+        self._columns = columns
+        self._learned = learned
+        self._are_owners = are_owners
         self._counts = Counter[str]()
         self._compares_signs = False
         self._words: dict[str, dict[str, Mapping[str, int]]] = {}
@@ -112,7 +116,8 @@ class Differences:
     def watch(self, parts: Iterable[ClientPart]) -> Iterator[ClientPart]:
         """Yield the parts, and look at them. Those of a client follow each other."""
         for number, (client, group) in enumerate(groupby(parts, key=lambda part: part.client)):
-            own, is_compared = [*group], self._are_owners and self._columns is not None and number < MAX_COMPARED
+            own = [*group]
+            is_compared = self._are_owners and self._columns is not None and number < MAX_COMPARED
             x = np.concatenate([part.x[:] for part in own]) if is_compared else None
             self._add(client, x, np.concatenate([part.y for part in own]))
             self._bounds.add(own)

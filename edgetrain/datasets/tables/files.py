@@ -56,7 +56,8 @@ class Tables:
         given = ClientFolder(given, ENDINGS, options.owner) if isinstance(given, Path) else given
         self._folder = given if isinstance(given, ClientFolder) else None
         frames = {} if isinstance(given, ClientFolder) else given
-        ids, self._names = client_ids(frames), [*frames]
+        ids = client_ids(frames)
+        self._names = [*frames]
         self._frames = {ids[name]: frames[name] for name in sorted(frames, key=ids.__getitem__)}
 
     def __len__(self) -> int:

@@ -126,7 +126,8 @@ def join_columns(where: str, part: Sequence[Any], label: str) -> Any:
         if (x := convert_to_array(f"{where}: x", x)).ndim != 2:
             raise DataFileInvalid(f"{where}: x has the shape {list(x.shape)}: trees expect [rows, columns]")
         x = name_by_position(x.T)
-    rows, added = len(x if is_frame(x) else next(iter(x.values()), ())), {}
+    rows = len(x if is_frame(x) else next(iter(x.values()), ()))
+    added = {}
     for name, values in zip((label, SAMPLE_WEIGHT), others, strict=False):
         if name in list_column_names(x):
             raise DataFileInvalid(f"{where}: x has the column {name!r}, too: expected it only next to x")

@@ -101,7 +101,8 @@ def source_from_bounds(options: DataOptions, model: str | None = None) -> str:
     Raises:
         UsageError: a value is invalid, or they do not describe the labels and at least one input.
     """
-    public, label = parse_public_values(options), options.label_column
+    public = parse_public_values(options)
+    label = options.label_column
     if public is None or not isinstance(label, str) or not label.strip():
         raise UsageError(
             "a task for tables needs --label-column, and --bounds or --categories for each input, as in --label-column outcome "

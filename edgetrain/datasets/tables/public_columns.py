@@ -28,7 +28,8 @@ from edgetrain.inputs.tables.table import Table
 EPSILON: Final = 0.5
 USEFUL: Final = 0.05
 #: Mean and variance of numbers that are spread evenly from 0 to 1, which is what bounds alone suggest.
-MIDDLE, EVEN = 0.5, 1 / 12
+MIDDLE = 0.5
+EVEN = 1 / 12
 #: The examples of a client that the weight decay assumes.
 ROWS: Final = 20
 OPTIONS: Final[Mapping[type[Column], str]] = {Number: "--bounds", Category: "--categories", Text: "--text-column"}
@@ -159,7 +160,8 @@ def with_statistics(
     `parts` are encoded by the survey's columns. Each client counts the same, with the mean and the mean square of its own numbers.
     """
     values = np.array([_moments(survey, public, part) for part in parts if not part.held_out])
-    clients, epsilon = len(values), EPSILON if public.epsilon is None else public.epsilon
+    clients = len(values)
+    epsilon = EPSILON if public.epsilon is None else public.epsilon
     survey = replace(survey, rows=ROWS * clients, clients=clients)
     noise = float(f"{calibrate_gaussian_noise(epsilon, DEFAULT_DELTA) * 1.001:.4g}") if epsilon else 0.0  # rounded up
     error = compute_mean_noise(noise, len(public.bounds), 2) / (2 * max(clients, 1))
@@ -173,7 +175,8 @@ def with_statistics(
 
     def estimate_spread(name: str) -> Spread:
         """Combine the noisy moments with those of the bounds, by how much each can be trusted."""
-        (mean, square), trust = next(moments), EVEN / (EVEN + error**2)
+        mean, square = next(moments)
+        trust = EVEN / (EVEN + error**2)
         variance = square / 4 - (mean - MIDDLE) ** 2
         return _require_bounds(public, name).spread(
             float(MIDDLE + trust * (mean - MIDDLE)), float(max(variance, min(error / 2, EVEN)))
@@ -224,7 +227,9 @@ def _require_bounds(public: PublicValues, name: str) -> Bounds:
 
 def _moments(survey: TableSurvey, public: PublicValues, part: ClientPart) -> npt.NDArray[np.float64]:
     """Return a client's mean, and its mean square around the middle, for each column of numbers; both from 0 to 1, or NaN."""
-    x, first, numbers = part.x[:], 0, []
+    x = part.x[:]
+    first = 0
+    numbers = []
     for column in survey.columns.columns:
         if isinstance(column, Number):
             numbers.append((column.name, x[x[:, first + 1] == 0, first]))

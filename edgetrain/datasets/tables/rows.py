@@ -280,7 +280,8 @@ class TableSource(ClientSource):
         examples = rows.examples
         if (order := order_by_time(rows.times, findings.remarks)) is not None:
             examples = _select_rows(examples, order)
-            persons, files = take_rows(persons, order), take_rows(files, order)
+            persons = take_rows(persons, order)
+            files = take_rows(files, order)
         return make_parts(self._task, rows.client, rows.where, examples, hold_out, findings.sides, persons, files)
 
 

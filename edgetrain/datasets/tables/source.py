@@ -28,7 +28,8 @@ def count_examples(folder: Folder, tell: Callable[[Sequence[str]], None]) -> int
     tables = open_without_task(folder)
     tell(tables.remarks().sentences())
     # No task says yet whether these are logs.
-    remarks, reading = Remarks(), replace(folder.options.tables.reading, totals="keep", is_log=True)
+    remarks = Remarks()
+    reading = replace(folder.options.tables.reading, totals="keep", is_log=True)
     if not (count := sum(len(table) for _, table in tables.read(reading, remarks))):
         lack = f"{folder.path} has no examples to train on: expected a table with rows, or images with labels"
         raise DataFileInvalid(". ".join([lack, *remarks.sentences()]))

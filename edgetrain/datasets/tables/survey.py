@@ -99,9 +99,16 @@ def survey_tables(
     Raises:
         DataFileInvalid: a table cannot be read, is useless for training, or does not show what a column is.
     """
-    options, surveys, left_out = tables.options, list[ColumnSurvey](), dict[str, str]()
-    labels, why_column, owners, spellings = ColumnSurvey(options.label_column or ""), "", set[str](), set[str]()
-    counts, unlike_label, is_logged = Counter[str](), set[str](), False
+    options = tables.options
+    surveys = list[ColumnSurvey]()
+    left_out = dict[str, str]()
+    labels = ColumnSurvey(options.label_column or "")
+    why_column = ""
+    owners = set[str]()
+    spellings = set[str]()
+    counts = Counter[str]()
+    unlike_label = set[str]()
+    is_logged = False
     ends = defaultdict[str, ColumnEnds](ColumnEnds)
     reading = replace(options.reading, names=() if options.label_column else USUAL)
     for client, table in tables.read(reading, Remarks()):
@@ -232,7 +239,8 @@ def _resembles_log(table: Table, inputs: Sequence[int], label: int) -> bool:
     clocks = [at for at in inputs if NAME.fullmatch(plain(table.names[at]))]
     if not (channels := [table.numbers(at).values for at in numeric if at not in clocks]):
         return False
-    numbers, codes = table.numbers(label), distinct(table.columns[label])[1]
+    numbers = table.numbers(label)
+    codes = distinct(table.columns[label])[1]
     if clocks and len(table) >= MIN_LOGGED_ROWS * (1 + np.count_nonzero(np.diff(codes))):
         return True
     labels = codes if numbers.words.any() else np.nan_to_num(numbers.values)
@@ -258,7 +266,8 @@ def have_equal_cells(table: Table, first: int, second: int) -> bool:
 
 def count_classes(classes: Sequence[str], counts: Mapping[str, int]) -> tuple[int, ...]:
     """Return the rows of each class, from the `counts` of the labels' texts. Yes and no may have several spellings."""
-    spellings, rows = one_spelling([*classes, *counts]), Counter[str]()
+    spellings = one_spelling([*classes, *counts])
+    rows = Counter[str]()
     for text, count in counts.items():
         rows[plain(spellings[text])] += count
     return tuple(rows[plain(spellings[name])] for name in classes)
@@ -292,7 +301,8 @@ def infer_classes(
     labels: ColumnSurvey, gaps: set[str], learned: Learned | None, min_classes: int = 2
 ) -> tuple[tuple[str, ...], str]:
     """Return the classes in order, or none for numbers, and the reason: words are classes, and so are a few whole numbers."""
-    texts, has_words = labels.words, labels.numbers.count < labels.values
+    texts = labels.words
+    has_words = labels.numbers.count < labels.values
     are_whole = not has_words and all(float(text).is_integer() for text in texts)
     if learned is None and labels.is_categorical:
         return infer_classes(labels, gaps, "classes", min_classes)[0], "its type says so"

@@ -53,8 +53,10 @@ def propose_from_network(file: Path, label_column: str | None, note: Callable[[s
         return None
     if not is_generated(network):  # any other file may be a script, which must not run
         return None
-    task, text = get_task_lazily(str(network), note), TaskFile(network.read_bytes())
-    columns, label = columns_of(task), find_label_column(task)
+    task = get_task_lazily(str(network), note)
+    text = TaskFile(network.read_bytes())
+    columns = columns_of(task)
+    label = find_label_column(task)
     if columns is None or label is None or plain(label) != plain(label_column or label):
         return None
     classes = task.labels if task.kind == "classification" else ()

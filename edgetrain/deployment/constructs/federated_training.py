@@ -87,7 +87,9 @@ class FederatedTraining(Construct):
         _check_memory("server_memory_size", server_memory_size)
         _check_keep_updates_days(keep_updates_days)
         super().__init__(scope, construct_id)
-        stack, target, application = Stack.of(self), resolve_target(self, architecture), application_dir()
+        stack = Stack.of(self)
+        target = resolve_target(self, architecture)
+        application = application_dir()
         if encryption_key is not None and not grant_key_to_services(encryption_key, stack):
             Annotations.of(self).add_warning_v2(
                 "edgetrain:importedKey",
@@ -152,7 +154,8 @@ class FederatedTraining(Construct):
         endpoint = ServedEndpoint(
             self, SHARED_ENDPOINT, task=None, capacity=capacity, storage=self._storage, image=image, is_watched=False
         )
-        self.endpoint_name, self._endpoint_arn = endpoint.name, endpoint.arn
+        self.endpoint_name = endpoint.name
+        self._endpoint_arn = endpoint.arn
         output = f"{SHARED_ENDPOINT}Endpoint"
         CfnOutput(self, output, value=endpoint.name).override_logical_id(OUTPUT_PREFIX + output)
 
@@ -190,7 +193,8 @@ def _check_scope_and_vpc(scope: Construct, vpc: object, subnets: object) -> None
 
 def _check_memory(name: str, size: object) -> None:
     """Raise `UsageError` unless the setting `name` is a number of megabytes that a Lambda function with a model may have."""
-    least, most = limits.MIN_MODEL_FUNCTION_MB, limits.LAMBDA_MEMORY_MB
+    least = limits.MIN_MODEL_FUNCTION_MB
+    most = limits.LAMBDA_MEMORY_MB
     if not isinstance(size, int) or not least <= size <= most:
         raise UsageError(f"{name} is {size!r}: expected {least} to {most} megabytes, such as {name}=3008")
 

@@ -36,7 +36,8 @@ class Layers(Construct):
         self, scope: Construct, construct_id: str, *, target: Target, archives: LayerArchives, extra: Extra
     ) -> None:
         super().__init__(scope, construct_id)
-        self._target, self._archives = target, archives
+        self._target = target
+        self._archives = archives
         self._extras: dict[Extra, lambda_.LayerVersion] = {}
         dependencies = self._create_layer(
             "Dependencies", archives.dependencies, "NumPy, pydantic, safetensors, Powertools"

@@ -388,7 +388,9 @@ class Rounds(Construct):
         workflow = TrainingWorkflow(self, "Training", functions=functions, storage=storage)
         self.state_machine = workflow.state_machine
         self.noise_role = noise.role
-        self._architecture, self._keeper, self._memory = target.architecture, mask_keeper, memory
+        self._architecture = target.architecture
+        self._keeper = mask_keeper
+        self._memory = memory
 
     def outputs(self) -> dict[str, str]:
         """Return the stack outputs that commands read: state machine, noise role, architecture, memory sizes, release and mask keeper."""

@@ -38,7 +38,8 @@ class Attempts:
         clock: Callable[[], float] = time.monotonic,
         sleep: Callable[[float], None] = time.sleep,
     ) -> None:
-        self._clock, self._sleep = clock, sleep
+        self._clock = clock
+        self._sleep = sleep
         self._began = clock()
         self._deadline = self._began + seconds
 

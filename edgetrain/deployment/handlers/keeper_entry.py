@@ -23,7 +23,8 @@ QUESTION: TypeAdapter[KeeperQuestion] = TypeAdapter(KeeperQuestion)
 def deployed_keeper(environment: Mapping[str, str] = os.environ) -> Callable[[], Keeper]:
     """Return the keeper with its key from KMS and its table. If a name is missing, the cold start fails."""
     table, key_id = named(environment, "KEEPER_TABLE", "KEEPER_KEY")
-    rows, kms = TableRows(client("dynamodb", PATIENT), table), client("kms", PATIENT)
+    rows = TableRows(client("dynamodb", PATIENT), table)
+    kms = client("kms", PATIENT)
     fewest = int(environment.get("KEEPER_MIN_CLIENTS", MIN_MASKED))
 
     @cache

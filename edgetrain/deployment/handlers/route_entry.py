@@ -42,13 +42,16 @@ def serve_route(route: Route, measures: Measures | None = None) -> Handler:
         try:
             response = route(request_of(event))
         except RequestRefused as error:
-            code, response = error.code, refusal(error.code, str(error), retry_after=error.retry_after)
+            code = error.code
+            response = refusal(error.code, str(error), retry_after=error.retry_after)
             response = replace(response, headers={**response.headers, **error.headers})
         except PictureInvalid as error:
-            code, response = error.code, refusal(error.code, str(error))
+            code = error.code
+            response = refusal(error.code, str(error))
         except ServiceBusy as error:
             logger.warning("a service is away", exc_info=True)
-            code, response = error.code, refusal(error.code, str(error), retry_after=error.retry_after)
+            code = error.code
+            response = refusal(error.code, str(error), retry_after=error.retry_after)
         except (TransientError, ClientError, BotoCoreError):
             logger.exception("a service failed")
             code = "storage_unavailable"

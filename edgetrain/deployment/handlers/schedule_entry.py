@@ -17,6 +17,7 @@ def connect_services(stores: Stores) -> Services:
         rollouts,
     )  # only this stack's function has the layer for it
 
-    machine, signer = stores.variable("PROMOTION_ARN"), rollouts(stores)
+    machine = stores.variable("PROMOTION_ARN")
+    signer = rollouts(stores)
     promotions = StepFunctionsExecutions(stores.client("stepfunctions"), machine)
     return EdgeServices(stores, promotions, None if signer is None else signer.roll_out)

@@ -46,7 +46,8 @@ def answer_event(event: dict[str, Any], clients: Clients, attempts: Attempts) ->
 
 
 def _change_resource(event: dict[str, Any], clients: Clients, attempts: Attempts, command: str) -> str:
-    properties, is_deleted = event["ResourceProperties"], event["RequestType"] == "Delete"
+    properties = event["ResourceProperties"]
+    is_deleted = event["RequestType"] == "Delete"
     if event["ResourceType"] != SETUP_TYPE:
         return "The account stays." if is_deleted else invite_operator(properties, clients, attempts, command)
     setup = SetupResource(properties, clients)

@@ -51,9 +51,11 @@ def install(lock: Path, target: Target, folder: Path) -> None:
         LayerBuildFailed: a wheel does not exist, a hash differs, or the network is not available.
     """
     if uv.is_installed():
-        command, environment = uv_install(lock, target, folder), uv.uv_environment()
+        command = uv_install(lock, target, folder)
+        environment = uv.uv_environment()
     else:
-        command, environment = pip_install(lock, target, folder), None
+        command = pip_install(lock, target, folder)
+        environment = None
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
     if done.returncode:
         lines = [line.strip() for line in done.stderr.splitlines()]

@@ -33,13 +33,15 @@ def list_outside(
 
     For `accepted` names, and with `only_far`, only far values count.
     """
-    trained, usual = _index_histograms(reference), _index_histograms(baseline)
+    trained = _index_histograms(reference)
+    usual = _index_histograms(baseline)
     found = []
     for one in day.histograms:
         if one.subject not in INPUT_SUBJECTS:
             continue
         is_trained = (key := (one.subject, one.name)) in trained
-        known, difference = trained.get(key) or usual.get(key), None
+        known = trained.get(key) or usual.get(key)
+        difference = None
         if known is not None and not only_far and one.name not in accepted:
             # A summary is outside for hours without a fault, such as brightness at night. A baseline knows only one season.
             is_strict = is_trained and one.subject == "column"

@@ -43,10 +43,12 @@ def is_serious(refused: RefusedInput) -> bool:
 
 def assess_health(row: ReportRow, rollout: Rollout | None, now: float, source: SourceRow | None = None) -> DeviceHealth:
     """Compare a device's last report with its task's current roll-out. `source` has its drift, and `now` is in seconds since 1970."""
-    report, refused = row.report, row.report.refused
+    report = row.report
+    refused = row.report.refused
     assigned = None if rollout is None else version_for(rollout, row.device)
     reasons = _list_faults(row, rollout)
-    reported_at, is_behind = datetime.fromisoformat(row.reported_at), assigned not in {None, report.version}
+    reported_at = datetime.fromisoformat(row.reported_at)
+    is_behind = assigned not in {None, report.version}
     drift, summary = _summarize_drift(source)
     if summary and source and source.drift and source.drift.is_faulty:
         reasons.append(summary)

@@ -51,7 +51,8 @@ def add_counts(first: Counts | None, second: Counts) -> Counts:
         return second
     sums = {(one.subject, one.name): one for one in first.histograms}
     for one in second.histograms:
-        known, fields = sums.get((one.subject, one.name)), dict(one)
+        known = sums.get((one.subject, one.name))
+        fields = dict(one)
         if known is not None:
             fields["bins"] = Counter(known.bins) + Counter(one.bins)
             fields["categories"] = Counter(known.categories) + Counter(one.categories)

@@ -17,21 +17,25 @@ from edgetrain import limits
 from edgetrain.contracts import Poller
 
 #: Groups other than the tasks'. The members of `UNPACED` are single requests.
-MODELS, UNPACED = "/models", "/unpaced"
+MODELS = "/models"
+UNPACED = "/unpaced"
 #: The group for all tasks without a program, so that a caller cannot create groups by inventing names.
 UNKNOWN_TASK: Final = "/unknown"
 #: Rows that the large groups share, and the least that each of them gets.
-SAMPLE, MIN_SAMPLE = 400, 100
+SAMPLE = 400
+MIN_SAMPLE = 100
 #: The pace allows for a group that is larger than its estimate by this many standard deviations.
 DEVIATIONS: Final = 3
 #: Unpaced requests are counted over this time, and at most this fraction of them is recorded.
-UNPACED_SECONDS, UNPACED_SAMPLING = 300, 0.05
+UNPACED_SECONDS = 300
+UNPACED_SAMPLING = 0.05
 #: An earlier device that polls at the default interval adds a report to every tenth poll.
 UNPACED_WEIGHT: Final = 1 + limits.DEVICE_POLL_SECONDS / limits.DEVICE_REPORT_SECONDS
 #: Requests a second that are left to the other clients, however many unpaced requests there are.
 MIN_RATE: Final = limits.CHECK_INS_A_SECOND / 5
 #: A client counts for this long after it was due. Its row is renewed if less than the second time would be left.
-COUNTED_SECONDS, RENEWED_SECONDS = 600, 120
+COUNTED_SECONDS = 600
+RENEWED_SECONDS = 120
 
 
 def draw_of(group: str, client: str) -> float:
@@ -81,9 +85,11 @@ class Group:
 
     def pause_for(self, rate: float) -> int:
         """Return the shortest pause, in whole seconds, that keeps the group within a rate."""
-        short, long = 0, 1
+        short = 0
+        long = 1
         while self.rate(long) > rate:
-            short, long = long, 2 * long
+            short = long
+            long = 2 * long
         while long - short > 1:
             middle = (short + long) // 2
             short, long = (middle, long) if self.rate(middle) > rate else (short, middle)
@@ -108,7 +114,8 @@ class Census:
     def add(self, row: Poller) -> None:
         """Add or replace a client's row."""
         self._groups[row.group] = Group(row.group, {**self.group(row.group).rows, row.client: row})
-        self._pauses, self._clients = {}, None
+        self._pauses = {}
+        self._clients = None
 
     def count_clients(self) -> float:
         """Estimate the number of clients. A device in several groups counts once, unless they are large enough to be sampled."""
@@ -126,10 +133,12 @@ class Census:
 
     def row_for(self, name: str, client: str, every: float, due: float, sleep: int | None = None) -> Poller | None:
         """Return the row to store for a client that will ask again by the time `due`; None if it is not sampled, or its row suffices."""
-        draw, sampling = draw_of(name, client), self._sampling(name)
+        draw = draw_of(name, client)
+        sampling = self._sampling(name)
         if draw >= sampling:
             return None
-        until, known = due + COUNTED_SECONDS, self.group(name).rows.get(client)
+        until = due + COUNTED_SECONDS
+        known = self.group(name).rows.get(client)
         if known is not None:
             has_sleep = known.sleep_seconds is None if sleep is None else sleep <= (known.sleep_seconds or 0)
             if known.until >= due + RENEWED_SECONDS and known.every <= every and has_sleep:
@@ -147,10 +156,12 @@ class Census:
 
     def unpaced_row(self, request: str, now: float) -> Poller | None:
         """Return the row to store for an unpaced request; None if it is not sampled."""
-        draw, sampling = draw_of(UNPACED, request), min(self._sampling(UNPACED), UNPACED_SAMPLING)
+        draw = draw_of(UNPACED, request)
+        sampling = min(self._sampling(UNPACED), UNPACED_SAMPLING)
         if draw >= sampling:
             return None
-        every, until = UNPACED_SECONDS / UNPACED_WEIGHT, math.ceil(now + UNPACED_SECONDS)
+        every = UNPACED_SECONDS / UNPACED_WEIGHT
+        until = math.ceil(now + UNPACED_SECONDS)
         return Poller(group=UNPACED, client=request, draw=draw, sampling=sampling, every=every, until=until)
 
     def _sampling(self, name: str) -> float:

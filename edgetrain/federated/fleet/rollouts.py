@@ -63,7 +63,8 @@ def set_percent(rollout: Rollout, percent: int, candidates: Candidates, now: dat
 
 def count_chosen(rollout: Rollout, candidates: Candidates) -> Rollout:
     """Return a roll-out with the number of its selected devices, and of the failures that halt it."""
-    order, percent = rollout.first_order, rollout.percent
+    order = rollout.first_order
+    percent = rollout.percent
     chosen = sum(is_chosen(order, percent, device) for device in candidates.ids)
     chosen += round((candidates.total - len(candidates.ids)) * percent / 100)
     return rollout.model_copy(update={"chosen": chosen, "halts_at": failures_that_halt(chosen)})

@@ -88,7 +88,8 @@ def _compare_on_same_input(previous: int | None, new: Mapping[str, Counts], evid
 
     A difference proves nothing if that version has answered only a sample, or if it had found a fault in that input.
     """
-    pairs, faulty = [], 0
+    pairs = []
+    faulty = 0
     for device, counts in new.items():
         if answers := rename_subject(counts, "previous", "answer"):
             pairs.append((counts, Counts(answers=answers[0].total, histograms=answers)))
@@ -125,7 +126,8 @@ def _pair_by_device(
     words: str, new: Mapping[str, Counts], usual: Mapping[str, Counts | None], evidence: Evidence
 ) -> AnswerPairs:
     """Pair each device's answers with its `usual` counts, and find whether its latest input is like theirs."""
-    pairs, inputs = [], []
+    pairs = []
+    inputs = []
     for device, counts in new.items():
         if (own := usual.get(device)) is not None:
             pairs.append((counts, own))

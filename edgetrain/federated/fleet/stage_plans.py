@@ -45,7 +45,8 @@ def format_stage_options(plan: StagePlan) -> str:
 
 def describe_progress(rollout: RolloutDocument) -> str | None:
     """Return why a roll-out has halted, or how far its stages are. None if it has neither halted nor stages."""
-    stages, subject = rollout.stages, f"The roll-out of version {rollout.version} of task {rollout.task}"
+    stages = rollout.stages
+    subject = f"The roll-out of version {rollout.version} of task {rollout.task}"
     place = "" if stages is None else f" at stage {stages.index + 1} of {len(stages.plan.percents)}"
     if rollout.state == "HALTED":
         options = f"--percent {rollout.percent}" if stages is None else format_stage_options(stages.plan)

@@ -26,7 +26,8 @@ def is_check_due(stages: Stages, now: datetime) -> bool:
 
 def advance_rollout(rollout: Rollout, stages: Stages, evidence: Evidence, now: datetime) -> Rollout:
     """Return a roll-out after the judgement of its stage: at the next one, complete, widened, waiting or halted."""
-    (outcome, reason), at = judge_stage(rollout, stages, evidence), now.isoformat(timespec="seconds")
+    outcome, reason = judge_stage(rollout, stages, evidence)
+    at = now.isoformat(timespec="seconds")
 
     def change(base: Rollout, **fields: object) -> Rollout:
         changed = stages.model_copy(update={"checked_at": at, "waits_for": None, **fields})
@@ -52,7 +53,8 @@ def advance_rollout(rollout: Rollout, stages: Stages, evidence: Evidence, now: d
 
 def judge_stage(rollout: Rollout, stages: Stages, evidence: Evidence) -> Verdict:
     """Judge whether the selected devices run the version, answer, and look like the others."""
-    order, began = rollout.first_order, datetime.fromisoformat(stages.began_at)
+    order = rollout.first_order
+    began = datetime.fromisoformat(stages.began_at)
     active = _list_active(stages, evidence)
     chosen = {row.device for row in active if is_chosen(order, rollout.percent, row.device)}
     if not chosen:
@@ -60,7 +62,8 @@ def judge_stage(rollout: Rollout, stages: Stages, evidence: Evidence) -> Verdict
     recent = (row for row in active if datetime.fromisoformat(row.reported_at) >= began)
     running = [row for row in recent if row.device in chosen and row.report.version == order.version]
     others = [row for row in active if row.device not in chosen]
-    refusals, usual = _list_refusals(running), len(_list_refusals(others)) / max(len(others), 1)
+    refusals = _list_refusals(running)
+    usual = len(_list_refusals(others)) / max(len(others), 1)
     if len(refusals) / len(chosen) > usual + limits.STAGE_REFUSING_SHARE:
         cause = Counter(refusals).most_common(1)[0][0]
         return Verdict("halt", f"{len(refusals):,} of its {counted(len(chosen), 'device')} refused input: {cause}")
@@ -98,7 +101,8 @@ def _list_refusals(rows: Sequence[ReportRow]) -> list[str]:
 
 def _find_wider_percent(rollout: Rollout, stages: Stages, evidence: Evidence) -> int | None:
     """Return the percentage that selects a first device that can give evidence, if that exposes only a few more devices."""
-    order, sharing = rollout.first_order, {*evidence.new, *evidence.old}
+    order = rollout.first_order
+    sharing = {*evidence.new, *evidence.old}
     places = {row.device: compute_first_percent(order, row.device) for row in _list_active(stages, evidence)}
     first = min((at for device, at in places.items() if device in sharing or not stages.plan.needs_counts), default=0)
     added = sum(rollout.percent < at <= first for at in places.values())

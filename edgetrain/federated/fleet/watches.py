@@ -33,7 +33,8 @@ def add_part(
     Raises:
         ValueError: the part or the sum is too large.
     """
-    part, at = received.part, received.received_at
+    part = received.part
+    at = received.received_at
     if row is not None and part.id in row.added:
         return row
     added = (*(row.added if row else ()), part.id)[-MAX_REMEMBERED_PARTS:]
@@ -41,7 +42,8 @@ def add_part(
         row = start_row(received, row)
     if part.counts is not None:
         _check_magnitudes(add_counts(row.watch.today, part.counts))
-    began_at, arrival = row.day_began_at or at, datetime.fromisoformat(at)
+    began_at = row.day_began_at or at
+    arrival = datetime.fromisoformat(at)
     is_over = received.source == ENDPOINT and arrival - datetime.fromisoformat(began_at) >= timedelta(days=1)
     watch = advance_watch(row.watch, part.counts, reference, ends_day=part.ends_day or is_over)
     is_judged = watch.today is None and (part.counts or row.watch.today) is not None
@@ -56,7 +58,8 @@ def add_part(
 
 def _has_other_grid(watch: Watch, counts: Counts) -> bool:
     """Return whether new counts have other bins than the earlier ones, as after a device has got the version's reference."""
-    new, earlier = list_grids(counts), filter(None, (watch.today, watch.last_day, watch.baseline))
+    new = list_grids(counts)
+    earlier = filter(None, (watch.today, watch.last_day, watch.baseline))
     return any(new.get(name, grid) != grid for one in earlier for name, grid in list_grids(one).items())
 
 

@@ -25,11 +25,13 @@ def make_learned_model(
     `record_counts` gets the histograms of the round's examples, if the sums show them.
     """
     learner = create_learner(spec)
-    total, addend = np.zeros(learner.sums, np.int64), np.empty(learner.sums, "<i8")
+    total = np.zeros(learner.sums, np.int64)
+    addend = np.empty(learner.sums, "<i8")
     for partial in partials:
         partial.read_into(0, addend.data.cast("B"))
         total += addend
-    step, model = Step(round_number, run.input.seed, run.min_group or 1), weights.read_tensors(base)
+    step = Step(round_number, run.input.seed, run.min_group or 1)
+    model = weights.read_tensors(base)
     if record_counts is not None and (counts := learner.count_columns(model, total, step)) is not None:
         record_counts(counts)
     return weights.encode(learner.compute_next_model(model, total, step))

@@ -25,7 +25,8 @@ def add_learner(spec: TaskSpec, settings: LearnerSettings) -> TaskSpec:
             f"task {spec.task!r}: client has example_privacy, which does not cover the sums of a learner: remove one of the two"
         )
     values = settings.model_dump(mode="json")
-    learner, tensors = LEARNERS[settings.name](spec, values), spec.weights
+    learner = LEARNERS[settings.name](spec, values)
+    tensors = spec.weights
     if learner.sums > limits.MAX_SUMS:
         raise TaskInvalid(
             f"task {spec.task!r}: with the learner {settings.name}, a client would send {learner.sums:,} sums: expected at most "
@@ -52,7 +53,8 @@ def create_learner(spec: TaskSpec) -> Learner:
     Raises:
         ProgramInvalid: this version of Edgetrain lacks it, or would compute other sums than the one that built the task.
     """
-    entry, remedy = spec.learner, "use the version of Edgetrain that built the task, or build it again"
+    entry = spec.learner
+    remedy = "use the version of Edgetrain that built the task, or build it again"
     if entry is None or entry.name not in LEARNERS:
         raise ProgramInvalid(f"task {spec.task!r} has none of the learners {', '.join(LEARNERS)}: {remedy}")
     try:

@@ -39,7 +39,9 @@ class Keeper:
     """An implementation of `MaskKeeper` that holds the private key. It sums the masks of at least `fewest` clients."""
 
     def __init__(self, key: PrivateKey, answered: AnsweredRounds, fewest: int = MIN_MASKED) -> None:
-        self._key, self._answered, self._fewest = key, answered, fewest
+        self._key = key
+        self._answered = answered
+        self._fewest = fewest
         #: The seeds of the last question, because a sum is requested in parts.
         self._opened: tuple[MaskedRound | None, dict[str, bytes | None]] = (None, {})
 
@@ -99,7 +101,8 @@ class Keeper:
         asked = MaskedRound(**{name: getattr(question, name) for name in MaskedRound.model_fields})
         if self._opened[0] != asked:
             # Earlier clients use the first context. It implies the width where that matters, because noise is only added to 8 bytes.
-            first, opened = asked.model_copy(update={"version": 1}), {}
+            first = asked.model_copy(update={"version": 1})
+            opened = {}
             for client, sealed in asked.seeds.items():
                 contexts = (
                     encode_context(one, one.run_id, one.round, client, one.masked_bytes, one.noise)

@@ -36,7 +36,8 @@ def pack_elements(numbers: UInt64, size: MaskedBytes) -> npt.NDArray[np.uint8]:
     whole = np.ascontiguousarray(numbers, "<u8")
     if size == 8:
         return whole.view(np.uint8)
-    words, kept = whole.view("<u2"), np.empty(3 * len(numbers), "<u2")
+    words = whole.view("<u2")
+    kept = np.empty(3 * len(numbers), "<u2")
     for place in range(3):
         kept[place::3] = words[place::4]
     return kept.view(np.uint8)

@@ -107,7 +107,9 @@ class UnmaskedSum:
         """
         if masks is not None and {8 * masks.size} != {size * partial.size for partial in partials}:
             raise ValueError(f"the sum of masks has {masks.size} bytes: expected {size} for each number of the sums")
-        self._partials, self._masks, self._size = partials, masks, size
+        self._partials = partials
+        self._masks = masks
+        self._size = size
         self.size = partials[0].size
 
     def read_into(self, offset: int, buffer: memoryview) -> None:

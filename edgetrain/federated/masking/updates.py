@@ -38,8 +38,10 @@ def mask_update(
     Raises:
         UpdateOutOfBounds: the change of a normalisation layer's moving mean or variance does not fit into the masked sum.
     """
-    client, examples = metadata["client"], int(metadata["num_examples"])
-    size, noise = number_format.masked_bytes or 8, number_format.masked_noise
+    client = metadata["client"]
+    examples = int(metadata["num_examples"])
+    size = number_format.masked_bytes or 8
+    noise = number_format.masked_noise
     drawn = draw_mask(
         masks, MaskTarget("update", metadata["run_id"], int(metadata["round"]), client, size, noise), peers
     )
@@ -64,9 +66,11 @@ def quantize_and_mask(
     if spec.learner is not None:
         _write_masked(masked, delta[SUMS].astype(np.int64), 0, mask, size)
         return masked
-    scale, unit = weight * 2.0**number_format.fraction_bits, compute_split_unit(number_format)
+    scale = weight * 2.0**number_format.fraction_bits
+    unit = compute_split_unit(number_format)
     bound = 2.0 ** (8 * size - 1) / number_format.cohort_size
-    first, wholes = 0, []
+    first = 0
+    wholes = []
     for tensor in spec.weights:
         values = delta[tensor.name].reshape(-1)
         if tensor.name in spec.statistics:

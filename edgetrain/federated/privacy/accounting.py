@@ -32,14 +32,16 @@ RDP_ORDERS: Final = (*range(2, 64), 80, 96, 128, 192, 256, 512, 1024)
 #: Discretisation of the privacy loss. A finer one changes epsilon in the third decimal at most, and takes ten times as long.
 PLD_STEP: Final = 1e-3
 #: Bounds of the search for a noise multiplier, and its relative precision.
-MIN_NOISE, MAX_NOISE = 0.3, 1000.0
+MIN_NOISE = 0.3
+MAX_NOISE = 1000.0
 PRECISION: Final = 1.005
 #: The PLD's search starts at RDP's noise multiplier, and widens downwards by this factor.
 SEARCH_FACTOR: Final = 1.25
 #: A metric's noise is at least that of this share of the run's epsilon, which costs the rounds little.
 METRIC_SHARE: Final = 0.25
 #: Bounds of the standard deviation of a metric's noise, as a fraction of its range. A metric that needs more is left out.
-MIN_METRIC_DEVIATION, MAX_METRIC_DEVIATION = 0.005, 0.15
+MIN_METRIC_DEVIATION = 0.005
+MAX_METRIC_DEVIATION = 0.15
 
 #: Rounds of one kind: noise multiplier, sampling probability, number of rounds.
 GaussianRounds = tuple[float, float, int]
@@ -78,7 +80,8 @@ def plan_share(run_id: str, run_input: RunInput, clients: int, measured: int = 0
         ExtraMissing: dp-accounting is not installed.
         ValueError: no noise multiplier reaches the epsilon.
     """
-    settings, functions = run_input.privacy, run_input.functions
+    settings = run_input.privacy
+    functions = run_input.functions
     assert settings is not None, "the run is private"  # noqa: S101
     by_clients = settings.where == "client"
     share = RunShare(

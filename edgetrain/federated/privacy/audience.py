@@ -24,7 +24,8 @@ def describe_device_audience(manifest: Manifest) -> str | None:
 
 def _describe_disclosure(manifest: Manifest, audience: str) -> str | None:
     """Return sentences on how a version was trained, its `audience` and its epsilon; None if it is neither from sites nor private."""
-    lineage, conditions = manifest.lineage, list_version_conditions(manifest)
+    lineage = manifest.lineage
+    conditions = list_version_conditions(manifest)
     sites = str(lineage.get("sites", "")).replace(",", ", ")
     if not sites and not conditions:
         return None

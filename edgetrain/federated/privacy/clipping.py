@@ -27,9 +27,11 @@ from edgetrain.federated.bounds import compute_norm
 from edgetrain.federated.privacy.noise import discrete_gaussian
 
 #: The share of updates that should be below the norm, and the norm's learning rate.
-TARGET_QUANTILE, LEARNING_RATE = 0.5, 0.2
+TARGET_QUANTILE = 0.5
+LEARNING_RATE = 0.2
 #: Bounds of the norm, whatever the noise.
-MIN_CLIP_NORM, MAX_CLIP_NORM = 1e-4, 1e4
+MIN_CLIP_NORM = 1e-4
+MAX_CLIP_NORM = 1e4
 #: An update that is too long is scaled to slightly less than the norm, so that rounding does not exceed it. One below both was not scaled.
 CLIPPED_FRACTION: Final = 1 - 2.0**-20
 UNCLIPPED_FRACTION: Final = 1 - 2.0**-16

@@ -37,7 +37,8 @@ def collect_earlier_uses(index: DataIndex, program: ProgramPointer, base: Manife
     Raises:
         InvalidRunInput: the task has values from the clients' data as they are.
     """
-    share, earlier = determine_task_origin(index, program).share, _inherit_uses(base)
+    share = determine_task_origin(index, program).share
+    earlier = _inherit_uses(base)
     if share is None or any(use.id == share.release for use in earlier.uses):
         return earlier
     noise = min(share.noise_multiplier / 2, MAX_EXAMPLE_NOISE)
@@ -70,7 +71,8 @@ def compute_example_epsilon(uses: ExampleUses, delta: float) -> float | None:
 
 def compute_run_example_epsilon(run: RunRecord, rounds: int) -> float | None:
     """Return the epsilon per example of a run's model after this many rounds, or None if it has none."""
-    settings, earlier = run.input.example_privacy, run.example_uses
+    settings = run.input.example_privacy
+    earlier = run.example_uses
     if settings is None or earlier is None:
         return None
     return compute_example_epsilon(earlier.including(make_example_use(run.run_id, run.client, rounds)), settings.delta)
@@ -96,7 +98,8 @@ def check_example_epsilon(run: RunRecord, rounds: int) -> None:
 
 def add_example_lineage(lineage: Mapping[str, Any], run: RunRecord, rounds: int) -> dict[str, Any]:
     """Return a version's lineage. With `example_privacy` it gets its epsilon, and loses the data's id, which is a checksum of them."""
-    settings, earlier = run.input.example_privacy, run.example_uses
+    settings = run.input.example_privacy
+    earlier = run.example_uses
     if settings is None or earlier is None:
         return dict(lineage)
     uses = earlier.including(make_example_use(run.run_id, run.client, rounds))

@@ -54,7 +54,8 @@ def compute_tight_epsilon(releases: Releases, delta: float) -> float:
     It is tight except at small rates or with few steps (docs/reference/privacy.md#where-the-accountants-are-loose).
     """
     releases = [*releases]
-    bound, steps = compute_rdp_epsilon(releases, delta), _count_steps(releases)
+    bound = compute_rdp_epsilon(releases, delta)
+    steps = _count_steps(releases)
     if not 0 < bound <= MAX_USEFUL_EPSILON:
         return bound
     if all(rate == 1 for _, rate in steps):
@@ -97,7 +98,8 @@ def is_dominated(releases: Releases, allowed: Releases) -> bool:
 
     Further releases and a larger delta only lower the best order, so those above the best one for `MIN_DELTA` never count.
     """
-    steps, most = _count_steps(releases), _count_steps(allowed)
+    steps = _count_steps(releases)
+    most = _count_steps(allowed)
     if steps <= most:
         return True
     epsilons = _convert_to_epsilons(most, MIN_DELTA)

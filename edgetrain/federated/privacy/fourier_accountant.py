@@ -26,18 +26,21 @@ StepCounts = Mapping[tuple[float, float], int]
 #: The points are so dense that the trapezoidal rule adds about exp(-this) times delta.
 ALIASING: Final = 8
 #: The integral ends where the rest is below this share of delta. The result keeps `MARGIN` of delta in reserve for that.
-NEGLIGIBLE, MARGIN = 1e-5, 1e-3
+NEGLIGIBLE = 1e-5
+MARGIN = 1e-3
 #: Few steps at a small rate have a loss that is nearly discrete, and an integral that needs more points than this.
 MAX_POINTS: Final = 64
 #: The result is sought down to this share of the known bound, by so many bisections.
-MIN_SHARE, BISECTIONS = 0.6, 24
+MIN_SHARE = 0.6
+BISECTIONS = 24
 
 
 def tighten_epsilon(steps: StepCounts, delta: float, bound: float, order: float) -> float:
     """Return an epsilon of at most `bound`, which is the Renyi accountant's at its best `order`. It stays if the integral does not end."""
     tilt = order - 1
     spacing = 2 * pi * tilt / (ALIASING - log(delta))
-    low, high = MIN_SHARE * bound, bound
+    low = MIN_SHARE * bound
+    high = bound
     lines = [
         _sample_line(steps, tilt, spacing, log(NEGLIGIBLE * delta) + tilt * low, is_removal)
         for is_removal in (True, False)

@@ -45,9 +45,11 @@ def _compute_delta(cost: float, epsilon: float) -> float:
 
 def _find_minimum(is_enough: Callable[[float], bool]) -> float:
     """Return the smallest positive number that is enough, by doubling and bisection."""
-    low, high = 0.0, 1.0
+    low = 0.0
+    high = 1.0
     while not is_enough(high):
-        low, high = high, 2 * high
+        low = high
+        high = 2 * high
     for _ in range(BISECTION_STEPS):
         middle = (low + high) / 2
         low, high = (low, middle) if is_enough(middle) else (middle, high)

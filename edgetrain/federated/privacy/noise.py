@@ -45,14 +45,17 @@ def discrete_gaussian(seed: bytes, first: int, count: int, sigma: float) -> Int6
     noise = np.empty(count, np.int64)
     for index in range(first // BLOCK, -(-(first + count) // BLOCK)):
         start = index * BLOCK
-        low, high = max(first, start), min(first + count, start + BLOCK)
+        low = max(first, start)
+        high = min(first + count, start + BLOCK)
         noise[low - first : high - first] = _block(seed, index, sigma)[low - start : high - start]
     return noise
 
 
 def _block(seed: bytes, index: int, sigma: float) -> Int64:
     """Draw a block: make proposals until enough of them are accepted."""
-    words, found, missing = _Words(seed, index), [], BLOCK
+    words = _Words(seed, index)
+    found = []
+    missing = BLOCK
     while missing > 0:
         found.append(_accepted(words, missing + missing // 8 + 16, sigma))
         missing -= len(found[-1])
@@ -87,7 +90,8 @@ def _happens(words: "_Words", exponents: Float64) -> npt.NDArray[np.bool_]:
     if large.any():
         halves = exponents[large] / 2
         happened[large] = _happens(words, halves) & _happens(words, halves)
-    left, number = np.flatnonzero(~large), 1
+    left = np.flatnonzero(~large)
+    number = 1
     while len(left):
         below = (exponents[left] / number * 2.0**64).astype(np.uint64)
         left = left[words.draw(len(left)) < below]

@@ -40,12 +40,16 @@ class Noise:
     """
 
     def __init__(self, seed: bytes, sigma: float, specs: Sequence[TensorSpec], kept: Collection[str]) -> None:
-        self._seed, self._sigma, self._specs, self._kept = seed, sigma, specs, kept
+        self._seed = seed
+        self._sigma = sigma
+        self._specs = specs
+        self._kept = kept
         self.size = 8 * sum(spec.size for spec in specs)
 
     def read_into(self, offset: int, buffer: memoryview) -> None:
         """Fill `buffer` from byte `offset` on. Both are aligned to whole numbers."""
-        first, count = offset // 8, len(buffer) // 8
+        first = offset // 8
+        count = len(buffer) // 8
         noise = discrete_gaussian(self._seed, first, count, self._sigma) if self._sigma else np.zeros(count, np.int64)
         for part, _ in locate_wanted_tensors(self._specs, self._kept, first, first + count):
             noise[part] = 0
@@ -67,7 +71,8 @@ def privatize_update(
     clipped = clip(delta, [spec.name for spec in specs], privacy.clip_norm)
     if privacy.noise_multiplier is None:
         return clipped
-    step, bound = 2.0**-number_format.fraction_bits, np.float32(number_format.max_abs_delta)
+    step = 2.0**-number_format.fraction_bits
+    bound = np.float32(number_format.max_abs_delta)
     sigma = compute_noise_deviation(
         privacy.clip_norm, privacy.noise_multiplier, number_format, sum(spec.size for spec in specs)
     )

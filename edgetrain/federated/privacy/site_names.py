@@ -8,7 +8,8 @@ from typing import Any, Final
 from edgetrain import keys
 
 #: The entry of a lineage that names the sites, separated by commas, and the one that replaces it.
-SITES, SITE_COUNT = "sites", "site_count"
+SITES = "sites"
+SITE_COUNT = "site_count"
 #: How `edgetrain.federated.privacy.audience` names them. Runs have stored its sentences, and no name has a full stop.
 NAMED: Final = re.compile(r"was trained at the sites [^.]*")
 

@@ -26,7 +26,8 @@ def compute_log_moment(noise: float, rate: float, order: complex) -> complex:
         return order * (order - 1) / (2 * noise**2)
     spacing = min(noise, noise**2) / 2
     spacing /= 1 + ceil(spacing * abs(order.imag) / (2 * pi * noise**2))
-    first, last = -ceil(TAIL * noise / spacing), ceil((max(order.real, 0) + TAIL * noise) / spacing)
+    first = -ceil(TAIL * noise / spacing)
+    last = ceil((max(order.real, 0) + TAIL * noise) / spacing)
     if order.real < 0:  # the weight moves left only as far as the example's part of P still matters
         first -= ceil(min(-order.real, 3 * TAIL * noise**2 + TAIL * noise) / spacing)
     points = (_compute_logs(noise, rate, spacing, place) for place in range(first, last + 1))
@@ -39,6 +40,7 @@ def compute_log_moment(noise: float, rate: float, order: complex) -> complex:
 def _compute_logs(noise: float, rate: float, spacing: float, place: int) -> tuple[float, float]:
     """Return the logarithms of Q's weight and of P / Q at a point of the grid."""
     z = place * spacing
-    without, sampled = log1p(-rate), log(rate) + (2 * z - 1) / (2 * noise**2)
+    without = log1p(-rate)
+    sampled = log(rate) + (2 * z - 1) / (2 * noise**2)
     log_ratio = max(without, sampled) + log1p(exp(-abs(without - sampled)))
     return log(spacing / (noise * sqrt(2 * pi))) - z * z / (2 * noise**2), log_ratio

@@ -30,7 +30,8 @@ LEGACY_FEATURES: Final = frozenset({"local_statistics", "masks", "privacy"})
 #: Seeds of masks are bound to the second version of their context.
 MASKS_2: Final = "masks_2"
 #: Prefixes of the features for a strategy's client side, by its name, and for a user's code, by its SHA-256.
-STRATEGY, CODE = "strategy_", "code_"
+STRATEGY = "strategy_"
+CODE = "code_"
 #: Prefix of the feature for a learner, by its name.
 LEARNER: Final = "learner_"
 #: The learner is `Trees(version=2)`.

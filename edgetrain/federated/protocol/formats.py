@@ -166,7 +166,8 @@ class Masked:
         # Imported late: functions without secure aggregation lack `cryptography`.
         from edgetrain.federated.masking.updates import mask_update
 
-        number_format, metadata = assignment.terms.number_format, assignment.metadata(examples)
+        number_format = assignment.terms.number_format
+        metadata = assignment.metadata(examples)
         return mask_update(delta, spec, number_format, self.masks, metadata, assignment.peers)
 
     def max_size(self, model_bytes: int) -> int:
@@ -213,5 +214,6 @@ def make_update_rules(terms: RoundTerms, spec: TaskSpec, base_sha256: str) -> Up
         expected = Assignment(terms, update.client, base_sha256).metadata(update.num_examples)
         headers.check_metadata(header, expected, client=update.client)
 
-    kept, reader = list_local_statistics(spec, terms.norm_statistics), FORMATS[terms.update_format].open_reader
+    kept = list_local_statistics(spec, terms.norm_statistics)
+    reader = FORMATS[terms.update_format].open_reader
     return UpdateRules(spec.weights, terms.number_format, admit, terms.max_update_norm, spec.statistics, kept, reader)

@@ -41,11 +41,13 @@ def quantise_update(
 
     Return the scales, the tensors named in `statistics` (moving means and variances) as float32, and the rest.
     """
-    scales, rounded = [], {}
+    scales = []
+    rounded = {}
     for spec in specs:
         if spec.name in statistics:
             continue
-        values, integers = delta[spec.name].reshape(-1), np.empty(spec.size, np.int8)
+        values = delta[spec.name].reshape(-1)
+        integers = np.empty(spec.size, np.int8)
         scales.append(choose_scale(float(max(values.max(initial=0), -values.min(initial=0)))))
         for start, stop in split_into_chunks(spec.size, BLOCK):
             steps = values[start:stop].astype(np.float64) / scales[-1]
@@ -69,7 +71,8 @@ class Int8Reader:
             spec if spec.name in rules.statistics else spec.model_copy(update={"dtype": "int8"}) for spec in rules.specs
         ]
         check_tensors(header, [TensorSpec(name=SCALES, shape=(len(rounded),)), *stored], client=update.client)
-        begins, scales = {tensor.name: tensor.begin for tensor in header.tensors}, np.empty(len(rounded), "<f4")
+        begins = {tensor.name: tensor.begin for tensor in header.tensors}
+        scales = np.empty(len(rounded), "<f4")
         if rounded:
             update.source.read_into(begins[SCALES], scales.data.cast("B"))
         scale_by_name = dict(zip(rounded, scales, strict=True))
@@ -82,7 +85,9 @@ class Int8Reader:
         ranges: list[tuple[int, int, Float32, np.float32 | None]] = []
         first = 0
         for size, begin, scale in self._tensors:
-            low, high, width = max(first, start), min(first + size, start + len(into)), 4 if scale is None else 1
+            low = max(first, start)
+            high = min(first + size, start + len(into))
+            width = 4 if scale is None else 1
             if low < high:
                 at = begin + width * (low - first)
                 ranges.append((at, at + width * (high - low), into[low - start : high - start], scale))

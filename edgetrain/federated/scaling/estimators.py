@@ -96,7 +96,8 @@ class FeatureEstimator(Estimator):
 
     def compute_terms(self, z: Float64, *, is_first: bool) -> Float64:
         """See `Estimator`. The distance is the first number of the second row."""
-        terms, known = np.zeros((len(z), 2, z.shape[1])), ~np.isnan(z[:, 0])
+        terms = np.zeros((len(z), 2, z.shape[1]))
+        known = ~np.isnan(z[:, 0])
         distances = np.maximum(np.linalg.norm(z[known], axis=1), np.finfo(np.float32).tiny)
         logarithms = np.log(distances / self.LENGTH) / self._get_range(is_first)
         terms[known, CENTRES] = z[known] / distances[:, None]

@@ -72,7 +72,9 @@ def find_layout(spec: TaskSpec) -> Layout:
     numbers = columns.locate_numbers()
     places = [*numbers]
     gapped = [at for at, column in enumerate(numbers.values()) if column.gaps]
-    means, deviations = np.array(columns.means)[places], np.sqrt(columns.variances)[places]
+    means = np.array(columns.means)[places]
+    deviations = np.sqrt(columns.variances)[places]
     if spec.features is not None:  # the frozen layers have normalised them
-        means, deviations = np.zeros_like(means), np.ones_like(deviations)
+        means = np.zeros_like(means)
+        deviations = np.ones_like(deviations)
     return Layout(np.array(places, np.int64), means, deviations, np.array(gapped, np.int64), labels, has_columns=True)

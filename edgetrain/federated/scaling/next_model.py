@@ -29,7 +29,8 @@ def in_standardised_units(
     if (scaling := run.client.scaling) is None:
         yield base, write
         return
-    model, result = weights.read_tensors(base), bytearray()
+    model = weights.read_tensors(base)
+    result = bytearray()
     estimate = model[SCALING_TENSOR]
     scaler = Scaler(spec, scaling, estimate)
     # The auxiliary tensor moves by the mean of what the clients have sent, so from zero it becomes that mean.
@@ -50,7 +51,8 @@ def in_standardised_units(
 
 def compute_mean_noise(run: RunRecord, accepted: Sequence[Receipt]) -> float:
     """Return the standard deviation of the noise in the mean of the clients' noisy means, for terms with a norm of at most 1."""
-    privacy, steps = run.client.example_privacy, run.client.steps
+    privacy = run.client.example_privacy
+    steps = run.client.steps
     assert privacy is not None, "only DP-SGD scales"  # noqa: S101
     assert steps is not None, "DP-SGD has steps"  # noqa: S101
     of_one_sum = privacy.noise_multiplier / (privacy.sampling_rate * sqrt(steps))

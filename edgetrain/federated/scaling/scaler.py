@@ -31,7 +31,8 @@ class Scaler:
         Raises:
             DataInvalid: the task has no such numbers, or the estimate is invalid.
         """
-        self._spec, self._layout = spec, find_layout(spec)
+        self._spec = spec
+        self._layout = find_layout(spec)
         self._label = scaling.label or LabelScale()
         self._is_first = not estimate.any()
         self._estimate = estimate.astype(np.float64)
@@ -54,7 +55,8 @@ class Scaler:
 
     def scale_examples(self, x: Array, y: Array) -> tuple[Float32, Array]:
         """Return the inputs and labels for which a program with `unfold`'s weights gets standardised ones. No example affects another."""
-        layout, scaled = self._layout, x.reshape(len(x), -1).astype(np.float32)
+        layout = self._layout
+        scaled = x.reshape(len(x), -1).astype(np.float32)
         # A gap gets the centre. Silence keeps its zeros, by which the model recognises it.
         z = self._standardise_inputs(scaled)
         z[np.isnan(z)] = 0
@@ -83,7 +85,8 @@ class Scaler:
 
     def unfold(self, model: Mapping[str, Array]) -> dict[str, Float32]:
         """Return the weights that give the model's answers for standardised numbers. This is the inverse of `fold`."""
-        weights, layout = self._read_weights(model), self._layout
+        weights = self._read_weights(model)
+        layout = self._layout
         kernel, bias, *_ = weights.values()
         shifts = kernel[layout.places] * self._centres[:, None]
         kernel[layout.gap_marks] -= shifts[layout.gapped]
@@ -98,7 +101,8 @@ class Scaler:
 
     def fold(self, trained: Mapping[str, Array]) -> dict[str, Float32]:
         """Return the weights in the model's own units, from weights for standardised numbers."""
-        weights, layout = self._read_weights(trained), self._layout
+        weights = self._read_weights(trained)
+        layout = self._layout
         if layout.labels:
             *_, last_kernel, last_bias = weights.values()
             last_kernel *= self._label_scales

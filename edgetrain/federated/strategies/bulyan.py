@@ -22,7 +22,8 @@ class Bulyan(Krum):
 
     def weigh(self, distances: Float64) -> Float64:
         """Choose n - 2 f updates, one after the other, with equal weights."""
-        liars, left = convert_share_to_count(self.liars, len(distances)), np.arange(len(distances))
+        liars = convert_share_to_count(self.liars, len(distances))
+        left = np.arange(len(distances))
         for _ in range(len(distances) - 2 * liars):
             left = np.delete(left, compute_krum_scores(distances[np.ix_(left, left)], liars).argmin())
         weights = np.ones(len(distances))
@@ -35,7 +36,8 @@ class Bulyan(Krum):
         drops = min(2 * convert_share_to_count(self.liars, len(weights)), len(values) - 1)
         integers = steps(values, fraction_bits)
         twice_median = integers[(len(integers) - 1) // 2] + integers[len(integers) // 2]
-        low, column = np.zeros(deltas.shape[1], np.int64), np.arange(deltas.shape[1])
+        low = np.zeros(deltas.shape[1], np.int64)
+        column = np.arange(deltas.shape[1])
         for dropped in range(drops):
             high = low + (len(integers) - 1 - dropped)
             low += integers[low, column] + integers[high, column] < twice_median

@@ -57,7 +57,8 @@ class CheckedStrategy:
         result = call_user_code(self.file, self.strategy.apply, params, state, sums)
         if not isinstance(result, tuple) or len(result) != 2:
             raise StrategyInvalid(f"{self.file}: apply returns {type(result).__name__}: expected (params, state)")
-        next_params, next_state = self._check_result(params, result[0], "apply", "parameters"), result[1]
+        next_params = self._check_result(params, result[0], "apply", "parameters")
+        next_state = result[1]
         self._check_state(next_state, params)
         if next_state.keys() != state.keys():
             raise StrategyInvalid(
@@ -135,7 +136,8 @@ class CheckedRule(Rule):
 
     def _call_and_check(self, name: str, count: int, *arguments: Any) -> Float64:
         """Call the user's method `name`, and return its result after checking that it is `count` finite numbers."""
-        method, file = getattr(self.own.strategy, name), self.own.file
+        method = getattr(self.own.strategy, name)
+        file = self.own.file
         wanted = {key: getattr(self, key) for key in ("round", "tensor") if key in inspect.signature(method).parameters}
         result = call_user_code(file, partial(method, **wanted), *arguments)
         if not isinstance(result, np.ndarray) or result.shape != (count,) or result.dtype.kind not in "biuf":

@@ -36,7 +36,8 @@ class GeometricMedian(Rule):
             to_all = in_order(distances * weights)
             spread = in_order((to_all * weights)[None])
             closeness = 1 / np.maximum(SMOOTHING, np.sqrt(np.maximum(0, to_all - spread / 2)))
-            before, weights = weights, closeness / in_order(closeness[None])
+            before = weights
+            weights = closeness / in_order(closeness[None])
             if np.abs(weights - before).max() <= PRECISION * weights.max():
                 break
         return weights

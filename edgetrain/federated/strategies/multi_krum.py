@@ -21,7 +21,8 @@ class MultiKrum(Krum):
 
     def weigh(self, distances: Float64) -> Float64:
         """Choose n - f - 2 updates, with equal weights."""
-        liars, weights = convert_share_to_count(self.liars, len(distances)), np.zeros(len(distances))
+        liars = convert_share_to_count(self.liars, len(distances))
+        weights = np.zeros(len(distances))
         closest = np.argsort(compute_krum_scores(distances, liars), kind="stable")
         weights[closest[: max(1, len(distances) - liars - 2)]] = 1
         return weights

@@ -25,7 +25,8 @@ def try_strategy(strategy: CheckedStrategy, client_side: ClientHalf | None = Non
     Raises:
         StrategyInvalid: it fails, or the pieces differ from the whole.
     """
-    params, total = np.linspace(-1, 3, SIZE, dtype=np.float32), np.arange(SIZE, dtype=np.int64) - CUT
+    params = np.linspace(-1, 3, SIZE, dtype=np.float32)
+    total = np.arange(SIZE, dtype=np.int64) - CUT
     means = {
         group: np.ones(shape)
         for group, shape in ({} if client_side is None else client_side.further).items()
@@ -33,7 +34,8 @@ def try_strategy(strategy: CheckedStrategy, client_side: ClientHalf | None = Non
     }
 
     def run_two_rounds(piece: slice) -> npt.NDArray[Any]:
-        values, state = params[piece], strategy.init(params[piece])
+        values = params[piece]
+        state = strategy.init(params[piece])
         for number in (1, 2):
             sums = Sums(total[piece], number + 1, FRACTION_BITS, tensor, number, 0.5, means.__getitem__)
             values, state = strategy.apply(values, state, sums)
@@ -42,7 +44,8 @@ def try_strategy(strategy: CheckedStrategy, client_side: ClientHalf | None = Non
     _check_pieces(strategy, "apply", run_two_rounds)
     if strategy.has("combine"):
         deltas = np.sin(np.arange(UPDATES * SIZE, dtype=np.float32)).reshape(UPDATES, SIZE)
-        rule, weights = CheckedRule(strategy, tensor=tensor), np.ones(UPDATES, np.int64)
+        rule = CheckedRule(strategy, tensor=tensor)
+        weights = np.ones(UPDATES, np.int64)
         _check_pieces(strategy, "combine", lambda piece: rule.combine(deltas[:, piece].copy(), weights, FRACTION_BITS))
 
 

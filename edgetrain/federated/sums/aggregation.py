@@ -277,7 +277,8 @@ def _select_valid(
     opened: Sequence[_OpenedUpdate], refused: list[UpdateRefused], rules: UpdateRules, ahead: int
 ) -> tuple[list[_OpenedUpdate], list[float]]:
     """Read each update completely. Returns the valid ones with their norms, and adds the others' errors to `refused`."""
-    good, norms = [], []
+    good = []
+    norms = []
     for entry in opened:
         try:
             norms.append(entry.check(rules, ahead))
@@ -289,7 +290,9 @@ def _select_valid(
 
 def _write_sum(opened: Sequence[_OpenedUpdate], rules: UpdateRules, sink: Sink, ahead: int, add: AddScaled) -> bool:
     """Write the sum, and return True if all updates were valid. Otherwise the content of `sink` is invalid."""
-    specs, number_format, statistics = rules.specs, rules.number_format, rules.statistics
+    specs = rules.specs
+    number_format = rules.number_format
+    statistics = rules.statistics
     unit = compute_split_unit(number_format)
     bound = unit / 2 if statistics else number_format.max_abs_delta  # with statistics all was checked before
     wholes = np.zeros(count_wanted_parameters(specs, statistics), np.int64)

@@ -41,7 +41,9 @@ def combine_updates(
     Returns:
         The clients whose updates are valid, and the errors of the others.
     """
-    specs, number_format, statistics = rules.specs, rules.number_format, rules.statistics
+    specs = rules.specs
+    number_format = rules.number_format
+    statistics = rules.statistics
     good, refused = open_valid_updates(updates, rules, ahead)
     readers = [good[client] for client in sorted(good)]
     if not readers:
@@ -73,9 +75,11 @@ class ConcatenatedSource:
 
     def read_into(self, offset: int, buffer: memoryview) -> None:
         """Fill `buffer` from byte `offset` on."""
-        first, end = 0, offset + len(buffer)
+        first = 0
+        end = offset + len(buffer)
         for part in self._parts:
-            low, high = max(first, offset), min(first + part.size, end)
+            low = max(first, offset)
+            high = min(first + part.size, end)
             if low < high:
                 part.read_into(low - first, buffer[low - offset : high - offset])
             first += part.size
@@ -116,7 +120,8 @@ def _read_ranges(readers: Sequence[Reader], parameters: range) -> Iterator[tuple
     held = np.empty((len(readers), size), np.float32)
     with ThreadPoolExecutor(READS_AT_ONCE, thread_name_prefix="reading") as pool:
         for start, stop in split_into_chunks(len(parameters), size):
-            first, deltas = parameters.start + start, held[:, : stop - start]
+            first = parameters.start + start
+            deltas = held[:, : stop - start]
             list(pool.map(_read, readers, repeat(first), deltas))
             yield first, deltas
 

@@ -32,7 +32,8 @@ def add_integers(
 ) -> TileSum:
     """Write the total of the valid updates to `sink`, as raw little-endian int64. Without one, they are only checked."""
     opened, refused = open_updates(updates, rules.number_format, partial(_open, rules), max(1, ahead))
-    total, accepted = np.zeros(rules.specs[0].size, "<i8"), []
+    total = np.zeros(rules.specs[0].size, "<i8")
+    accepted = []
     for update, tensor in opened:
         sums = np.empty(len(total), DTYPES[tensor.dtype])
         update.source.read_into(tensor.begin, sums.data.cast("B"))
@@ -50,7 +51,8 @@ def add_integers(
 
 
 def _open(rules: UpdateRules, update: Update) -> tuple[Update, TensorLayout]:
-    header, (wanted,) = read_header(update.source, client=update.client), rules.specs
+    header = read_header(update.source, client=update.client)
+    (wanted,) = rules.specs
     if any((tensor.name, tensor.dtype) == (SUMS, "I32") for tensor in header.tensors):
         wanted = wanted.model_copy(update={"dtype": "int32"})
     check_tensors(header, [wanted], client=update.client)

@@ -49,7 +49,8 @@ def join_rests_and_wholes(rests: Int64, wholes: Int64, number_format: NumberForm
     """
     if not wholes.any():
         return rests
-    steps, pairs = count_steps_per_unit(number_format), zip(rests.tolist(), wholes.tolist(), strict=True)
+    steps = count_steps_per_unit(number_format)
+    pairs = zip(rests.tolist(), wholes.tolist(), strict=True)
     return np.array([float(rest + whole * steps) for rest, whole in pairs])
 
 
@@ -65,7 +66,8 @@ def locate_wanted_tensors(
         if spec.name not in wanted:
             continue
         first = end - spec.size
-        low, high = max(first, start), min(end, stop)
+        low = max(first, start)
+        high = min(end, stop)
         if low < high:
             yield slice(low - start, high - start), slice(before + low - first, before + high - first)
         before += spec.size
@@ -74,7 +76,8 @@ def locate_wanted_tensors(
 def locate_tensors(specs: Sequence[TensorSpec], start: int, stop: int) -> Iterator[tuple[str, slice]]:
     """Yield the name of each tensor that overlaps the model's parameters `start` to `stop`, and the overlap relative to `start`."""
     for spec, end in zip(specs, accumulate(spec.size for spec in specs), strict=True):
-        low, high = max(end - spec.size, start), min(end, stop)
+        low = max(end - spec.size, start)
+        high = min(end, stop)
         if low < high:
             yield spec.name, slice(low - start, high - start)
 

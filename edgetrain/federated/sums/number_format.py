@@ -21,7 +21,8 @@ def choose_number_format(cohort_size: int, max_abs_delta: float, max_examples: i
     Raises:
         ValueError: `max_abs_delta` or `max_examples` is not a power of two, or together they leave no fraction bits.
     """
-    bound, weight = compute_exact_log2(max_abs_delta, "max_abs_delta"), compute_exact_log2(max_examples, "max_examples")
+    bound = compute_exact_log2(max_abs_delta, "max_abs_delta")
+    weight = compute_exact_log2(max_examples, "max_examples")
     cohort = (cohort_size - 1).bit_length()  # ceil(log2 N)
     bits = min(MAX_FRACTION_BITS, 62 - cohort - weight - bound, 50 - weight - bound)
     if bits < 1:

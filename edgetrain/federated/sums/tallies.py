@@ -99,7 +99,8 @@ def sum_tallies(
         total[:size] += values
     for values in told:
         total[size:] += values
-    summed, omissions = total[:size].view(np.int64), total[size:].view(np.int64)
+    summed = total[:size].view(np.int64)
+    omissions = total[size:].view(np.int64)
     if (wrong := contradiction_in(summed)) is not None:
         return TallySum(None, tuple(numbers), left_out, f"the sum of the tallies is impossible: {wrong}")
     # Masks cancel only in the sum over all clients.

@@ -30,7 +30,8 @@ class SoundCutter:
     """
 
     def __init__(self, length: int, hop: int) -> None:
-        self.length, self.hop = length, hop
+        self.length = length
+        self.hop = hop
         self._held: Float32 = np.zeros(0, np.float32)
         #: Samples so far, the start of the next window, and the end of the last one.
         self._count = self._next = self._covered = 0
@@ -57,5 +58,6 @@ class SoundCutter:
         x = np.empty((len(starts), self.length), np.float32)
         for row, start in zip(x, starts, strict=True):
             row[:] = self._held[start - self._count :][: self.length]
-            self._next, self._covered = start + self.hop, start + self.length
+            self._next = start + self.hop
+            self._covered = start + self.length
         return ExampleBatch(x, tuple((start / RATE, (start + self.length) / RATE) for start in starts))

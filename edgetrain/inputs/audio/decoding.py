@@ -114,7 +114,8 @@ def _measure_sound(file: BinaryIO, where: str) -> tuple[BinaryIO, int]:
     """Return the file to decode, and the samples that it has to give, or 0. An MP3 file that states too few is replaced."""
     file.seek(0)
     with _SequentialFile(_Unnamed(file)) as sound:
-        container, stated = sound.format, sound.frames
+        container = sound.format
+        stated = sound.frames
     if container == "OGG" and stated != NO_LENGTH:
         return file, stated
     if container != "MP3":
@@ -133,7 +134,10 @@ class _Unnamed:
     """A file without its name, from whose ending soundfile would guess a format."""
 
     def __init__(self, file: BinaryIO) -> None:
-        self.read, self._seek, self.tell, self.mode = file.read, file.seek, file.tell, "r"
+        self.read = file.read
+        self._seek = file.seek
+        self.tell = file.tell
+        self.mode = "r"
 
     def seek(self, offset: int, whence: int) -> None:
         """Stay in place if a damaged header points outside the file: libsndfile notices that, but would only print an exception."""

@@ -17,12 +17,15 @@ class SoundStream:
     """The `Cutter` of sound. Spans are in seconds from its first sample. It can be copied with `deepcopy`."""
 
     def __init__(self, settings: Sound, where: str) -> None:
-        self._wav, self._cutter = WavStream(where), SoundCutter(settings.window, settings.hop)
-        self._rate, self._resampler = RATE, Resampler(RATE, RATE)
+        self._wav = WavStream(where)
+        self._cutter = SoundCutter(settings.window, settings.hop)
+        self._rate = RATE
+        self._resampler = Resampler(RATE, RATE)
 
     def continue_with(self, settings: Sound) -> None:
         """Cut the rest of the stream for another model."""
-        self._cutter.length, self._cutter.hop = settings.window, settings.hop
+        self._cutter.length = settings.window
+        self._cutter.hop = settings.hop
 
     def feed(self, piece: bytes) -> ExampleBatch:
         """Return the examples that these further bytes of WAV complete. Raises as `WavStream.feed` does."""
@@ -34,7 +37,8 @@ class SoundStream:
         for rate, samples in blocks:
             if rate != self._rate:
                 parts.append(self._resampler.finish())
-                self._rate, self._resampler = rate, Resampler(rate, RATE)
+                self._resampler = Resampler(rate, RATE)
+                self._rate = rate
             parts.append(self._resampler.feed(samples))
         return self._cutter.feed(np.concatenate(parts))
 

@@ -23,7 +23,8 @@ class SoundFollower(Follower):
 
     def __init__(self, settings: Sound) -> None:
         self.settings = settings
-        self.window_seconds, self.hop_seconds = settings.window / RATE, settings.hop / RATE
+        self.window_seconds = settings.window / RATE
+        self.hop_seconds = settings.hop / RATE
 
     def open_cutter(self, origin: InputOrigin) -> SoundStream:
         """Return the cutter of a WAV stream."""

@@ -86,9 +86,11 @@ def _follow_frames(file: BinaryIO, start: int) -> Iterator[Frame]:
         if rate_code >= len(RATES[version]):
             return
         rate = RATES[version][rate_code]
-        samples, kilobits = 576, MPEG_2_KILOBITS
+        samples = 576
+        kilobits = MPEG_2_KILOBITS
         if version == MPEG_1:
-            samples, kilobits = 1152, MPEG_1_KILOBITS
+            samples = 1152
+            kilobits = MPEG_1_KILOBITS
         padding = header[2] >> 1 & 1
         size = 125 * kilobits[header[2] >> 4] * samples // rate + padding
         channels = 1 if header[3] >> 6 == MONO else 2

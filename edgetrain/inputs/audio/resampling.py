@@ -43,7 +43,8 @@ class Resampler:
 
     def __init__(self, source_rate: int, target_rate: int) -> None:
         common = gcd(source_rate, target_rate)
-        self._up, self._down = target_rate // common, source_rate // common
+        self._up = target_rate // common
+        self._down = source_rate // common
         self._reach = _compute_reach(self._up, self._down)
         #: The input from the first tap of the next output sample on.
         self._held: Float64 = np.zeros(self._reach - 1)
@@ -51,15 +52,19 @@ class Resampler:
 
     def feed(self, samples: Float32) -> Float32:
         """Return the output that these further samples complete."""
-        up, down = self._up, self._down
+        up = self._up
+        down = self._down
         if up == down:
             return samples
-        self._held, self._read = np.concatenate([self._held, samples]), self._read + len(samples)
+        self._held = np.concatenate([self._held, samples])
+        self._read = self._read + len(samples)
         count = -((self._reach - self._read) * up // down) - self._written
         if count <= 0:
             return samples[:0]
-        weights, first = design_filter(up, down), self._written * down // up
-        taps, output = sliding_window_view(self._held, 2 * self._reach), np.empty(count, np.float32)
+        weights = design_filter(up, down)
+        first = self._written * down // up
+        taps = sliding_window_view(self._held, 2 * self._reach)
+        output = np.empty(count, np.float32)
         for offset in range(min(up, count)):  # output samples that are `up` apart have the same phase
             whole, part = divmod((self._written + offset) * down, up)
             output[offset::up] = np.einsum("ij,j", taps[whole - first :: down], weights[part * len(weights) // up])

@@ -15,9 +15,11 @@ FRAME: Final = 800
 BLOCKS: Final = (1, 4, 10)
 #: A sound is steady if in no band a frame is so much louder than the average one. A trimmed vowel is nearly steady, so a short
 #: sound gets less room.
-STEADY_DB, STEADY_DB_PER_FRAME = 4.0, 0.3
+STEADY_DB = 4.0
+STEADY_DB_PER_FRAME = 0.3
 #: Levels relative to full scale: below the first any sound is silence, and below the second a frame is a clip's padding.
-INAUDIBLE_DB, PADDING_DB = -85.0, -130.0
+INAUDIBLE_DB = -85.0
+PADDING_DB = -130.0
 #: Steady sound below this level is silence, if no clips suggest another.
 DEFAULT_SILENCE_DB: Final = -40
 #: The names of a class that silence belongs to; the first that a task has counts.

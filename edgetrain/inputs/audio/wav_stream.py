@@ -15,7 +15,9 @@ from edgetrain.errors import InputInvalid
 WAV_START: Final = re.compile(rb"(RIFF|RF64)....WAVE", re.DOTALL)
 #: The last bytes of a piece, if the next one may complete them to `WAV_START`.
 POSSIBLE_START: Final = re.compile(rb"(R|RI|RIF|RF|RF6|(RIFF|RF64).{0,7})\Z", re.DOTALL)
-RIFF, CHUNK, FORMAT = struct.Struct("<4sI4s"), struct.Struct("<4sI"), struct.Struct("<HHIIHH")
+RIFF = struct.Struct("<4sI4s")
+CHUNK = struct.Struct("<4sI")
+FORMAT = struct.Struct("<HHIIHH")
 #: A format's tag and the bytes of a sample -> libsndfile's name.
 ENCODINGS: Final = {
     (1, 1): "PCM_U8",
@@ -69,11 +71,16 @@ class WavStream:
     """Decodes WAV that arrives in pieces. It goes on past the stated length, and a further header may come at any byte."""
 
     def __init__(self, where: str) -> None:
-        self._where, self._held = where, b""
+        self._where = where
+        self._held = b""
         self._is_at_header = True
-        self._rate, self._channels, self._frame_bytes, self._encoding = 0, 1, 1, ""
+        self._rate = 0
+        self._channels = 1
+        self._frame_bytes = 1
+        self._encoding = ""
         #: The bytes since the header, and which of them are the tags after a file's samples.
-        self._position, self._tags = 0, range(0)
+        self._position = 0
+        self._tags = range(0)
         self._partial_frame = b""
         #: Of the whole stream so far.
         self._rates: set[int] = set()
@@ -82,7 +89,8 @@ class WavStream:
 
     def feed(self, piece: bytes) -> list[Block]:
         """Return the samples that these further bytes complete, or raise `InputInvalid` if they are no such WAV."""
-        self._held, blocks = self._held + piece, []
+        self._held = self._held + piece
+        blocks = []
         while not self._is_at_header or self._read_header():
             header = WAV_START.search(self._held)
             end = header or POSSIBLE_START.search(self._held, max(0, len(self._held) - RIFF.size))
@@ -102,7 +110,9 @@ class WavStream:
 
     def _read_header(self) -> bool:
         """Read and drop the header that the held bytes start with. Return False if it is not complete yet."""
-        held, at, described = self._held, RIFF.size, b""
+        held = self._held
+        at = RIFF.size
+        described = b""
         if len(held) >= RIFF.size and not WAV_START.match(held):
             raise InputInvalid(f"{self._where} is no WAV stream: {EXPECTED}", code="input_type")
         for _ in range(MAX_CHUNKS):
@@ -115,7 +125,9 @@ class WavStream:
                 self._count_header()
                 end = CHUNK.size + RIFF.unpack_from(held)[1] - at
                 self._tags = range(size, end) if 0 < size < end < UNKNOWN_LENGTH else range(0)
-                self._held, self._position, self._partial_frame = held[at:], 0, b""
+                self._held = held[at:]
+                self._position = 0
+                self._partial_frame = b""
                 return True
             if name == b"fmt ":
                 described = held[at : at + size]
@@ -132,7 +144,9 @@ class WavStream:
         width = -(-bits // 8)
         if (tag, width) not in ENCODINGS or frame_bytes != width * channels:
             raise InputInvalid(f"{self._where} has compressed or padded samples: {EXPECTED}", code="input_type")
-        self._rate, self._channels, self._frame_bytes = rate, channels, frame_bytes
+        self._rate = rate
+        self._channels = channels
+        self._frame_bytes = frame_bytes
         self._encoding = ENCODINGS[tag, width]
 
     def _count_header(self) -> None:
@@ -150,7 +164,8 @@ class WavStream:
         """Decode and drop so many of the held bytes."""
         first, last = (min(max(at - self._position, 0), count) for at in (self._tags.start, self._tags.stop))
         data = self._partial_frame + self._held[:first] + self._held[last:count]
-        self._held, self._position = self._held[count:], self._position + count
+        self._held = self._held[count:]
+        self._position = self._position + count
         self._sample_bytes += count
         whole = len(data) - len(data) % self._frame_bytes
         self._partial_frame = data[whole:]

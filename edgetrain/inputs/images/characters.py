@@ -10,7 +10,8 @@ from edgetrain.common.array_types import Float64
 from edgetrain.errors import PictureInvalid
 
 #: A pixel is ink if it differs from the paper by this share of the largest difference, which has to be this many of 255 levels.
-INK_SHARE, MIN_CONTRAST = 0.4, 32
+INK_SHARE = 0.4
+MIN_CONTRAST = 32
 #: A cell is fully inked from this share of the best-covered cell's ink, so that thin strokes do not fade.
 FULL_SHARE: Final = 0.6
 
@@ -28,7 +29,8 @@ def draw_character(rgb: npt.NDArray[np.uint8], shape: Sequence[int], background:
     if contrast.max() < MIN_CONTRAST:
         raise PictureInvalid("it is blank: expected one character on plain paper")
     strokes = contrast >= INK_SHARE * contrast.max()
-    rows, columns = np.flatnonzero(strokes.any(1)), np.flatnonzero(strokes.any(0))
+    rows = np.flatnonzero(strokes.any(1))
+    columns = np.flatnonzero(strokes.any(0))
     side = max(rows[-1] - rows[0], columns[-1] - columns[0]) + 1
     down, across = (
         _compute_overlaps(size, (found[0] + found[-1] + 1 - side) / 2, side, cells)
@@ -42,5 +44,6 @@ def draw_character(rgb: npt.NDArray[np.uint8], shape: Sequence[int], background:
 
 def _compute_overlaps(pixels: int, begin: float, side: float, cells: int) -> Float64:
     """Return how much of each pixel lies in each of the cells that divide `side` pixels from `begin` on, [cells, pixels]."""
-    edges, places = begin + side * np.arange(cells + 1) / cells, np.arange(pixels)
+    edges = begin + side * np.arange(cells + 1) / cells
+    places = np.arange(pixels)
     return np.asarray((np.minimum(edges[1:, None], places + 1) - np.maximum(edges[:-1, None], places)).clip(0))

@@ -62,7 +62,8 @@ class LazyImageExamples:
     """Images as a model's examples. Each is decoded when it is asked for, so that only one is in memory."""
 
     def __init__(self, images: Sequence[ImageLike], interface: ModelInterface) -> None:
-        self._images, self._interface = images, interface
+        self._images = images
+        self._interface = interface
 
     def __len__(self) -> int:
         return len(self._images)

@@ -37,7 +37,8 @@ def fit_image(rgb: Rgb, shape: Sequence[int], fit: ImageFit) -> Rgb:
     if fit.resize is None:
         return np.asarray(image.resize((width, height), method)).reshape(shape)
     wide, high = (int(fit.resize * side / min(image.size)) for side in image.size)
-    left, top = round((wide - width) / 2), round((high - height) / 2)
+    left = round((wide - width) / 2)
+    top = round((high - height) / 2)
     if wide * high <= limits.IMAGE_SIDE**2:
         image = image.resize((wide, high), method).crop((left, top, left + width, top + height))
     else:  # a narrow strip would not fit into memory when it is enlarged

@@ -79,7 +79,10 @@ def damaged(why: str) -> PictureInvalid:
 
 
 def _jpeg(body: bytes) -> Essence:
-    kept, at, size, exif = [body[:2]], 2, None, False
+    kept = [body[:2]]
+    at = 2
+    size = None
+    exif = False
     for _ in range(limits.IMAGE_PARTS):
         match = MARKER.match(body, at)
         marker = match[1][0] if match else 0
@@ -89,7 +92,8 @@ def _jpeg(body: bytes) -> Essence:
             if size is None:
                 raise damaged("its pixels begin before their number is known")
             return Essence(JPEG, size[0], size[1], b"".join([*kept, _scans(body, match.end() - 2)]))
-        begin, length = match.end(), int.from_bytes(body[match.end() : match.end() + 2])
+        begin = match.end()
+        length = int.from_bytes(body[match.end() : match.end() + 2])
         at = begin + length
         if length < 2 or at > len(body):
             raise damaged("it ends within its header")
@@ -106,7 +110,8 @@ def _jpeg(body: bytes) -> Essence:
 
 def _scans(body: bytes, begin: int) -> bytes:
     """Return the scans from byte `begin` to the image's end. Some phones append a video."""
-    at, scans = begin, 0
+    at = begin
+    scans = 0
     for _ in range(limits.IMAGE_PARTS):
         match = MARKER_IN_SCAN.search(body, at)
         if match is None:
@@ -121,9 +126,13 @@ def _scans(body: bytes, begin: int) -> bytes:
 
 
 def _png(body: bytes) -> Essence:
-    kept, at, size, exif = [SIGNATURES[PNG]], len(SIGNATURES[PNG]), None, False
+    kept = [SIGNATURES[PNG]]
+    at = len(SIGNATURES[PNG])
+    size = None
+    exif = False
     for _ in range(limits.IMAGE_PARTS):
-        length, name = int.from_bytes(body[at : at + 4]), body[at + 4 : at + 8]
+        length = int.from_bytes(body[at : at + 4])
+        name = body[at + 4 : at + 8]
         end = at + 12 + length
         if end > len(body):
             raise damaged("it ends too early")

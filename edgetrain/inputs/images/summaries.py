@@ -18,8 +18,11 @@ def summarize(_settings: InputSettings, x: Array) -> dict[str, Array]:
         side = min(max(x.shape[axis], 2), MAX_SIDE)
         x = x.take(np.arange(side) * x.shape[axis] // side, axis)
     planes = np.moveaxis(x, -1, 0).astype(float, order="C")
-    grey, pixels = planes.mean(0), (1, 2)
-    contrast, top, left = grey.std(pixels), grey.shape[1] // 2, grey.shape[2] // 2
+    grey = planes.mean(0)
+    pixels = (1, 2)
+    contrast = grey.std(pixels)
+    top = grey.shape[1] // 2
+    left = grey.shape[2] // 2
     down, across = (np.abs(np.diff(grey, axis=axis)).mean(pixels) for axis in pixels)
     summaries = {
         "brightness": grey.mean(pixels),

@@ -60,11 +60,14 @@ class Grid:
     """Cuts rows that are in order. The first row after each gap starts a window, and further ones follow every `hop` samples."""
 
     def __init__(self, settings: Windows, counts: Counter[str]) -> None:
-        self._settings, self._counts = settings, counts
+        self._settings = settings
+        self._counts = counts
         #: The samples on each side of a window whose rows have a part in it.
         self.margin = max(LOBES, settings.max_gap)
         #: The times of the first row since the last gap and of the latest row, and the position of the next window.
-        self._origin, self._latest, self._next = 0.0, np.nan, 0
+        self._origin = 0.0
+        self._latest = np.nan
+        self._next = 0
         self._positions: Array = np.empty(0)
         self._values: Array = np.empty((0, len(settings.channels)))
 
@@ -77,7 +80,8 @@ class Grid:
         """Add rows, and yield the windows that they complete."""
         has_values = ~np.isnan(rows.values).all(1)
         self._counts[EMPTY] += int((~has_values).sum())
-        seconds, values = rows.seconds[has_values], rows.values[has_values]
+        seconds = rows.seconds[has_values]
+        values = rows.values[has_values]
         is_gap = np.diff(seconds, prepend=self._latest) * self._settings.rate > self._settings.max_gap + SLACK
         for begin, end in pairwise(sorted({0, *np.flatnonzero(is_gap).tolist(), len(seconds)})):
             if is_gap[begin]:
@@ -90,17 +94,21 @@ class Grid:
 
     def _append(self, seconds: Array, values: Array) -> None:
         if not len(self._positions):
-            self._origin, self._next = float(seconds[0]), 0
+            self._origin = float(seconds[0])
+            self._next = 0
         positions = np.floor((seconds - self._origin) * self._settings.rate * RESOLUTION + 0.5) / RESOLUTION
         kept = self._positions >= self._next - self.margin
         self._positions = np.concatenate([self._positions[kept], positions])
-        self._values, self._latest = np.concatenate([self._values[kept], values]), seconds[-1]
+        self._values = np.concatenate([self._values[kept], values])
+        self._latest = seconds[-1]
 
     def close(self) -> Iterator[Window]:
         """Yield the last windows. Further rows begin anew."""
         if len(self._positions):
             yield from self._cut_until(self._positions[-1] + SLACK)
-        self._positions, self._values, self._latest = self._positions[:0], self._values[:0], np.nan
+        self._positions = self._positions[:0]
+        self._values = self._values[:0]
+        self._latest = np.nan
 
     def _cut_until(self, position: float) -> Iterator[Window]:
         """Yield the windows whose last sample is not after a position."""
@@ -123,7 +131,8 @@ class Grid:
 
     def _compute_samples(self, positions: Array, values: Array) -> Array | None:
         """Return a window from the rows near it, or None if a channel has a gap in it."""
-        length, is_known = self._settings.length, ~np.isnan(values)
+        length = self._settings.length
+        is_known = ~np.isnan(values)
         is_inside = (positions >= 0) & (positions < length)
         if is_known.all():
             parts = [(positions, values)]

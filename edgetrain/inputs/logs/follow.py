@@ -145,8 +145,10 @@ class LogFollower(Follower):
     ending = ".csv"
 
     def __init__(self, settings: Windows) -> None:
-        self.settings, self.rows_per_hop = settings, settings.answer_hop
-        self.window_seconds, self.hop_seconds = settings.length / settings.rate, settings.answer_hop / settings.rate
+        self.settings = settings
+        self.rows_per_hop = settings.answer_hop
+        self.window_seconds = settings.length / settings.rate
+        self.hop_seconds = settings.answer_hop / settings.rate
         columns = Columns(*map(Number, settings.list_columns()), missing=settings.missing)
         self.form = Form("classification", (), (), columns)
 

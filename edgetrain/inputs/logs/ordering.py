@@ -62,7 +62,8 @@ class Timeline:
             DataFileInvalid: the clock stands still.
         """
         newest = float(self._seconds[-1]) if len(self._seconds) else -math.inf
-        released, begin = [], 0
+        released = []
+        begin = 0
         is_rising = len(seconds) > 0 and seconds[0] >= newest and (seconds[1:] >= seconds[:-1]).all()
         if is_rising:
             newest = float(seconds[-1])
@@ -75,7 +76,8 @@ class Timeline:
                 self.counts[RESTARTS] += 1
                 self._insert(seconds[begin:row], values[begin:row])
                 released.append(self.finish())
-                newest, begin = time, row
+                newest = time
+                begin = row
         self._insert(seconds[begin:], values[begin:])
         return [*released, self._release(newest - MAX_DELAY * self._period)]
 
@@ -86,12 +88,15 @@ class Timeline:
         return rows
 
     def _insert(self, seconds: Array, values: Array) -> None:
-        seconds, values = np.concatenate([self._seconds, seconds]), np.concatenate([self._values, values])
-        order, most = np.argsort(seconds, kind="stable"), limits.MAX_ROWS_AT_ONCE
+        seconds = np.concatenate([self._seconds, seconds])
+        values = np.concatenate([self._values, values])
+        order = np.argsort(seconds, kind="stable")
+        most = limits.MAX_ROWS_AT_ONCE
         seconds = seconds[order]
         if (seconds[most:] - seconds[:-most] <= MAX_DELAY * self._period).any():
             raise ClockStandsStill(f"over {most:,} rows have nearly the same time: expected a clock that advances")
-        self._seconds, self._values = seconds, values[order]
+        self._seconds = seconds
+        self._values = values[order]
 
     def _release(self, before: float) -> Rows:
         """Return the rows before a time, except those of the last two times, which show the pace of their neighbours."""
@@ -116,7 +121,8 @@ class Timeline:
         self.counts[COPIES] += taken - len(groups)
         self.counts[SHARED] += int(sizes[sizes > 1].sum())
         self.counts[COARSE] += int(sizes[(sizes > self._max_gap) & (sizes * spacings[:ready] > MAX_TICK)].sum())
-        self._seconds, self._values = self._seconds[taken:], self._values[taken:]
+        self._seconds = self._seconds[taken:]
+        self._values = self._values[taken:]
         self._previous = steps[ready - 1], sizes[-1]
         self._slow.fill(rows.seconds, rows.values)
         return rows
@@ -133,9 +139,13 @@ class Timeline:
 
         A group fills the step to the next time. Beside a gap it is incomplete, so it takes the pace of its neighbour, and joins it.
         """
-        step_before, size_before = np.append(self._previous[0], steps[:-1]), np.append(self._previous[1], sizes[:-1])
-        step_after, size_after = np.append(steps[1:], math.inf), np.append(sizes[1:], 1)
-        own, before, after = steps / sizes, step_before / size_before, step_after / size_after
+        step_before = np.append(self._previous[0], steps[:-1])
+        size_before = np.append(self._previous[1], sizes[:-1])
+        step_after = np.append(steps[1:], math.inf)
+        size_after = np.append(sizes[1:], 1)
+        own = steps / sizes
+        before = step_before / size_before
+        after = step_after / size_after
         pace = np.minimum(before, after)
         joins_next = (size_after > 1) & (steps <= UNUSUAL * step_after)
         is_first = joins_next & (step_before > UNUSUAL * steps)

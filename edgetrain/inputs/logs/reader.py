@@ -48,7 +48,8 @@ class LogReader:
     """Reads one log. `rate` is for a log without times, and `time_column` replaces that of the task."""
 
     def __init__(self, settings: Windows, rate: float | None = None, time_column: str | None = None) -> None:
-        self._settings, self._cutter = settings, make_cutter(settings)
+        self._settings = settings
+        self._cutter = make_cutter(settings)
         self._parser = RowParser(settings, self._cutter.counts, rate, time_column)
         self._strays = StrayFilter(settings, self._cutter.counts)
         self._batch_rows = settings.answer_hop * BATCH_NUMBERS // (settings.length * len(settings.channels))
@@ -69,7 +70,8 @@ class LogReader:
         cutter.counts.update(self._cutter.counts)
         if isinstance(cutter, ForecastCutter) and isinstance(self._cutter, ForecastCutter):
             cutter.adopt_readings(self._cutter)
-        self._settings, self._cutter = settings, cutter
+        self._settings = settings
+        self._cutter = cutter
         self._parser.continue_with(settings, cutter.counts)
         self._strays.continue_with(settings, cutter.counts)
 
@@ -103,7 +105,8 @@ class LogReader:
 
     def read(self, table: Table) -> Iterator[Cut]:
         """Yield the windows of a whole log, in batches of bounded size. Raises as `feed` does, and also if it has no window."""
-        settings, windows = self._settings, 0
+        settings = self._settings
+        windows = 0
         table = self._parser.spread_sensors(table)
         seconds, rows = self._parser.order_whole(table)
 

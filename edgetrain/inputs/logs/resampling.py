@@ -31,14 +31,17 @@ def resample(positions: Array, values: Array, length: int) -> Array:
 
 def _interpolate(positions: Array, values: Array, wanted: Array) -> Array:
     """Return a cubic Hermite spline at the `wanted` positions. Beyond the first and the last reading it is constant."""
-    last, wanted = len(positions) - 1, np.clip(wanted, positions[0], positions[-1])
+    last = len(positions) - 1
+    wanted = np.clip(wanted, positions[0], positions[-1])
     left = np.searchsorted(positions, wanted, side="right") - 1
     if (positions[left] == wanted).all():
         return np.asarray(values[left])
     left = np.minimum(left, last - 1)
-    before, after = np.maximum(np.arange(last + 1) - 1, 0), np.minimum(np.arange(last + 1) + 1, last)
+    before = np.maximum(np.arange(last + 1) - 1, 0)
+    after = np.minimum(np.arange(last + 1) + 1, last)
     slopes = (values[after] - values[before]) / (positions[after] - positions[before])[:, None]
     width = (positions[left + 1] - positions[left])[:, None]
-    share, rise = (wanted - positions[left])[:, None] / width, values[left + 1] - values[left]
+    share = (wanted - positions[left])[:, None] / width
+    rise = values[left + 1] - values[left]
     bend = (1 - share) * (slopes[left] * width - rise) - share * (slopes[left + 1] * width - rise)
     return np.asarray(values[left] + share * (rise + (1 - share) * bend))

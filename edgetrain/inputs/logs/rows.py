@@ -57,7 +57,10 @@ class RowParser:
     def __init__(
         self, settings: Windows, counts: Counter[str], rate: float | None = None, time_column: str | None = None
     ) -> None:
-        self.settings, self.counts, self._rate, self._time_column = settings, counts, rate, time_column
+        self.settings = settings
+        self.counts = counts
+        self._rate = rate
+        self._time_column = time_column
         self._notation: Notation | None = None
         self._unit: TimeUnit | None = None
         #: The rows that were counted for lack of a clock, by sensor.
@@ -76,7 +79,9 @@ class RowParser:
         self._rate = (self._rate or self.settings.rate) if self._rows.total() else None
         if self.settings.steps and not settings.steps:  # the unit was that of the positions
             self._unit = None
-        self.settings, self.counts, self._waiting = settings, counts, []
+        self.settings = settings
+        self.counts = counts
+        self._waiting = []
 
     @property
     def sensors(self) -> Sensors:
@@ -227,7 +232,8 @@ class RowParser:
         Raises:
             DataFileInvalid: neither the log nor the user says when the rows were measured, or both do.
         """
-        usual, place = self.settings.time_column, None
+        usual = self.settings.time_column
+        place = None
         if self._time_column is not None:
             place = table.place(self._time_column, f"one for {option('time_column')}")
         elif usual is not None and (place := table.find(usual)) is None:
@@ -270,7 +276,8 @@ class RowParser:
             times = read_clock_numbers(table, place, settings.decimal, alone=alone)
             self._unit = self._unit or find_named_unit(table.names[place])
         else:
-            times, self._unit = notation.read_seconds(table, place, settings.day_first, alone=alone), "s"
+            times = notation.read_seconds(table, place, settings.day_first, alone=alone)
+            self._unit = "s"
         seconds = self._follow_calendar(table, place, notation, times, alone=alone)
         self._notation = notation
         self.counts[WITHOUT_TIME] += int(np.isnan(times).sum())
@@ -363,7 +370,8 @@ def order_rows(times: Array) -> Array:
     """Return the positions of a whole log's rows that have a time. They are sorted if it begins with the newest, or has no order."""
     rows = np.flatnonzero(~np.isnan(times))
     steps = np.diff(times[rows])
-    back, changes = np.count_nonzero(steps < 0), np.count_nonzero(steps)
+    back = np.count_nonzero(steps < 0)
+    changes = np.count_nonzero(steps)
     if back <= UNSORTED * changes:
         return rows
     if back >= (1 - UNSORTED) * changes:

@@ -340,7 +340,8 @@ class Windows(InputSettings):
 
     def list_refusals(self, old: Self, /) -> list[str]:
         """Return what logs for the old settings may lack now. Another rate is resampled, but a log without times cannot show it."""
-        added, seconds = self._list_new_channels(old), self.length / self.rate
+        added = self._list_new_channels(old)
+        seconds = self.length / self.rate
         lost = [text for text in old.missing if text not in self.missing]
         needs = {
             f"needs new channels ({listed(added)})": added,

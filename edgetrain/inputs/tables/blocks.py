@@ -88,7 +88,9 @@ def split_text(text: str, separator: str, first_line: int) -> Block | None:
     if separator == " ":  # several spaces count as one
         is_cell &= is_last | (starts < ends)
     if not is_cell.all():
-        starts, ends, is_last = starts[is_cell], ends[is_cell], is_last[is_cell]
+        starts = starts[is_cell]
+        ends = ends[is_cell]
+        is_last = is_last[is_cell]
     width = len(ends) // max(len(lines), 1)
     if not width or len(ends) != width * len(lines) or not is_last[width - 1 :: width].all():
         return None

@@ -152,7 +152,8 @@ def proofs(cells: Iterable[Cell]) -> dict[Mark, str]:
     found: dict[Mark, str] = {}
     for cell in cells:
         if isinstance(cell, str) and ("," in cell or ("." in cell and "." not in found)) and not TEXT.search(cell):
-            with_point, with_comma = number_in(cell, "."), number_in(cell, ",")
+            with_point = number_in(cell, ".")
+            with_comma = number_in(cell, ",")
             if (with_point is None) != (with_comma is None):
                 found.setdefault("," if with_point is None else ".", cell)
     return found

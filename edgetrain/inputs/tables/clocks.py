@@ -54,7 +54,8 @@ def are_unix_times(values: Array) -> bool:
 
 def are_compact_dates(values: Array) -> bool:
     """Return whether all numbers could be dates such as 20241231."""
-    month, day = values // 100 % 100, values % 100
+    month = values // 100 % 100
+    day = values % 100
     is_date = (values >= 19000101) & (values <= 21001231) & (month >= 1) & (month <= 12) & (day >= 1) & (day <= 31)
     return bool(is_date.all())
 

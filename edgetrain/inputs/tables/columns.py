@@ -25,7 +25,8 @@ TREND: Final = "year"
 #: Part of a stored data set's note, by which later comparisons know that it has such gaps.
 UNMARKED_GAPS: Final = "are filled, but the task has no input that marks them"
 #: The inputs of a generated column of text, and the most of any.
-BUCKETS, MAX_BUCKETS = 4096, 65_536
+BUCKETS = 4096
+MAX_BUCKETS = 65_536
 #: The most hashed inputs of all rows of a table: 2 GiB.
 MAX_TEXT_INPUTS: Final = 2**29
 
@@ -60,7 +61,8 @@ class Number:
 
     def encoded(self, table: Table, place: int, *, alone: bool = False) -> tuple[Array, Array]:
         """Return the inputs [rows, n], and which rows are gaps. With `alone`, no row is read in the light of another."""
-        bare, remedy = without_unit(table, place, self.unit), "" if self.mean is None else for_gaps()
+        bare = without_unit(table, place, self.unit)
+        remedy = "" if self.mean is None else for_gaps()
         rule = MarkRule(table.decimal, table.separator, self.decimal, self.thousands, self.mean, self.deviation)
         takes_flags = 0 <= (self.mean or 0) <= 1
         if alone or ((self.decimal or self.thousands) and not find_proven_marks(bare.columns[place])):
@@ -131,7 +133,8 @@ class Date:
     def encoded(self, table: Table, place: int, *, alone: bool = False) -> tuple[Array, Array]:
         """See `Number`."""
         rule = DateRule(self.day_first, self.zone, needs_day=set(self.parts) != {"hour"}, alone=alone)
-        seconds, inputs = read_seconds(table, place, rule), list[Array]()
+        seconds = read_seconds(table, place, rule)
+        inputs = list[Array]()
         for part in self.parts:
             inputs += (
                 [seconds / YEAR]
@@ -186,7 +189,8 @@ class Columns:
     ) -> None:
         if not columns or not all(isinstance(column, Column) for column in columns):
             raise TypeError("Columns takes at least one Number, Category, Date or Text")
-        self.columns, self.missing = columns, tuple(map(str, missing))
+        self.columns = columns
+        self.missing = tuple(map(str, missing))
         self.added = (added,) if isinstance(added, str) else tuple(map(str, added))
         self.ignored = (ignored,) if isinstance(ignored, str) else tuple(map(str, ignored))
         self.names = tuple(column.name for column in columns)
@@ -196,11 +200,9 @@ class Columns:
             if column.gaps:
                 scales.append((0.0, 1.0))
         #: For a model's first layers: the number of inputs, and what `keras.layers.Normalization` needs.
-        self.width, self.means, self.variances = (
-            len(scales),
-            [mean for mean, _ in scales],
-            [scale**2 for _, scale in scales],
-        )
+        self.width = len(scales)
+        self.means = [mean for mean, _ in scales]
+        self.variances = [scale**2 for _, scale in scales]
 
     @classmethod
     def of_json(cls, document: Mapping[str, Any]) -> Self:
@@ -209,7 +211,8 @@ class Columns:
             KINDS[entry["kind"]](**{key: entry[key] for key in entry.keys() - {"kind"}})
             for entry in column_entries(document)
         )
-        added, ignored = document.get("added", ()), document.get(IGNORED, ())
+        added = document.get("added", ())
+        ignored = document.get(IGNORED, ())
         return cls(*columns, missing=document["missing"], added=added, ignored=ignored)
 
     def to_json(self) -> dict[str, Any]:
@@ -234,7 +237,8 @@ class Columns:
 
     def drop_added(self, x: Array) -> Array:
         """Return examples as the task's first version encoded them; `x` itself if no input, or every input, was added."""
-        added, kept = {*self.added}, list[bool]()
+        added = {*self.added}
+        kept = list[bool]()
         for column in self.columns if added else ():
             own = [True] * len(column.scales)
             if isinstance(column, Category):
@@ -279,7 +283,8 @@ class Columns:
                 f"{table.where} has {len(table):,} rows, each with {self.text_inputs:,} inputs for its text: expected at most "
                 f"{MAX_TEXT_INPUTS // self.text_inputs:,} rows; divide the table, or train a task whose Text has fewer `buckets`"
             )
-        x, begin = np.empty((len(table), self.width), np.float32), 0
+        x = np.empty((len(table), self.width), np.float32)
+        begin = 0
         pairs = zip(self.columns, places, strict=True)
         for column, place in pairs if alone else track(f"Encoding {table.name}", pairs, len(places)):
             inputs, gaps = column.encoded(table, place, alone=alone)

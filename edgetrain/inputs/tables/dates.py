@@ -67,7 +67,8 @@ def may_have_zone(cell: Cell) -> bool:
 
 def count_seconds(moment: datetime, zone: float | None) -> float:
     """Return the seconds since the year 2000 on the clocks of a `zone`, given as seconds east of UTC, or else on the moment's own."""
-    seconds, own = (moment.replace(tzinfo=None) - START).total_seconds(), moment.utcoffset()
+    seconds = (moment.replace(tzinfo=None) - START).total_seconds()
+    own = moment.utcoffset()
     return seconds if zone is None or own is None else seconds + zone - own.total_seconds()
 
 
@@ -94,7 +95,8 @@ def day_orders(cells: Iterable[Cell]) -> dict[bool | None, str]:
     orders: dict[bool | None, str] = {}
     for text in map(read_cell_text, cells):
         if match := UNORDERED.match(text):
-            first, second = int(match[1]), int(match[3])
+            first = int(match[1])
+            second = int(match[3])
             orders.setdefault(False if second > MONTHS else True if first > MONTHS or match[2] == "." else None, text)
     return orders
 

@@ -10,14 +10,17 @@ from edgetrain.common.array_types import Array
 from edgetrain.inputs.tables.columns import CYCLES, TREND, Category, Column, Columns, Date, Number, Text
 from edgetrain.inputs.tables.dates import DAY, START, YEAR
 
-GAP, OTHER, HASHED = "(gap)", "(another value)", "(text, stored only as hashes)"
+GAP = "(gap)"
+OTHER = "(another value)"
+HASHED = "(text, stored only as hashes)"
 #: Units that stand before their number.
 PREFIXES: Final = ("$", "£", "¥", "₹")
 
 
 def decode_row(columns: Columns, example: Array) -> dict[str, str]:
     """Return the text of each column. A gap that no input marks appears as the value that has filled it."""
-    cells, end = {}, 0
+    cells = {}
+    end = 0
     for column in columns.columns:
         inputs = example[end : end + len(column.scales)]
         end += len(inputs) + column.gaps
@@ -44,12 +47,14 @@ def _decode_cell(column: Column, inputs: Array) -> str:
 
 def _decode_date(column: Date, inputs: Array) -> str:
     """Return the day and time, or those parts of them that the model gets. Without its year, a season may be off by a day."""
-    values, seconds = iter(inputs.tolist()), dict[str, float]()
+    values = iter(inputs.tolist())
+    seconds = dict[str, float]()
     for part in column.parts:
         if part == TREND:
             seconds[part] = next(values) * YEAR
             continue
-        sine, cosine = next(values), next(values)
+        sine = next(values)
+        cosine = next(values)
         if not (sine or cosine):
             return GAP
         seconds[part] = round(math.atan2(sine, cosine) / math.tau * CYCLES[part]) % CYCLES[part]

@@ -136,7 +136,9 @@ def build_table(
     interface: ModelInterface, names: tuple[str, ...], instances: Sequence[Any], where: str, first: int
 ) -> Table:
     """Return JSON objects as a table with these columns, matching names as in a file. Messages count the rows from `first`."""
-    cells, wanted, others = np.empty((len(names), len(instances)), object), {*names}, dict[str, None]()
+    cells = np.empty((len(names), len(instances)), object)
+    wanted = {*names}
+    others = dict[str, None]()
     for at, instance in enumerate(instances):
         row = f"{where}, row {first + at}"
         if not isinstance(instance, Mapping):

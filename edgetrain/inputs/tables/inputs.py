@@ -30,13 +30,15 @@ EXACT: Final = 2**24
 
 def not_measured(table: Table, place: int, *, is_strict: bool = False) -> str | None:
     """Return why a column of numbers is not an input, or None. With `is_strict`, a name or a rising order is not reason enough."""
-    values, name = table.numbers(place).values, table.names[place]
+    values = table.numbers(place).values
+    name = table.names[place]
     values = clip_to_float32(values[~np.isnan(values)])
     if len(values) < COUNTED:
         return None if is_strict or name else "it has no name"
     if (values != np.floor(values)).any():
         return "it has times or days, such as " + repr(padded) if (padded := _find_clock_cell(table, place)) else None
-    steps, count = np.diff(values), len(np.unique(values))
+    steps = np.diff(values)
+    count = len(np.unique(values))
     if (steps == 1).all() and (values[0] in (0, 1) or not is_strict):
         return "it counts the rows"
     is_index = NUMBERING.fullmatch(plain(name)) if name else table.names.count("") <= 1 + (not is_strict)

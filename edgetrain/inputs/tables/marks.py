@@ -55,7 +55,8 @@ class MarkRule:
         if self._decimal_mark is None and self.separator == ",":
             return math.nan
         if self.mean is not None:
-            to_smaller, to_larger = abs(smaller - self.mean), abs(larger - self.mean)
+            to_smaller = abs(smaller - self.mean)
+            to_larger = abs(larger - self.mean)
             if to_larger >= FOR_SMALLER * max(to_smaller, self.deviation):
                 return smaller
             if to_smaller >= FOR_LARGER * max(to_larger, self.deviation):
@@ -80,7 +81,8 @@ class WrittenMarks:
 
     def add(self, table: Table, place: int) -> None:
         """Add the marks of a table's column."""
-        column, values = table.columns[place], table.numbers(place).values
+        column = table.columns[place]
+        values = table.numbers(place).values
         if column.dtype.kind == "f":
             return
         self.has_semicolons = self.has_semicolons or table.separator == ";"

@@ -98,7 +98,8 @@ class InputMatch:
 
     def encode_for_old(self, x: Array) -> npt.NDArray[np.float32]:
         """Convert examples of the new model to those of the old one, [rows, inputs]. They are exact except as `inexact` says."""
-        flat, old = x.reshape(len(x), self.new.width), np.empty((len(x), self.old.width), np.float32)
+        flat = x.reshape(len(x), self.new.width)
+        old = np.empty((len(x), self.old.width), np.float32)
         for at, one in enumerate(self.inputs):
             old[:, at] = flat[:, [*one.factors]] @ np.array([*one.factors.values()], np.float64) + one.offset
         return old
@@ -111,7 +112,8 @@ def match_names(old: Sequence[str], new: Sequence[str], *, are_values: bool = Tr
         spellings += [lambda names: [*map(number_of, names)], _read_answers]
     pairs = {at: at for at in range(len(old))} if [*old] == [*new] else {}
     for spell in spellings:
-        before, after = _place_unique(spell(old), {*pairs}), _place_unique(spell(new), {*pairs.values()})
+        before = _place_unique(spell(old), {*pairs})
+        after = _place_unique(spell(new), {*pairs.values()})
         pairs |= {at: after[key] for key, at in before.items() if key in after}
     return NameMatch(tuple(old), tuple(new), tuple(map(pairs.get, range(len(old)))))
 
@@ -131,7 +133,8 @@ def find_columns(spec: TaskSpec) -> Columns | None:
 
 def match_inputs(old: TaskSpec, new: TaskSpec) -> InputMatch | None:
     """Match the inputs of two models. None: those of one have no names, so only their positions can be compared."""
-    before, after = find_columns(old), find_columns(new)
+    before = find_columns(old)
+    after = find_columns(new)
     return None if before is None or after is None else match_columns(before, after)
 
 
@@ -139,8 +142,10 @@ def match_columns(old: Columns, new: Columns) -> InputMatch:
     """Match two encodings of a table. A column of another kind, unit or number of buckets counts as removed and added."""
     names = match_names(old.names, new.names, are_values=False)
     begins = [0, *accumulate(len(column.scales) + column.gaps for column in new.columns)]
-    inputs, inexact = list[OldInput](), list[Inexact]()
-    added, removed = [f"column {name}" for name in names.added], list[str]()
+    inputs = list[OldInput]()
+    inexact = list[Inexact]()
+    added = [f"column {name}" for name in names.added]
+    removed = list[str]()
     for before, place in zip(old.columns, names.places, strict=True):
         change = "was removed" if place is None else _explain_other_meaning(before, new.columns[place])
         if place is None or change:
@@ -219,7 +224,8 @@ def _derive_inputs(old: Column, new: Column, parts: NameMatch, begin: int) -> It
 def _list_inexact(old: Column, new: Column, parts: NameMatch, begin: int) -> Iterator[Inexact]:
     """Yield what the new inputs of a column, which start at `begin`, do not say about its old ones."""
     filled = {begin + at: mean for at, (mean, _) in enumerate(new.scales)}
-    mark, scales = begin + len(filled), old.scales
+    mark = begin + len(filled)
+    scales = old.scales
     if parts.removed:
         unknown = {**filled, **({mark: 0.0} if new.gaps else {})} if isinstance(new, Category) else {}
         yield Inexact(f"the task no longer has {listed(_describe_parts(old, parts.removed))}", unknown)

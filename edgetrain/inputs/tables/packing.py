@@ -65,7 +65,8 @@ def _parse_numbers(cells: Array) -> tuple[Content, Array] | None:
     padded[:, -1] = ord(";")
     padded += (padded == 0) * np.uint8(SPACE)
     line = padded.tobytes()[:-1]
-    has_comma, has_point = b"," in line, b"." in line
+    has_comma = b"," in line
+    has_point = b"." in line
     if (has_comma and has_point) or padded.min() < SPACE:
         return None
     try:

@@ -40,7 +40,8 @@ class PieceNotes:
 
     def add(self, piece: Table) -> None:
         """Add the next piece's notes."""
-        known, self._unit = {*self._first}, piece.unit
+        known = {*self._first}
+        self._unit = piece.unit
         for remark, what in piece.notes:
             lines = LINES.search(what)
             kind = remark.partition(f"{UNKNOWN_CATEGORIES} (")[0]

@@ -206,7 +206,8 @@ def _list_rows(rows: Rows) -> list[Row]:
 
 def _is_cut_off(row: Row, before: Row, header: Header) -> bool:
     """Return whether a line lacks cells, or ends within a number, or within the word or the date above it."""
-    texts, above = [*map(read_cell_text, row[1])], read_cell_text(before[1][-1])
+    texts = [*map(read_cell_text, row[1])]
+    above = read_cell_text(before[1][-1])
     is_open = any("\n" in text or "\r" in text for text in texts)  # a quote has taken all further lines
     if is_open or not any(texts) or len(texts) > len(header.names) or _is_remark(texts, len(header.names), len(texts)):
         return False
@@ -224,7 +225,8 @@ def join_pieces(
     path: Path, reading: Reading, layout: Layout, pieces: Iterable[Rows], skipped: Skipped, spool: Spool
 ) -> Table:
     """Return pieces of a file as a table, to which `reading` is yet to be applied. Raises as `build_table` does."""
-    sheet, header = layout.sheet, layout.header
+    sheet = layout.sheet
+    header = layout.header
     width = len(header.names)
     selected = (_select_piece(path, reading, layout, piece, skipped) for piece in pieces)
     first, *second = [*islice(selected, 2)] or [[]]
@@ -268,7 +270,8 @@ def _select_piece(path: Path, reading: Reading, layout: Layout, piece: Rows, ski
 def _find_doubtful_rows(block: Block, header: Header) -> Array:
     """Return which rows may be empty, a remark, or the names again."""
     last = max((at for at, name in enumerate(header.names) if name), default=0)
-    cells, name = block.columns[last], header.names[last]
+    cells = block.columns[last]
+    name = header.names[last]
     is_doubtful = ~_find_filled(cells)
     if is_doubtful.any() and all(header.names):
         is_empty = cells == b"" if cells.dtype.kind == "S" else is_doubtful
@@ -293,8 +296,10 @@ def select_rows(path: Path, reading: Reading, layout: Layout, rows: Iterable[Row
     Raises:
         DataFileInvalid: a row has another width, or a quote that is not closed.
     """
-    sheet, header = layout.sheet, layout.header
-    width, names = len(header.names), [name for name in header.names if name]
+    sheet = layout.sheet
+    header = layout.header
+    width = len(header.names)
+    names = [name for name in header.names if name]
     last = max((at for at, name in enumerate(header.names) if name), default=0)
     for line, cells in rows:
         if line <= layout.begin:
@@ -312,7 +317,8 @@ def select_rows(path: Path, reading: Reading, layout: Layout, rows: Iterable[Row
         ):
             yield line, cells
             continue
-        texts, is_whole = [text for text in map(read_cell_text, cells) if text], len(cells) > last
+        texts = [text for text in map(read_cell_text, cells) if text]
+        is_whole = len(cells) > last
         if not texts:
             if reading.measured is not None and cells and is_whole:
                 skipped.setdefault("Skipped lines without a value", []).append(line)
@@ -323,7 +329,8 @@ def select_rows(path: Path, reading: Reading, layout: Layout, rows: Iterable[Row
         elif is_whole and not any(map(read_cell_text, cells[width:])):
             yield line, [*cells, *[""] * width][:width]
         else:
-            is_open, is_other = any("\n" in text for text in texts), len(cells) == 1 and SEPARATORS.search(texts[0])
+            is_open = any("\n" in text for text in texts)
+            is_other = len(cells) == 1 and SEPARATORS.search(texts[0])
             hint = (
                 " (is a quote open?)"
                 if is_open

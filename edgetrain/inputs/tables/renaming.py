@@ -19,13 +19,15 @@ def apply_renames(table: Table, columns: Mapping[str, str], values: Mapping[str,
     Raises:
         DataFileInvalid: it has neither name of a column.
     """
-    names, cells = [*table.names], [*table.columns]
+    names = [*table.names]
+    cells = [*table.columns]
     for old, new in columns.items():
         if table.find(old) is not None or table.find(new) is None:
             names[table.place(old, "one for rename_columns")] = new
     table = replace(table, names=tuple(names))
     for name, changes in values.items():
-        place, wanted = table.place(name, "one for rename_values"), {_key(old): new for old, new in changes.items()}
+        place = table.place(name, "one for rename_values")
+        wanted = {_key(old): new for old, new in changes.items()}
         different, codes = distinct(cells[place])
         keys = [_key(read_cell_text(cell)) for cell in different]
         cells[place] = np.array([wanted.get(key, cell) for key, cell in zip(keys, different, strict=True)], object)[

@@ -148,11 +148,14 @@ class Spread:
         """Add a client's numbers, except NaN."""
         if len(numbers := numbers[~np.isnan(numbers)]):
             numbers = clip_to_float32(numbers)
-            mean, total = float(numbers.mean()), self.count + len(numbers)
+            mean = float(numbers.mean())
+            total = self.count + len(numbers)
             apart = mean - self.mean
             self.squares += float(((numbers - mean) ** 2).sum()) + apart**2 * self.count * len(numbers) / total
-            self.mean, self.count = self.mean + apart * len(numbers) / total, total
-            self.low, self.high = min(self.low, numbers.min()), max(self.high, numbers.max())
+            self.mean = self.mean + apart * len(numbers) / total
+            self.count = total
+            self.low = min(self.low, numbers.min())
+            self.high = max(self.high, numbers.max())
 
     @property
     def scale(self) -> tuple[float, float]:
@@ -204,7 +207,8 @@ class ColumnSurvey:
         numbers = table.numbers(place)
         words = numbers.words
         self.is_categorical = self.is_categorical or place in table.categorical
-        self.values, self.gaps = self.values + int((~numbers.gaps).sum()), self.gaps + int(numbers.gaps.sum())
+        self.values = self.values + int((~numbers.gaps).sum())
+        self.gaps = self.gaps + int(numbers.gaps.sum())
         if self.is_text:
             return
         self.numbers.add(numbers.values)
@@ -236,7 +240,9 @@ class ColumnSurvey:
         Raises:
             DataFileInvalid: the cells do not show what the column is; the message names the options that decide.
         """
-        words, gaps, count = self.values - self.numbers.count, self.gaps > 0, len(self.texts)
+        words = self.values - self.numbers.count
+        gaps = self.gaps > 0
+        count = len(self.texts)
         if self.is_text:
             return Text(self.name, buckets)
         if not self.values:
@@ -311,7 +317,8 @@ class ColumnSurvey:
 
     def _date(self) -> Date | str:
         cells = [cell for table, _ in self.dates for cell in _list_date_forms(table.columns[0])]
-        orders, day_first = day_orders(cells).keys(), self.dates[0][0].day_first
+        orders = day_orders(cells).keys()
+        day_first = self.dates[0][0].day_first
         if day_first is None and orders == {None}:
             raise DataFileInvalid(
                 f"{self.word}, and no date shows whether the day is first: expected {option('date_order', 'day-first')} or month-first"
@@ -320,7 +327,10 @@ class ColumnSurvey:
         moments = (parse_moment(cell, day_first=bool(day_first)) for cell in cells if may_have_zone(cell))
         offsets = {moment.utcoffset() for moment in moments if moment is not None}
         zone = choose_zone(offset.total_seconds() for offset in offsets if offset is not None)
-        years, has_times, ordered, longest = Spread(), False, 0, 0.0
+        years = Spread()
+        has_times = False
+        ordered = 0
+        longest = 0.0
         for table, clients in self.dates:
             seconds = read_seconds(table, 0, DateRule(day_first, zone))
             years.add(seconds / YEAR)
@@ -332,7 +342,8 @@ class ColumnSurvey:
         if 2 * ordered > self.values + self.gaps and not self.is_kept:
             if days < MIN_LOGGED_DAYS or longest < MIN_RECORDING:
                 return IS_CLOCK
-            self.drops_year, parts = TREND in parts, [part for part in parts if part != TREND]
+            self.drops_year = TREND in parts
+            parts = [part for part in parts if part != TREND]
         mean, deviation = years.scale if TREND in parts else (0.0, 1.0)
         return (
             Date(self.name, parts, mean, deviation, day_first, self.gaps > 0, zone)

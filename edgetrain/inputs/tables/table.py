@@ -232,7 +232,8 @@ class Table:
             return parse_numbers(self.columns[place], ".", self.missing)
         marks: set[Mark] = {mark for column in self.columns for mark in _proofs_of_numbers(column)}
         mark: Mark = "," if marks == {","} else "."
-        numbers, doubt = parse_numbers(self.columns[place], mark, self.missing), ""
+        numbers = parse_numbers(self.columns[place], mark, self.missing)
+        doubt = ""
         if len(marks) != 1:
             low, high = sorted(number_in(marked, one) or 0 for one in (".", ","))
             doubt = (

@@ -42,7 +42,8 @@ def without_totals(table: Table, choice: Totals | None) -> Table:
     if choice == "keep" or len(table) < 3:  # a row, another, their total
         return table
     columns = _NumberColumns(table)
-    totals, counts = np.zeros(len(table), np.bool_), np.zeros(len(table), np.int32)
+    totals = np.zeros(len(table), np.bool_)
+    counts = np.zeros(len(table), np.int32)
     for rows in _rows_by_word(table):
         counts[rows] = len(rows)
         totals[rows] = len(rows) > 1 and _are_subtotals(columns, rows)

@@ -45,7 +45,8 @@ from edgetrain.inputs.tables.totals import WORDS as TOTALS
 from edgetrain.inputs.tables.words import hash_words
 
 #: In place of a category's position.
-UNKNOWN, GAP = -1, -2
+UNKNOWN = -1
+GAP = -2
 #: What a note says about times, by the zone of their column.
 ZONE_NOTES: Final = {
     None: "are taken as they are written, because the task has no zone",
@@ -69,7 +70,8 @@ def read_numbers(table: Table, place: int, rule: MarkRule, remedy: str, *, takes
     Raises:
         DataFileInvalid: a cell has two readings, or none; then the message ends with the `remedy`.
     """
-    column, codes_of_gaps = table.columns[place], gap_numbers(table.missing)
+    column = table.columns[place]
+    codes_of_gaps = gap_numbers(table.missing)
     certain = "." if column.dtype.kind == "f" or rule.has_points else rule.given or rule.decimal
     if (quick := plain_numbers(column, table.missing, certain)) is not None:
         return quick
@@ -107,17 +109,20 @@ def read_categories(table: Table, place: int, values: Sequence[str], *, alone: b
     Raises:
         DataFileInvalid: a cell is a number that several of the values are.
     """
-    by_text, by_number = {plain(value): at for at, value in enumerate(values)}, dict[str, list[int]]()
+    by_text = {plain(value): at for at, value in enumerate(values)}
+    by_number = dict[str, list[int]]()
     for at, value in enumerate(values):
         for number in find_readings(value)[:1]:
             by_number.setdefault(read_cell_text(number), []).append(at)
-    (cells, codes), codes_of_gaps = distinct(table.columns[place]), gap_numbers(table.missing)
+    cells, codes = distinct(table.columns[place])
+    codes_of_gaps = gap_numbers(table.missing)
     answers = place_answers(values) if alone else _answers_together(table, place, values)
     are_numbers = sum(map(len, by_number.values())) == len(values)
     by_number.setdefault("-0", by_number.get("0", []))  # earlier tasks may have both as categories
 
     def read(cell: Cell) -> float:
-        text, numbers = read_cell_text(cell), find_readings(cell)
+        text = read_cell_text(cell)
+        numbers = find_readings(cell)
         if not text or text.lower() in table.missing or (numbers and numbers[0] in codes_of_gaps):
             return GAP
         if (word := plain(text)) in by_text:
@@ -144,7 +149,8 @@ def read_categories(table: Table, place: int, values: Sequence[str], *, alone: b
 
 def read_words(table: Table, place: int, buckets: int) -> tuple[Array, Array]:
     """Return the hashed words of each cell as a row of length 1, or of zeros if it has none, and which cells are gaps."""
-    x, gaps = np.zeros((len(table), buckets), np.float32), np.zeros(len(table), np.bool_)
+    x = np.zeros((len(table), buckets), np.float32)
+    gaps = np.zeros(len(table), np.bool_)
     for row, cell in enumerate(table.columns[place].tolist()):
         gaps[row] = _is_empty(cell, table)
         if not gaps[row] and (found := hash_words(cell, buckets)):
@@ -183,13 +189,15 @@ def read_seconds(table: Table, place: int, rule: DateRule) -> npt.NDArray[np.flo
     has_dates_as_gaps = any(":" in text for text in table.missing)
     if not has_dates_as_gaps and (quick := read_iso_seconds(table.columns[place], rule.zone)) is not None:
         return quick
-    (cells, codes), zone = distinct(table.columns[place]), parse_zone(rule.zone)
+    cells, codes = distinct(table.columns[place])
+    zone = parse_zone(rule.zone)
     order = rule.day_first if table.day_first is None else table.day_first
     if order is None and not rule.alone and (shown := day_orders(cells).keys() - {None}):
         order = True in shown
     # An import takes dots for the day first, so a prediction does not take them for the opposite without the user's word.
     doubts_dots = rule.alone and table.day_first is None and order is False
-    unconverted, counted = set[Cell](), set[Cell]()
+    unconverted = set[Cell]()
+    counted = set[Cell]()
 
     def read(cell: Cell) -> float:
         if _is_empty(cell, table):
@@ -223,7 +231,8 @@ def _read_moment(cell: Cell, order: bool | None, *, doubts_dots: bool) -> dateti
     text = read_cell_text(cell)
     unordered = UNORDERED.match(text)
     if unordered and (order is None or (doubts_dots and unordered[2] == ".")):
-        first, second = int(unordered[1]), int(unordered[3])
+        first = int(unordered[1])
+        second = int(unordered[3])
         is_open = first != second and max(first, second) <= MONTHS and (unordered[2] != "." or doubts_dots)
         one, other = (parse_moment(text, day_first=day_first) for day_first in (True, False))
         if is_open and one and other:

@@ -45,14 +45,17 @@ def split_words(text: str) -> Iterator[str]:
     """Yield each word and its stem, each symbol, and in scripts without spaces each letter and each pair of letters."""
     # Only upper() and lower() are the same in JavaScript.
     text = DROPPED.sub("", plain(text).upper().lower()).replace("\u03c2", "\u03c3").replace("\u2019", "'")
-    text, last_begin, last_end = unicodedata.normalize("NFC", text), 0, -1
+    text = unicodedata.normalize("NFC", text)
+    last_begin = 0
+    last_end = -1
     for match in TOKEN.finditer("".join(map(_classify, text))):
         begin, end = match.span()
         yield text[begin:end]
         if match[0].startswith("u"):
             if last_end == begin:
                 yield text[last_begin:end]
-            last_begin, last_end = begin, end
+            last_begin = begin
+            last_end = end
         elif end - begin >= STEM:
             yield text[begin : begin + STEM] + "-"
 

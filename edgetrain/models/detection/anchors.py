@@ -23,7 +23,8 @@ def ssd_anchors(parameters: SsdAnchors, height: int, width: int) -> Float64:
     maps = []
     for index, stride in enumerate(parameters.strides):
         shapes = np.array(cell_shapes(parameters, index))  # [anchors per cell, 2]
-        rows, columns = math.ceil(height / stride), math.ceil(width / stride)
+        rows = math.ceil(height / stride)
+        columns = math.ceil(width / stride)
         y, x = np.meshgrid(
             (np.arange(rows) + parameters.offset) / rows,
             (np.arange(columns) + parameters.offset) / columns,

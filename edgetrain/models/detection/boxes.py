@@ -21,7 +21,8 @@ def decode_boxes(encodings: npt.NDArray[Any], anchors: Float64, decoder: SsdDeco
     raw = encodings.astype(np.float64)
     centre = raw[:, :2] / decoder.centre_scale * anchors[:, 2:] + anchors[:, :2]
     size = np.exp(np.minimum(raw[:, 2:] / decoder.size_scale, MAX_EXPONENT)) * anchors[:, 2:]
-    low, high = centre - size / 2, centre + size / 2
+    low = centre - size / 2
+    high = centre + size / 2
     corners = np.concatenate([low[:, ::-1], high[:, ::-1]], axis=1)
     boxes: Float64 = np.clip(corners, 0.0, 1.0)
     return boxes

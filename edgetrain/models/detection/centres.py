@@ -25,7 +25,8 @@ NO_CENTRE: Final = -30.0
 #: The score threshold of a detector for which none was chosen on validation images.
 MIN_SCORE: Final = 0.3
 #: Of two boxes that overlap by more than this, the weaker is dropped. Cells beside a peak have inexact boxes of the same object.
-SUPPRESSION_IOU_OF_PEAKS, SUPPRESSION_IOU_OF_CELLS = 0.5, 0.4
+SUPPRESSION_IOU_OF_PEAKS = 0.5
+SUPPRESSION_IOU_OF_CELLS = 0.4
 #: Boxes that overlap a detection by more than this are averaged, if the task asks for that.
 AVERAGE_IOU: Final = 0.6
 #: The losses of such networks. Each has a module in `edgetrain.tasks.compiler.lowering`.
@@ -80,7 +81,8 @@ def read_answer(answer: npt.NDArray[np.float32], *, only_peaks: bool = True) -> 
 
     The result has `boxes` [cells, 4] and `logits` [cells, classes]. With `only_peaks`, a cell that is no centre gets `NO_CENTRE`.
     """
-    logits, boxes = answer[..., :-BOX_NUMBERS], answer[..., -BOX_NUMBERS:]
+    logits = answer[..., :-BOX_NUMBERS]
+    boxes = answer[..., -BOX_NUMBERS:]
     height, width, classes = logits.shape
     if only_peaks:
         padded = np.pad(logits, ((1, 1), (1, 1), (0, 0)), constant_values=-np.inf)

@@ -49,7 +49,8 @@ def detections_of(
     Raises:
         ModelDiverged: an output is not a finite number.
     """
-    encodings, logits = outputs[spec.decoder.boxes], outputs[spec.decoder.logits]
+    encodings = outputs[spec.decoder.boxes]
+    logits = outputs[spec.decoder.logits]
     if not (np.isfinite(encodings).all() and np.isfinite(logits).all()):
         raise ModelDiverged(f"the detector of task {spec.task!r} returned numbers that are not finite")
     labels, scores = best_classes(logits, background=spec.decoder.background)
@@ -59,7 +60,9 @@ def detections_of(
     else:
         used = np.flatnonzero(scores >= min(threshold, MIN_AVERAGED_SCORE))
         used = used[np.argsort(-scores[used], kind="stable")[:MAX_AVERAGED_CELLS]]
-    boxes, scores, labels = decode_boxes(encodings[used], anchors[used], spec.decoder), scores[used], labels[used]
+    boxes = decode_boxes(encodings[used], anchors[used], spec.decoder)
+    scores = scores[used]
+    labels = labels[used]
     enough = np.flatnonzero((scores >= threshold) & (boxes[:, 2:] > boxes[:, :2]).all(axis=1))
     best = suppress(
         boxes[enough],

@@ -50,7 +50,8 @@ def draw(rgb: "Rgb", detections: Sequence[Boxed]) -> Image.Image:
 def _corners(detection: Boxed, size: tuple[int, int]) -> tuple[int, int, int, int]:
     """Return left, top, right and bottom in pixels, all within the image."""
     width, height = size
-    left, top = round(detection.xmin * (width - 1)), round(detection.ymin * (height - 1))
+    left = round(detection.xmin * (width - 1))
+    top = round(detection.ymin * (height - 1))
     return left, top, max(left, round(detection.xmax * (width - 1))), max(top, round(detection.ymax * (height - 1)))
 
 
@@ -76,7 +77,8 @@ def _label(
     """Draw the label above its box, or inside if there is no room. It stays within the image if it fits."""
     left, top, _, _ = _corners(detection, size)
     begin_x, begin_y, end_x, end_y = canvas.textbbox((0, 0), detection.caption, font=font)
-    wide, high = round(end_x - begin_x) + 4 * line, round(end_y - begin_y) + 4 * line
+    wide = round(end_x - begin_x) + 4 * line
+    high = round(end_y - begin_y) + 4 * line
     x = max(0, min(left, size[0] - wide))
     y = top - high + line if top - high + line >= 0 else min(top, max(0, size[1] - high))
     canvas.rectangle((x, y, x + wide - 1, y + high - 1), fill=_colour(detection), outline=EDGE, width=max(1, line // 2))

@@ -54,7 +54,8 @@ def findings_in(
     def score(rows: Array) -> float:
         return average_precision([*compress(detected, rows)], objects[rows], labels)["ap50"]
 
-    ap50, count = average_precision(detected, objects, labels)["ap50"], len({*clients})
+    ap50 = average_precision(detected, objects, labels)["ap50"]
+    count = len({*clients})
     found = findings_of(counts_by_class(detected, objects, labels), labels, min_score, images=len(objects), ap50=ap50)
     interval = compute_client_interval(score, np.array(clients), 1.0, MAX_GROUPS) if count > 1 else None
     by_client = _rank_by_f1(detected, objects, labels, min_score, owners) if owners else None

@@ -51,7 +51,8 @@ class Survey:
         """Measure thumbnails [n, height, width, 3], and the areas of objects as fractions of their images."""
         lit = thumbnails / np.maximum(thumbnails.mean((1, 2, 3), keepdims=True), 1)  # the light may change
         differences = np.abs(lit - np.median(lit, 0)).mean((1, 2, 3))
-        difference, size = np.quantile(differences, 0.75), np.sqrt(np.quantile(areas, 0.1))
+        difference = np.quantile(differences, 0.75)
+        size = np.sqrt(np.quantile(areas, 0.1))
         return cls(round(float(difference), 3), round(float(size), 3), classes)
 
 

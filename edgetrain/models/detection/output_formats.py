@@ -21,7 +21,8 @@ EXPECTED_NAMES: Final = (
     "output0 (Ultralytics); boxes, labels and scores (torchvision); or logits and pred_boxes (transformers)"
 )
 #: Numbers of a box, and of one of Ultralytics's final detections: xmin, ymin, xmax, ymax, score, class.
-BOX, FINAL_ROW = 4, 6
+BOX = 4
+FINAL_ROW = 6
 #: The overlap above which the weaker of two raw boxes of one class is dropped. It is Ultralytics's default.
 MAX_OVERLAP: Final = 0.7
 
@@ -66,7 +67,9 @@ def read_candidates(
 
 def select_detections(candidates: Candidates, min_score: float, limit: int) -> tuple[Detection, ...]:
     """Return at most `limit` candidates with at least this score, best first, cut to the image."""
-    labels, scores, boxes = candidates.labels, candidates.scores, candidates.boxes
+    labels = candidates.labels
+    scores = candidates.scores
+    boxes = candidates.boxes
     inside = boxes.clip(0, 1)
     usable = np.flatnonzero((scores >= min_score) & (scores > 0) & (inside[:, 2:] > inside[:, :2]).all(axis=1))
     if candidates.need_suppression:

@@ -105,7 +105,8 @@ def _evaluated(detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.
         for detection in detections
     ]
     with contextlib.redirect_stdout(io.StringIO()):  # the tool prints its timing
-        truth, predictions = COCO(), COCO()
+        truth = COCO()
+        predictions = COCO()
         images = [{"id": image} for image in range(len(objects))]
         classes = [{"id": number, "name": label} for number, label in enumerate(labels)]
         truth.dataset = {"images": images, "annotations": truths, "categories": classes}
@@ -118,7 +119,8 @@ def _evaluated(detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.
         predictions.createIndex()
         evaluation = COCOeval(truth, predictions, "bbox")
         # Evaluate only one of the tool's areas and numbers of detections: the others would take three quarters of the time.
-        evaluation.params.areaRng, evaluation.params.areaRngLbl = evaluation.params.areaRng[:1], ["all"]
+        evaluation.params.areaRng = evaluation.params.areaRng[:1]
+        evaluation.params.areaRngLbl = ["all"]
         evaluation.params.maxDets = evaluation.params.maxDets[-1:]
         evaluation.evaluate()
         evaluation.accumulate()
@@ -127,7 +129,8 @@ def _evaluated(detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.
 
 def _annotation(image: int, label: int, box: Sequence[float]) -> dict[str, Any]:
     xmin, ymin, xmax, ymax = (SIDE * edge for edge in box)
-    width, height = xmax - xmin, ymax - ymin
+    width = xmax - xmin
+    height = ymax - ymin
     return {
         "image_id": image,
         "category_id": label,

@@ -44,7 +44,8 @@ class Strength:
 
 def _anywhere(rng: np.random.Generator, sides: Float64, region: Region) -> Float64:
     """Zoom and stretch the image, and shift it as far as it still covers the region, or lies inside it."""
-    zoom, stretch = math.exp(rng.uniform(math.log(0.55), math.log(1.7))), math.exp(rng.uniform(-0.2, 0.2))
+    zoom = math.exp(rng.uniform(math.log(0.55), math.log(1.7)))
+    stretch = math.exp(rng.uniform(-0.2, 0.2))
     size = sides * (zoom * stretch, zoom / stretch)
     corner = region[:2] + rng.random(2) * (np.subtract(region[2:], region[:2]) - size)
     return np.concatenate([corner, corner + size])
@@ -59,13 +60,15 @@ def _near_middle(rng: np.random.Generator, sides: Float64, _region: Region) -> F
 
 def _tinted(rng: np.random.Generator) -> Float64:
     """Change the saturation, the brightness, and the gain of each channel."""
-    saturation, gains = rng.uniform(0.5, 1.4), rng.uniform(0.7, 1.3) * rng.uniform(0.88, 1.12, (3, 1))
+    saturation = rng.uniform(0.5, 1.4)
+    gains = rng.uniform(0.7, 1.3) * rng.uniform(0.88, 1.12, (3, 1))
     return np.hstack([gains * (saturation * np.eye(3) + (1 - saturation) / 3), np.zeros((3, 1))])
 
 
 def _lit(rng: np.random.Generator) -> Float64:
     """Change the contrast and the brightness."""
-    contrast, brightness = rng.uniform(0.7, 1.3), rng.uniform(-30, 30)
+    contrast = rng.uniform(0.7, 1.3)
+    brightness = rng.uniform(-30, 30)
     return np.hstack([contrast * np.eye(3), np.full((3, 1), 128 * (1 - contrast) + brightness)])
 
 
@@ -97,7 +100,8 @@ class Views:
 
     def of(self, row: int, rng: np.random.Generator) -> View:
         """Return a new view of this row. A mosaic with more objects than there is room for is replaced by a view of the row alone."""
-        (height, width), room = self.images.shape[1:3], self.objects.shape[1]
+        height, width = self.images.shape[1:3]
+        room = self.objects.shape[1]
         pieces = self._mosaic(row, rng) if len(self.partners) and rng.random() < MOSAIC_SHARE else []
         if not pieces or sum(len(piece.objects) for piece in pieces) > room:
             pieces = [self._piece(row, (0, 0, width, height), rng)]
@@ -105,7 +109,8 @@ class Views:
         for piece in pieces:
             piece.draw_on(view.image)
         seen = np.concatenate([piece.objects for piece in pieces])
-        view.objects[: len(seen)], view.objects[len(seen) :, 0] = seen, -1
+        view.objects[: len(seen)] = seen
+        view.objects[len(seen) :, 0] = -1
         return view
 
     def _mosaic(self, row: int, rng: np.random.Generator) -> list["_Piece"]:
@@ -116,7 +121,8 @@ class Views:
         return [self._piece(one, region, rng) for one, region in zip(rows, regions, strict=True)]
 
     def _piece(self, row: int, region: Region, rng: np.random.Generator) -> "_Piece":
-        image, objects = self.images[row], self.objects[row]
+        image = self.images[row]
+        objects = self.objects[row]
         sides = np.array(image.shape[1::-1], np.float64)
         whole = self.strength.place(rng, sides, region)
         shown = np.concatenate([np.maximum(np.ceil(whole[:2]), region[:2]), np.minimum(whole[2:] // 1, region[2:])])
@@ -153,7 +159,8 @@ class _Piece:
         from PIL import Image  # only processes that train with views need it
 
         left, top, right, bottom = self.shown
-        (x0, y0), (x1, y1) = np.floor(self.window[0]).astype(int), np.ceil(self.window[1]).astype(int)
+        x0, y0 = np.floor(self.window[0]).astype(int)
+        x1, y1 = np.ceil(self.window[1]).astype(int)
         pixels = self.image[y0:y1, x0:x1]
         if pixels.dtype != np.uint8:
             pixels = np.rint(pixels).clip(0, 255).astype(np.uint8)

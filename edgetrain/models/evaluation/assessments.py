@@ -226,7 +226,8 @@ def _advise(found: AnswerResults, judged: str, remedy: str, naive: NaiveComparis
         return "Try longer logs, more clients, or a new task with a shorter `--ahead`."
     if found.numbers:
         return f"Try {remedy}, and check that the inputs say something about the labels; a network needs them scaled."
-    scores, baseline = found.scores, found.baseline
+    scores = found.scores
+    baseline = found.baseline
     if judged == "accuracy" and not found.never_given and scores.get(STANDARD[0], 0) > baseline.get(STANDARD[0], 1):
         return (
             f"Its balanced accuracy is {format_metric(STANDARD[0], scores[STANDARD[0]])}. If the rare classes matter most, make "

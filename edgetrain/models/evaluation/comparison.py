@@ -151,8 +151,10 @@ def compare_metrics(
             other_version=other,
             summary=f"Version {version} cannot be compared with version {other}: {cause}.",
         )
-    value, other_value = metrics[metric], other_metrics[metric]
-    worse, (shown, other_shown) = is_worse(metric, value, other_value), format_apart(metric, value, other_value)
+    value = metrics[metric]
+    other_value = other_metrics[metric]
+    worse = is_worse(metric, value, other_value)
+    shown, other_shown = format_apart(metric, value, other_value)
     relation = "worse than" if worse else "better than" if is_worse(metric, other_value, value) else "as good as"
     scores = f"{relation} version {other}: its {name_metric(metric)} is {shown}, compared with {other_shown}"
     summary = f"Version {version} is {scores} on the same test examples."

@@ -12,7 +12,9 @@ POOR: Final = 0.5
 #: It fails on its training images if its AP50 on them is below this.
 FITTED: Final = 0.75
 #: The built-in task, its larger model, and those that are smaller than that.
-TASK, LARGER, SMALLER = "detection", "mobilenet-large", ("centrenet", "mobilenet")
+TASK = "detection"
+LARGER = "mobilenet-large"
+SMALLER = ("centrenet", "mobilenet")
 TESTED_BY: Final = {"files": "", "cloud": "", "devices": " of devices", "sites": " of sites"}
 CHOSEN_ON: Final = {
     "validation": "the threshold was chosen on other images",
@@ -37,12 +39,14 @@ def judge_detector(
         training = _on_training(quality.training, quality.unmeasured, is_poor=False)
         return Verdict(is_poor=False, summary=summary, training=training, advice=None, warning=None, quality=quality)
     if quality is None:
-        is_poor, result = metrics["ap50"] < POOR, f"its AP50 is {metrics['ap50']:.3f}"
+        is_poor = metrics["ap50"] < POOR
+        result = f"its AP50 is {metrics['ap50']:.3f}"
         summary = f"{_capital(result)}; it has no counts of what its threshold gives."
         training = _on_training(None, "private" if is_private else "earlier", is_poor=is_poor)
     else:
         test = quality.test
-        is_poor, result = min(test.ap50, test.f1) < POOR, f"it {_result(test)}"
+        is_poor = min(test.ap50, test.f1) < POOR
+        result = f"it {_result(test)}"
         images = (
             counted(test.pictures, "test image") + TESTED_BY[quality.tested_by] + describe_test_clients(test.clients)
         )
@@ -69,7 +73,8 @@ def describe_test_clients(clients: int | None) -> str:
 
 def counts_in_words(counts: BoxCounts) -> str:
     """Return what a detector does with some objects: `finds 36 % of the objects; 65 % of its boxes are wrong`."""
-    found, wrong = counts.found_share, counts.wrong_share
+    found = counts.found_share
+    wrong = counts.wrong_share
     boxes = "it draws no boxes" if wrong is None else f"{format_percent(wrong, 0)} of its boxes are wrong"
     return (
         f"has no objects to find; {boxes}"

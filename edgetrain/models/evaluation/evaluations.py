@@ -45,7 +45,9 @@ def describe_evaluation(
     learner = learner if spec.learner is None else spec.learner.name
     verdict = verdict_of(metrics, quality, is_federated=True, deviation=deviation, learner=learner, task=spec.task)
     verdict = verdict or Verdict(is_poor=False, summary="None of its metrics is defined on these examples.")
-    metric, remarks, advice = main_metric(metrics), list[str](), verdict.advice
+    metric = main_metric(metrics)
+    remarks = list[str]()
+    advice = verdict.advice
     changed = f"{CHANGED} (in a deployment, with `--base-version`)."
     if learner == Linear.name:  # it is solved anew, and takes no base version
         changed = f"{CHANGED} together with the earlier ones."
@@ -56,7 +58,8 @@ def describe_evaluation(
         low, high = published.intervals.get(metric, (before, before))
         if is_clearly_better(verdict, metric, high if metric_of(metric).is_error else low, metrics[metric]):
             lacking = () if quality is None else list_omission_advice(quality.omissions, spec.task)
-            remarks, advice = [*remarks, changed], next(iter(lacking), None)
+            remarks = [*remarks, changed]
+            advice = next(iter(lacking), None)
     if changed not in remarks:
         remarks += verdict.remarks
     else:  # a stronger model is not the remedy

@@ -38,7 +38,8 @@ def describe_change(new: ModelInterface, old: ModelInterface, old_version: int) 
     if (new.kind, new.steps) != (old.kind, old.steps):
         others.append(f"answers in another form ({new.kind})")
     # Callers compare an answer's name exactly, so another spelling is another class.
-    gained, dropped = _list_others(new.labels, old.labels), _list_others(old.labels, new.labels)
+    gained = _list_others(new.labels, old.labels)
+    dropped = _list_others(old.labels, new.labels)
     nouns = ("number", "numbers") if new.kind == "regression" else ("class", "classes")
     others += [*_list_phrase("answers the new", nouns, gained), *_list_phrase("no longer answers the", nouns, dropped)]
     if any(name != other and name not in dropped for name, other in zip(old.labels, new.labels, strict=False)):
@@ -78,7 +79,8 @@ def _describe_input(new: ModelInterface, old: ModelInterface) -> list[str]:
     if old.takes == ARRAYS.takes:  # every model but a detector takes them
         if new.shape != old.shape:
             return [f"takes arrays of {_format_shape(new)} numbers instead of {_format_shape(old)}"]
-        now, before = new.x_range, old.x_range
+        now = new.x_range
+        before = old.x_range
         if now is not None and (before is None or now[0] > before[0] or now[1] < before[1]):
             return [f"takes only numbers from {now[0]:g} to {now[1]:g}"]
     elif new.takes != old.takes:

@@ -16,7 +16,8 @@ def list_omission_caveats(omissions: Omissions | None, tested_by: str) -> tuple[
     """Return the caveat about examples of classes that the task lacks, if the owners have any."""
     if omissions is None or not omissions.other_classes:
         return ()
-    count, total = omissions.other_classes, omissions.used + omissions.other_classes
+    count = omissions.other_classes
+    total = omissions.used + omissions.other_classes
     effect = "they were neither learned nor tested"
     if omissions.wrong:
         effect = f"they were not learned, and count as {counted(omissions.wrong, 'wrong test example')}"
@@ -59,12 +60,15 @@ def list_omission_remarks(results: ModelResults | None, task: str, *, is_noisy: 
     """Return a sentence for each other reason for which owners have left out examples, and one about counts that are unknown."""
     if results is None or results.tested_by not in ("devices", "sites"):
         return (describe_unknown_omissions("the sites"),) if is_noisy else ()
-    omissions, owners = results.omissions, results.tested_by
+    omissions = results.omissions
+    owners = results.tested_by
     if omissions is None:
         return (describe_unknown_omissions(f"the {owners}"),)
-    noun, beside = str(omissions.unit), f", beside {omissions.used:,} that they use"
+    noun = str(omissions.unit)
+    beside = f", beside {omissions.used:,} that they use"
     if noun == "objects":
-        noun, beside = "images", ""
+        noun = "images"
+        beside = ""
     remarks = []
     if count := omissions.unlabelled:
         remarks.append(

@@ -89,7 +89,8 @@ def warn_of_miscalibration(verdict: Verdict, *, is_private: bool) -> Verdict:
 
 
 def _describe_miscalibration(fault: Miscalibration) -> str:
-    mean, share = format_percent(fault.mean_probability, None), format_percent(fault.share, None)
+    mean = format_percent(fault.mean_probability, None)
+    share = format_percent(fault.share, None)
     if fault.label is None:
         return (
             f"Warning: this model is overconfident: it gives its most likely class a mean probability of {mean}, "

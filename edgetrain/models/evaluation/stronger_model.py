@@ -34,7 +34,8 @@ def suggest_stronger_model(results: ModelResults | None) -> tuple[str, ...]:
 def _compare_prices(prices: Prices, model: str | None, action: str) -> tuple[str, ...]:
     if model is None or model == STRONGER or model not in prices:
         return ()
-    (size, time), (own_size, own_time) = prices[STRONGER], prices[model]
+    size, time = prices[STRONGER]
+    own_size, own_time = prices[model]
     remark = (
         f"For a model that is often more accurate, {action} with `--model {STRONGER}`. It takes about {time:,} ms for an image on "
         f"one core instead of {own_time}, and has {size:g} MB instead of {own_size:g} (docs/central.md#which-model)."

@@ -117,7 +117,8 @@ def _have_same_weights(new: Manifest, old: Manifest) -> bool:
 def _describe_trade(comparison: Comparison, new: Manifest, old: Manifest) -> str:
     """Say what a version with the weights of the `old` one finds in its place, as far as both were measured."""
     sentences = [f"Version {new.version} has the weights of version {old.version}, with other thresholds."]
-    own, other = read_quality_of(new), read_quality_of(old)
+    own = read_quality_of(new)
+    other = read_quality_of(old)
     if isinstance(own, Assessment) and isinstance(other, Assessment):
         names = [name for name, counts in own.classes.items() if other.classes.get(name, counts) != counts]
         names.sort(key=lambda name: own.classes[name].examples)

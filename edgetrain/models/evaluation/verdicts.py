@@ -216,7 +216,8 @@ def add_history(
         return verdict.model_copy(update={"remarks": (*remarks, *describe_choice(choice))})
     if metric not in history[-1] or not is_score(metric):
         return verdict.model_copy(update={"remarks": tuple(remarks)})
-    facts, last = metric_of(metric), history[-1][metric]
+    facts = metric_of(metric)
+    last = history[-1][metric]
     _, number = max((facts.worsening(last, one[metric]), at) for at, one in enumerate(history, 1) if metric in one)
     best = history[number - 1][metric]
     if is_clearly_better(verdict, metric, best, last):

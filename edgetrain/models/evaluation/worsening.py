@@ -30,7 +30,9 @@ def judge_worsening(
     evaluation: Evaluation, metric: str, expected: float | None, expected_deviation: float = 0
 ) -> tuple[bool, str]:
     """Return whether a result is alarming, and a sentence about it. The margin allows for few examples, and for noise in both values."""
-    value, facts, constant = evaluation.metrics[metric], metric_of(metric), evaluation.baseline.get(metric)
+    value = evaluation.metrics[metric]
+    facts = metric_of(metric)
+    constant = evaluation.baseline.get(metric)
     deviation = math.hypot(evaluation.metrics_deviation or 0, expected_deviation)
     margin = compute_margin(metric, evaluation.examples, deviation)
     place = PLACES.get(evaluation.tested_by, "in the cloud")

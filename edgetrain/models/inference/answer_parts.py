@@ -53,7 +53,8 @@ def list_answer_parts(spec: TaskSpec, model: FrozenModel) -> list[AnswerPart]:
         parts.append(AnswerPart(prefix, head.kind, head.labels, head.steps, None, place.start, head.size, are_logits))
     if parts:
         return parts
-    interface, count = describe_interface(spec), model.count_numbers(output)
+    interface = describe_interface(spec)
+    count = model.count_numbers(output)
     labels = interface.labels or tuple(map(str, range(count // math.prod(interface.steps))))
     are_logits = output == LOGITS and spec.kind != "regression"
     return [AnswerPart("", spec.kind, labels, interface.steps, spec.thresholds, 0, count, are_logits)]

@@ -99,7 +99,8 @@ class Answers:
         return documents
 
     def _format_answers(self) -> list[dict[str, Any]]:
-        labels, kind = self.labels, self.interface.kind
+        labels = self.labels
+        kind = self.interface.kind
         if self.detections is not None:
             return [{"objects": [_format_detection(labels, one) for one in found]} for found in self.detections]
         if kind == "regression":
@@ -107,10 +108,8 @@ class Answers:
             return [{"values": dict(zip(labels, row, strict=True))} for row in np.moveaxis(shortest, -1, 1).tolist()]
         by_label = np.moveaxis(self.values.round(PROBABILITY_DECIMALS), -1, 1).tolist()
         if kind == "multilabel":
-            field, chosen = (
-                "labels",
-                [[labels[at] for at in np.flatnonzero(row >= MULTILABEL_THRESHOLD)] for row in self.values],
-            )
+            field = "labels"
+            chosen = [[labels[at] for at in np.flatnonzero(row >= MULTILABEL_THRESHOLD)] for row in self.values]
         else:
             field = "steps" if self.interface.steps else "label"
             chosen = self.choose_classes()

@@ -19,7 +19,9 @@ from edgetrain.models.inference.outliers import Fence, Outliers, build_fence, bu
 from edgetrain.models.inference.quantities import PIECE_NUMBERS, InputMeter, Quantity, measure_answers
 
 #: The bytes of JSON that are planned for a histogram's fields, for its bins, and for a category besides its name.
-FIELD_BYTES, BINS_BYTES, CATEGORY_BYTES = 90, 400, 12
+FIELD_BYTES = 90
+BINS_BYTES = 400
+CATEGORY_BYTES = 12
 #: A histogram names categories up to this many bytes. Later ones count as `OTHER`.
 MAX_CATEGORIES_BYTES: Final = limits.MAX_COUNTS_BYTES // 4
 OTHER: Final = "(other)"
@@ -34,9 +36,11 @@ class HistogramCounter:
         self._fields: list[dict[str, Any]] = []
         #: All histograms' bins and categories in one row: the histogram's position, its field, and the key there.
         self._cells: list[tuple[int, str, int | str]] = []
-        room, starts = limits.MAX_COUNTS_BYTES, list[int]()
+        room = limits.MAX_COUNTS_BYTES
+        starts = list[int]()
         for (subject, name), at in {one.key: at for at, one in enumerate(quantities)}.items():
-            one, names = quantities[at], _name_categories(quantities[at].categories)
+            one = quantities[at]
+            names = _name_categories(quantities[at].categories)
             size = FIELD_BYTES + len(name.encode()) + (sum(map(_count_bytes, {*names})) or BINS_BYTES)
             if size > room or len(starts) == limits.MAX_HISTOGRAMS:
                 self.left_out.append(name)
@@ -53,15 +57,18 @@ class HistogramCounter:
         kept = [quantities[at] for at in self._places]
         self._stepping = [at for at, one in enumerate(kept) if one.subject in INPUT_SUBJECTS and not one.categories]
         self._stepping_places = [self._places[at] for at in self._stepping]
-        self._starts, self._sizes = np.array(starts, int), np.array([len(one.categories) for one in kept])
-        self._centres, self._scales = np.array([one.centre for one in kept]), np.array([one.scale or 1 for one in kept])
+        self._starts = np.array(starts, int)
+        self._sizes = np.array([len(one.categories) for one in kept])
+        self._centres = np.array([one.centre for one in kept])
+        self._scales = np.array([one.scale or 1 for one in kept])
 
     def count(self, values: Array, series: Array | None = None) -> Counts:
         """Return the histograms of values [examples, quantities].
 
         With `series`, which has the same values after any example before them, the input's numbers get their steps.
         """
-        step, totals = max(PIECE_NUMBERS // values.shape[1], 1), np.zeros(len(self._cells), int)
+        step = max(PIECE_NUMBERS // values.shape[1], 1)
+        totals = np.zeros(len(self._cells), int)
         for begin in range(0, len(values), step):
             cells = self._find_cells(values[begin : begin + step, self._places].astype(float))
             totals += np.bincount(cells.ravel(), minlength=len(totals))
@@ -151,7 +158,9 @@ class MeasuredExamples:
     """Examples that are measured while the model reads them, so that no image is decoded twice."""
 
     def __init__(self, meter: InputMeter, x: Array | LazyExamples) -> None:
-        self._meter, self._x, self._rows = meter, x, dict[int, Array]()
+        self._meter = meter
+        self._x = x
+        self._rows = dict[int, Array]()
 
     def __len__(self) -> int:
         return len(self._x)

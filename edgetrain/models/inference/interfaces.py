@@ -20,7 +20,9 @@ from edgetrain.inputs.images.spec import IMAGES, WHITE, Images
 from edgetrain.models.inference.versions import read_attached_onnx
 
 #: Upper bounds on the JSON bytes of one number, of an answer's field names, and of a window's place.
-NUMBER_BYTES, FIELD_BYTES, SPAN_BYTES = 18, 48, 120
+NUMBER_BYTES = 18
+FIELD_BYTES = 48
+SPAN_BYTES = 120
 #: Bytes of a reply that are kept for its notes.
 NOTE_BYTES: Final = 100_000
 
@@ -33,7 +35,8 @@ def describe_interface(spec: TaskSpec | DetectorSpec) -> ModelInterface:
         return _describe_detector(spec, spec.x.shape)
     table = spec.preprocessing.get(TABLE_COLUMNS)
     entries = [] if table is None else column_entries(table)
-    kind, declared = find_kind(spec), find_settings(spec)
+    kind = find_kind(spec)
+    declared = find_settings(spec)
     settings = declared or kind.settings()
     labels = spec.labels or tuple(map(str, range(spec.y[0].size if spec.kind == "regression" else 0)))
     return ModelInterface(

@@ -17,7 +17,8 @@ from edgetrain.models.runtime.frozen_model import LOGITS, FrozenModel
 #: How many numbers of its input, and of its answer, a test stores at most. The input is tiled; a prime makes an image's rows differ.
 MAX_TEST_NUMBERS: Final = 251
 #: The fraction of an answer's largest number by which machines may differ, and the smallest absolute tolerance.
-RELATIVE_TOLERANCE, MIN_TOLERANCE = 0.01, 1e-3
+RELATIVE_TOLERANCE = 0.01
+MIN_TOLERANCE = 1e-3
 #: A made-up input spans the task's whole input range, unless that range is wider than this.
 MAX_RANGE_WIDTH: Final = 1e6
 

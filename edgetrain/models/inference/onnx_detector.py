@@ -43,7 +43,10 @@ class OnnxDetector(OnnxModel):
             raise ProgramInvalid(
                 f"{keys.ONNX_FILE} has the outputs {', '.join(self.outputs)}: expected {EXPECTED_NAMES}, as by output_names=[...]"
             )
-        self._format, self._size, self.labels, self.min_score = box_format, shape, labels, min_score
+        self._format = box_format
+        self._size = shape
+        self.labels = labels
+        self.min_score = min_score
         #: The output that a self-test compares.
         self.tested_output = OUTPUT_NAMES[box_format][0]
 

@@ -65,7 +65,8 @@ class OnnxModel:
         """
         onnxruntime = load_onnx_runtime()
         options = onnxruntime.SessionOptions()
-        options.intra_op_num_threads, options.log_severity_level = threads, FATAL_LOG_LEVEL
+        options.intra_op_num_threads = threads
+        options.log_severity_level = FATAL_LOG_LEVEL
         try:
             self._session: Any = onnxruntime.InferenceSession(model, options, providers=["CPUExecutionProvider"])
         except Exception as error:  # ONNX Runtime's errors have no common class
@@ -76,8 +77,10 @@ class OnnxModel:
             raise ProgramInvalid(
                 f"{keys.ONNX_FILE} takes {found}: expected one array of numbers; export a module that computes the others from it"
             )
-        self._name, self._type = inputs[0].name, INPUT_TYPES[inputs[0].type]
-        self._image, self._has_colours_first = image, False
+        self._name = inputs[0].name
+        self._type = INPUT_TYPES[inputs[0].type]
+        self._image = image
+        self._has_colours_first = False
         if image is None:
             self.shape = _find_example_shape(inputs[0].shape, shape)
             self._batch_shape = (1, *self.shape)
@@ -115,12 +118,14 @@ class OnnxModel:
     def _encode(self, example: Array) -> Array:
         """Scale and arrange an example for the graph, and cast it to the input's type. Integer types accept only exact values."""
         if self._image is not None:
-            mean, std = np.array(self._image.mean, np.float32), np.array(self._image.std, np.float32)
+            mean = np.array(self._image.mean, np.float32)
+            std = np.array(self._image.std, np.float32)
             scaled = (example.reshape(self.shape).astype(np.float32) / 255 - mean) / std
             example = np.moveaxis(scaled, -1, 0) if self._has_colours_first else scaled
         if self._type.kind != "f":
             levels = (0, 1) if self._type.kind == "b" else (np.iinfo(self._type).min, np.iinfo(self._type).max)
-            low, high = max(levels[0], 1 - MAX_EXACT_INTEGER), min(levels[1], MAX_EXACT_INTEGER - 1)
+            low = max(levels[0], 1 - MAX_EXACT_INTEGER)
+            high = min(levels[1], MAX_EXACT_INTEGER - 1)
             if (wrong := (example != np.rint(example)) | (example < low) | (example > high)).any():
                 at = int(wrong.argmax())
                 raise DataInvalid(
@@ -135,7 +140,8 @@ def _find_example_shape(sides: list[int | str | None], wanted: tuple[int, ...] |
 
     In `sides`, a dynamic axis is a name or None.
     """
-    takes, own = f"{keys.ONNX_FILE} takes {sides}", sides[1:]
+    takes = f"{keys.ONNX_FILE} takes {sides}"
+    own = sides[1:]
     if not sides or (isinstance(sides[0], int) and sides[0] != 1):
         raise ProgramInvalid(
             f"{takes}: expected a batch of one or of any size as first axis; export it with one example"

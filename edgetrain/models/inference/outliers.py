@@ -76,13 +76,15 @@ def build_fence(name: str, mean: float, deviation: float | None, known: tuple[fl
         low, high = known
         margin = (high - low) / 2
         if deviation is None:
-            mean, deviation = low + margin, margin / 2 or 1
+            mean = low + margin
+            deviation = margin / 2 or 1
         reach = limits.OUTLIER_DEVIATIONS * deviation
         remark += f" the training data (about {_format_range(known)})"
         return Fence(min(mean - reach, low - margin), max(mean + reach, high + margin), remark)
     if deviation is None:
         return Fence()
-    usual, reach = USUAL_DEVIATIONS * deviation, limits.OUTLIER_DEVIATIONS_WITHOUT_RANGE * deviation
+    usual = USUAL_DEVIATIONS * deviation
+    reach = limits.OUTLIER_DEVIATIONS_WITHOUT_RANGE * deviation
     named = _format_range(round_outwards(mean - usual, mean + usual))
     # The task's scale may come from a sample or from bounds, and the training data may go far beyond it.
     remark += f" the task's usual values ({named} is within {USUAL_DEVIATIONS} standard deviations of their mean)"

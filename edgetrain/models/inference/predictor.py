@@ -72,7 +72,8 @@ class Predictor:
             self.reference = _read_spec(folder / keys.REFERENCE_FILE, Reference)
         if (folder / keys.DETECTOR_FILE).exists():
             self.detector = detector = Detector(folder, threads, delegate)
-            self.interface, self.model = describe_interface(detector.spec), detector.model
+            self.interface = describe_interface(detector.spec)
+            self.model = detector.model
             return
         self.spec = spec = _read_spec(folder / keys.SPEC_FILE, TaskSpec)
         self.label_column = spec.preprocessing.get(LABEL_COLUMN) or self.label_column
@@ -80,7 +81,8 @@ class Predictor:
             raise ProgramInvalid(f"{folder / keys.DETECTOR_FILE} does not exist: expected a detector's description")
         if spec.trainer is None:
             self.model = FrozenModel(folder / keys.MODEL_FILE, threads, delegate=delegate)
-            self.interface, self.output = describe_interface(spec), self.model.output(LOGITS)
+            self.interface = describe_interface(spec)
+            self.output = self.model.output(LOGITS)
             if math.prod(self.model.shape) != spec.x.size:
                 raise ProgramInvalid(
                     f"{keys.MODEL_FILE} takes {[*self.model.shape]} numbers: expected {[*spec.x.shape]}, as {keys.SPEC_FILE} says"
@@ -154,7 +156,8 @@ class Predictor:
         count: bool = False,
     ) -> Answers:
         """Run the model on a batch from the `encoder`. Its arguments and errors are those of `predict`."""
-        monitor, detector = self.monitor, self.detector
+        monitor = self.monitor
+        detector = self.detector
         if not (count or monitor.has_fences):
             return self._run_model(examples, min_score, max_detections)
         x = MeasuredExamples(monitor.meter, examples.x)
@@ -192,7 +195,8 @@ class Predictor:
         return 0 if self._onnx is None else self._onnx.largest_tensor
 
     def _compute_outputs(self, examples: EncodedInputs) -> Array:
-        x, outputs = examples.x, []
+        x = examples.x
+        outputs = []
         if self._batches is not None and isinstance(x, np.ndarray) and (together := self._batches.run(x)) is not None:
             return together
         for row in range(len(x)):
@@ -204,7 +208,9 @@ class Predictor:
 
     def _compute_answers(self, examples: EncodedInputs) -> Answers:
         """Run a model that is not a detector on each example, and convert its outputs into probabilities or predicted numbers."""
-        interface, onnx, x = self.interface, self._onnx, examples.x
+        interface = self.interface
+        onnx = self._onnx
+        x = examples.x
         raw = self._compute_outputs(examples)
         raw = (np.moveaxis(raw, 1, -1) if onnx and onnx.classes_first else raw).reshape(len(x), *interface.steps, -1)
         if not (finite := np.isfinite(raw).reshape(len(x), -1).all(1)).all():
@@ -223,7 +229,8 @@ def load_onnx(model: Path | bytes, described: OnnxSpec, threads: int = 1) -> Onn
 
     The result is an `OnnxDetector` if the description has a score threshold (`min_score`), and a plain `OnnxModel` otherwise.
     """
-    shape, labels = described.interface.shape, described.interface.labels
+    shape = described.interface.shape
+    labels = described.interface.labels
     if described.min_score is None:
         return OnnxModel(model, threads, shape=shape, image=described.image)
     return OnnxDetector(

@@ -50,9 +50,11 @@ class InputMeter:
     """Measures the quantities of a model's encoded input: a table's `columns`, or else the summaries of its kind."""
 
     def __init__(self, interface: ModelInterface, columns: Columns | None) -> None:
-        self._interface, self._columns = interface, columns
+        self._interface = interface
+        self._columns = columns
         if columns is None:
-            self._summarize, self._settings = find_served_kind(interface).summarize, find_served_settings(interface)
+            self._summarize = find_served_kind(interface).summarize
+            self._settings = find_served_settings(interface)
 
     @cached_property
     def quantities(self) -> list[Quantity]:
@@ -94,7 +96,9 @@ class InputMeter:
 
 def measure_answers(answers: Answers) -> tuple[list[Quantity], Array]:
     """Return the quantities of answers, and their values [examples, quantities]. With a class for each step, these are percentages."""
-    values, labels, kind = answers.values, answers.labels, answers.interface.kind
+    values = answers.values
+    labels = answers.labels
+    kind = answers.interface.kind
     first = labels[: limits.MAX_COUNTED_LABELS]
     best = answers.decide()
     if kind == "regression":
@@ -111,10 +115,8 @@ def measure_answers(answers: Answers) -> tuple[list[Quantity], Array]:
         quantities = [Quantity("answer", f"percent of {label}") for label in first]
         measured = [100 * (best.reshape(len(best), -1) == at).mean(1) for at in range(len(first))]
     else:
-        quantities, measured = (
-            [Quantity("answer", "", (NONE, *labels))],
-            [np.where(answers.find_silence(), 0, best + 1)],
-        )
+        quantities = [Quantity("answer", "", (NONE, *labels))]
+        measured = [np.where(answers.find_silence(), 0, best + 1)]
     highest = values.max(-1).reshape(len(values), -1).mean(1).clip(MIN_DOUBT, 1 - MIN_DOUBT)
     return [*quantities, Quantity("confidence")], np.column_stack([*measured, np.log(highest / (1 - highest))])
 
@@ -137,7 +139,8 @@ def _place_columns(columns: Sequence[Column]) -> Iterator[tuple[Quantity, slice,
 
 def _describe_number(column: Number) -> Quantity:
     """Return a column's quantity. A deviation of 1 is the default, and tells nothing. That of a flag follows from its mean."""
-    mean, deviation = column.mean, abs(column.deviation)
+    mean = column.mean
+    deviation = abs(column.deviation)
     if mean is None or deviation in (0, 1):
         return Quantity("column", column.name, centre=mean or 0)
     is_flag = 0 < mean < 1 and math.isclose(deviation**2, mean * (1 - mean), abs_tol=deviation / 1000)

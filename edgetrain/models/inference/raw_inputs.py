@@ -16,7 +16,8 @@ from edgetrain.models.inference.outliers import compute_ranges
 
 def add_column_names(spec: TaskSpec, index: DataIndex | None) -> dict[str, Any]:
     """Return a copy of the task's `preprocessing` with the names of the data set's input columns and label column, if known."""
-    preprocessing, columns = dict(spec.preprocessing), () if index is None else index.columns
+    preprocessing = dict(spec.preprocessing)
+    columns = () if index is None else index.columns
     if columns and all(columns) and len(set(columns)) == len(columns):
         preprocessing.setdefault(TABLE_COLUMNS, Columns(*map(Number, columns)).to_json())
     if index is not None and TABLE_COLUMNS in preprocessing and "label_column" in index.source:

@@ -58,15 +58,14 @@ def read_body(
         separator: if rows in JSON were copied from a CSV file, that file's separator.
         options: the caller's options for a log.
     """
-    header, interface = Message(), predictor.interface
+    header = Message()
+    interface = predictor.interface
     header["Content-Type"] = media_type or "none/none"
     kind = header.get_content_type()
     charset = find_charset(media_type)
     bounds.check_bytes(body)
-    encoder, origin = (
-        open_encoder(interface, predictor.form),
-        InputOrigin("the body", reading or Reading(), options or {}),
-    )
+    encoder = open_encoder(interface, predictor.form)
+    origin = InputOrigin("the body", reading or Reading(), options or {})
     inputs: Inputs
     if kind in IMAGES.media_types:
         inputs = [body]
@@ -150,7 +149,8 @@ def read_input_file(
     `form` describes the task's columns, if it takes rows. `reading` has the caller's options for a table, and `options` for a log.
     If it `is_streamed`, a table is read only while it is encoded.
     """
-    ending, encoder = path.suffix.lower(), open_encoder(interface, form)
+    ending = path.suffix.lower()
+    encoder = open_encoder(interface, form)
     origin = InputOrigin(str(path), reading, options or {})
     try:
         if ending in ARRAY_ENDINGS:

@@ -110,7 +110,9 @@ class RecordingEncoder(InputEncoder):
         """Cut the recordings before the model runs, and stop as soon as they give too many windows or take too long."""
         if not isinstance(inputs, Recordings):
             return inputs
-        batches, count, most = [], 0, self.interface.most_instances
+        batches = []
+        count = 0
+        most = self.interface.most_instances
         # Each sound with an unusual rate takes up to a second, and the work would continue after its caller has had an error.
         deadline = time.monotonic() + limits.SERVING_SECONDS
         for batch in self.encode(inputs, name_request_option):
@@ -140,7 +142,9 @@ class RecordingEncoder(InputEncoder):
             yield from super().encode_raw(inputs, words)
             return
         for at, recording in enumerate(inputs.items):
-            batches, notes, held = self._cut(recording), dict[str, None](), None
+            batches = self._cut(recording)
+            notes = dict[str, None]()
+            held = None
             while (batch := _read_next(batches, words)) is not None:
                 notes |= dict.fromkeys(batch.notes)
                 if len(batch.x):
@@ -157,7 +161,9 @@ class RecordingEncoder(InputEncoder):
             yield replace(held, notes=tuple(notes))
 
     def _cut(self, recording: Recording) -> Iterator[ExampleBatch]:
-        content, origin, settings = recording.content, recording.origin, find_served_settings(self.interface)
+        content = recording.content
+        origin = recording.origin
+        settings = find_served_settings(self.interface)
         if isinstance(content, Table):
             yield from self.kind.load_module("encode").encode_table(settings, content, origin)
             return

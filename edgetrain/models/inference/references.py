@@ -38,7 +38,8 @@ def sample_reference(
     """
     if len(x) < limits.MIN_COUNTED_ANSWERS:
         return None
-    interface, most = describe_interface(spec), limits.MAX_REFERENCE_IMAGES
+    interface = describe_interface(spec)
+    most = limits.MAX_REFERENCE_IMAGES
     if not is_like_image(spec.x.shape):
         size = max(spec.x.size, math.prod(spec.steps) * len(spec.labels))
         most = min(max(MAX_SAMPLE_NUMBERS // size, most), limits.MAX_REFERENCE_EXAMPLES)
@@ -58,10 +59,12 @@ def build_reference(spec: TaskSpec, x: Array, answers: Answers | None) -> Refere
         return None
     table = spec.preprocessing.get(TABLE_COLUMNS)
     meter = InputMeter(describe_interface(spec), None if table is None else Columns.of_json(table))
-    quantities, values = meter.quantities, meter.measure(x).astype(float)
+    quantities = meter.quantities
+    values = meter.measure(x).astype(float)
     if answers is not None:
         first, answered = measure_answers(meter.remove_level(answers, x))
-        quantities, values = [*first, *quantities], np.hstack([answered, values])
+        quantities = [*first, *quantities]
+        values = np.hstack([answered, values])
     # A trainer's examples may have NaN, which no predictor accepts.
     values = values[np.isfinite(values).all(1)]
     if not quantities or len(values) < limits.MIN_COUNTED_ANSWERS:
@@ -81,7 +84,8 @@ def _fit_grid(quantity: Quantity, values: Array) -> Quantity:
             return quantity
     elif quantity.categories:
         return quantity
-    mean, deviation = float(values.mean()), float(values.std())
+    mean = float(values.mean())
+    deviation = float(values.std())
     if deviation <= ROUNDING * abs(mean):
         return Quantity(quantity.subject, quantity.name, centre=float(f"{mean:.6g}"))
     digits = 1 - math.floor(math.log10(deviation))

@@ -18,9 +18,11 @@ def format_curl(api_url: str, task: str, interface: ModelInterface) -> str:
     """Return a `curl` command that requests a prediction from a task's live version. It expects a token in `$TOKEN`."""
     if (kind := find_served_kind(interface)).media_types:
         file = f"recording{kind.endings[0]}" if kind.endings else "image.jpg"
-        media_type, body = kind.media_types[0], f"--data-binary @{file}"
+        media_type = kind.media_types[0]
+        body = f"--data-binary @{file}"
     elif (instance := make_sample(interface)) is None:
-        media_type, body = "application/json", "--data-binary @instances.json"
+        media_type = "application/json"
+        body = "--data-binary @instances.json"
     else:
         media_type = "application/json"
         body = f"-d {shlex.quote(json.dumps({'instances': [instance]}, separators=(',', ':')))}"

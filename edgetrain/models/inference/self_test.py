@@ -34,7 +34,8 @@ def load_tested(folder: Path, golden: GoldenTest | None, threads: int = 1, deleg
     """
     try:
         predictor = Predictor(folder, threads, delegate)
-        model, file = predictor.model, folder / keys.SELF_TEST_FILE
+        model = predictor.model
+        file = folder / keys.SELF_TEST_FILE
         if file.exists():
             _check_answer(model, SelfTest.model_validate_json(file.read_bytes()))
         if golden is not None and isinstance(predictor.detector, Detector):

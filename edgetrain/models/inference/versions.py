@@ -76,7 +76,8 @@ def list_needed_files(manifest: Manifest) -> list[str]:
 
 def explain_unusable(manifest: Manifest, *, on_devices: bool = False) -> str | None:
     """Return why endpoints, or devices, cannot run a version, or None. `manifest` has to come from `add_attached_onnx`."""
-    names, version = _collect_file_names(manifest), f"version {manifest.version} of task {manifest.task!r}"
+    names = _collect_file_names(manifest)
+    version = f"version {manifest.version} of task {manifest.task!r}"
     command = f"rollout FILE.py {manifest.version}" if on_devices else f"promote FILE.py --version {manifest.version}"
     if manifest.has_trainer and keys.ONNX_FILE not in names:
         return without_onnx(version, f"name its file: `edgetrain models {command}`")

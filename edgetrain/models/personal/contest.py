@@ -32,7 +32,8 @@ class Entrants:
     """The models of one set of training examples. Each is trained when it is first needed, unless `alone` is given."""
 
     def __init__(self, trainer: LocalTrainer, examples: Examples, alone: Tensors | None = None) -> None:
-        self.trainer, self.examples = trainer, examples
+        self.trainer = trainer
+        self.examples = examples
         self.alone = alone
         self._has_tried_alone = alone is not None
 
@@ -87,7 +88,9 @@ class Contest:
     ) -> None:
         """Measure the continued models, which every trial has to have. `is_clear` judges a gain in standard errors."""
         self._is_clear = is_clear
-        self._trainer, self._trials, self._examples = trainer, trials, training.size
+        self._trainer = trainer
+        self._trials = trials
+        self._examples = training.size
         spec = trainer.program.spec
         self._costs = weigh_classes(spec, training)
         self._judge = _make_judge(spec, self._costs)

@@ -85,7 +85,8 @@ def _find_shifted_windows(settings: Windows, *parts: Examples) -> Array:
     readings = np.concatenate([hash_rows(one.x.reshape(-1, len(settings.channels))) for one in parts])
     readings = readings.reshape(-1, settings.length)
     readings *= readings >> np.uint64(29) | np.uint64(1)  # otherwise readings with the same sum would have the same one
-    rows, half = np.arange(len(readings)), settings.length // 2
+    rows = np.arange(len(readings))
+    half = settings.length // 2
     if half < MIN_READINGS or not len(rows):
         return rows
     sums = np.pad(readings.cumsum(1), ((0, 0), (1, 0)))

@@ -38,15 +38,18 @@ def deal_folds(spec: TaskSpec, examples: Examples, folds: int = FOLDS) -> Array:
 
 def split_examples(spec: TaskSpec, examples: Examples) -> list[Split]:
     """Return the splits of a cross-validation. A log is tested only on later stretches, and no copy of a tested sound trains."""
-    settings, rows = find_encoding_settings(spec), np.arange(examples.size)
+    settings = find_encoding_settings(spec)
+    rows = np.arange(examples.size)
     if not isinstance(settings, Windows):
-        group, folds = 1 + settings.count_copies(), NETWORK_FOLDS if spec.learner is None else FOLDS
+        group = 1 + settings.count_copies()
+        folds = NETWORK_FOLDS if spec.learner is None else FOLDS
         fold = deal_folds(spec, examples.select(slice(None, None, group)), folds)[rows // group]
         splits = [Split(rows[fold != at], rows[(fold == at) & (rows % group == 0)]) for at in range(folds)]
     else:
         # These neighbours share samples with a window, or for a forecast, have labels from after its end.
         reach = math.ceil((settings.ahead if settings.is_forecast else settings.length) / settings.hop) - 1
-        fold, splits = deal_folds(spec, examples), []
+        fold = deal_folds(spec, examples)
+        splits = []
         for at in range(FIRST_STRETCHES, FOLDS):
             tested = rows[fold == at]
             is_apart = tested.searchsorted(rows - reach) == tested.searchsorted(rows + reach, "right")

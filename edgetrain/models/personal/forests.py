@@ -118,10 +118,12 @@ def _choose_terms(
     Trees of version 1 have no linear part, so they get only the constant.
     """
     rows = [(0, CONSTANT, 0.0, 0.0, 1.0)]
-    lows, highs = np.fmin.reduce(values).tolist(), np.fmax.reduce(values).tolist()
+    lows = np.fmin.reduce(values).tolist()
+    highs = np.fmax.reduce(values).tolist()
     centres = np.nansum(values, 0, np.float64) / np.maximum((~np.isnan(values)).sum(0), 1)
     for at, one in enumerate(learner.features if forest.linear is not None else ()):
-        low, high = lows[at], highs[at]
+        low = lows[at]
+        high = highs[at]
         if one.categories:
             rows += [(at, int(code), 0.0, 0.0, 1.0) for code in np.unique(values[:, at]) if code]
         elif high - low >= 2 * MIN_WIDTH and max(-low, high) <= MAX_BOUND / 2:

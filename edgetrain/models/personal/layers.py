@@ -28,7 +28,8 @@ def continue_layer(spec: TaskSpec, settings: RescaledLinear, shared: Tensors, ex
     if not len(x):
         return None
     kernel, bias = (shared[one.name] for one in spec.weights)
-    centre, variance = x.mean(0), x.var(0)
+    centre = x.mean(0)
+    variance = x.var(0)
     varies = np.ptp(x, axis=0) > 0
     spread = np.sqrt((variance + VARIANCE_FLOOR * variance.mean()) * varies.sum())
     factors = np.divide(1, spread, out=np.zeros_like(spread), where=varies)

@@ -81,7 +81,8 @@ def refit(
 ) -> tuple[Affine, Affine]:
     """Return a correction that is added to the shared model's scores, and scores that replace them. Both have this many `outputs`."""
     ridge = Ridge(design, examples.weights, math.ceil(count_repeats(spec)))
-    targets, has_classes = examples.targets, spec.kind == "classification"
+    targets = examples.targets
+    has_classes = spec.kind == "classification"
     mean = np.average(targets, 0, examples.weights)
     fit = ridge.fit(targets - mean, is_joint=has_classes)
     if spec.kind == "regression":

@@ -100,7 +100,8 @@ class Ridge:
     def _iterate(self, weighted: Float64, penalties: Float64) -> Float64:
         """Return the weights for all examples, by conjugate gradients on the normal equations."""
         gradient = self._design.project(self._roots * weighted)
-        weights, direction = np.zeros_like(gradient), gradient.copy()
+        weights = np.zeros_like(gradient)
+        direction = gradient.copy()
         size = np.square(gradient).sum(0)
         tiny = 1e-24 * size + 1e-300
         for _ in range(STEPS):

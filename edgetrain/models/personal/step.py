@@ -133,8 +133,10 @@ def _add_copies(folds: list[Fold], places: Array, shared: Tensors) -> list[Fold]
 
 def _cross_validate(entrants: Entrants) -> tuple[Decision, list[Fold]]:
     """Return the winner of a cross-validation, and for each fold its model of the kind that wins on the others."""
-    trainer, examples = entrants.trainer, entrants.examples
-    trials, tested = list[Trial](), list[Array]()
+    trainer = entrants.trainer
+    examples = entrants.examples
+    trials = list[Trial]()
+    tested = list[Array]()
     for split in split_examples(trainer.program.spec, examples):
         others = Entrants(trainer, examples.select(split.trained))
         if others.continued is not None:

@@ -58,7 +58,8 @@ class LocalTrainer:
         Raises:
             OutOfTime: the deadline has passed.
         """
-        program, spec = self.program, self.program.spec
+        program = self.program
+        spec = self.program.spec
         if self.until is not None and self.clock() > self.until:
             raise OutOfTime
         if spec.learner is None:
@@ -89,7 +90,8 @@ class LocalTrainer:
 
     def train_alone(self, examples: Examples) -> Tensors | None:
         """Return the model of only these examples, or None if it diverges or misses the deadline."""
-        program, spec = self.program, self.program.spec
+        program = self.program
+        spec = self.program.spec
         first = self.first or self.shared  # a solved layer does not depend on it
         if isinstance(program, StandaloneProgram) and spec.is_standalone:
             first = program.learner.make_initial_model()

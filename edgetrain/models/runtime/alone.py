@@ -41,7 +41,8 @@ def train_alone(
 
     If it `stops_early`, a learner on few examples leaves out the rounds that hardly lower its loss.
     """
-    own, done = drop_auxiliary_tensors(first), 0
+    own = drop_auxiliary_tensors(first)
+    done = 0
     if isinstance(program, TrainingProgram) and program.spec.learner is not None:
 
         def is_late() -> bool:
@@ -67,7 +68,8 @@ def train_alone(
         )
         if outcome.stopped:
             break
-        own, done = outcome.weights, number
+        own = outcome.weights
+        done = number
     return own, done
 
 
@@ -82,14 +84,16 @@ def _learn_alone(
     *,
     stops_early: bool,
 ) -> tuple[Tensors, int]:
-    held, done = CachingLearner(program.spec), 0
+    held = CachingLearner(program.spec)
+    done = 0
     held.learner.is_exact = False  # this model is only compared with a run's
     held.learner.has_same_examples = stops_early  # otherwise the rounds are those of a run
     losses: list[float] = []
     for step in (Step(number, seed) for number in range(1, rounds + 1)):
         if (found := sum_examples(program, model, x, y, step, data_id="own", held=held, is_late=is_late)) is None:
             break
-        model, done = held.learner.compute_next_model(model, found.sums, step), step.round
+        model = held.learner.compute_next_model(model, found.sums, step)
+        done = step.round
         if found.loss is not None:
             losses.append(found.loss)
         if held.learner.has_finished(model, step) or (stops_early and _has_converged(losses)):

@@ -99,7 +99,10 @@ def train_centrally(
         TrainingFailed: the loss is not finite.
         ModelDiverged: a logit is not finite.
     """
-    weights, seconds, trained, optimizer = dict(base), 0.0, 0, program.optimizer_for(settings)
+    weights = dict(base)
+    seconds = 0.0
+    trained = 0
+    optimizer = program.optimizer_for(settings)
     steps = _planned(len(train.x), plan, rng)
     own = settings.model_copy(update={"proximal_mu": 0.0})
     yield Point(0.0, 0.0, evaluate(program, weights, test.x, test.y))

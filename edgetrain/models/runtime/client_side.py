@@ -46,9 +46,12 @@ def run_client_side(
     Raises:
         StrategyInvalid: it fails, or hands over something that does not fit the model.
     """
-    terms, base = assignment.terms, _read_only(base)
-    weights, described = drop_auxiliary_tensors(base), terms.settings.strategy
-    most, losses = 1 if described is None else described.trainings, list[float | None]()
+    terms = assignment.terms
+    base = _read_only(base)
+    weights = drop_auxiliary_tensors(base)
+    described = terms.settings.strategy
+    most = 1 if described is None else described.trainings
+    losses = list[float | None]()
 
     def train(
         start: Tensors | None = None,

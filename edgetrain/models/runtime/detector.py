@@ -32,7 +32,9 @@ class Detector:
             ProgramInvalid: a file is missing or invalid; the message names it.
         """
         self.spec = _read_spec(folder / keys.DETECTOR_FILE)
-        self.labels, self.min_score, wanted = self.spec.labels, self.spec.min_score, self.spec.input
+        self.labels = self.spec.labels
+        self.min_score = self.spec.min_score
+        wanted = self.spec.input
         self.model = FrozenModel(folder / keys.MODEL_FILE, threads, delegate=delegate)
         self._interpreter = self.model.interpreter
         #: Pixel value -> the model's input value.
@@ -52,7 +54,8 @@ class Detector:
         """
         self._input()[0] = self._levels[self._scaled(rgb)]
         self._interpreter.invoke()
-        boxes, logits = self.spec.decoder.boxes, self.spec.decoder.logits
+        boxes = self.spec.decoder.boxes
+        logits = self.spec.decoder.logits
         outputs = {boxes: self.model.read(boxes), logits: self.model.read(logits, lowest=NO_CENTRE)}
         return detections_of(outputs, self._anchors, self.spec, min_score=min_score, max_detections=max_detections)
 
@@ -66,9 +69,11 @@ class Detector:
 
     def _check(self, file: Path) -> Callable[[], Any]:
         """Check the model's inputs and outputs against the spec; return a view of the input."""
-        decoder, labels = self.spec.decoder, len(self.spec.labels)
+        decoder = self.spec.decoder
+        labels = len(self.spec.labels)
         count = len(self._anchors)
-        inputs, outputs = self._interpreter.get_input_details(), self._interpreter.get_output_details()
+        inputs = self._interpreter.get_input_details()
+        outputs = self._interpreter.get_output_details()
         tensors = {"input": _kind(inputs[0])} | {output["name"]: _kind(output) for output in outputs}
         expected = {
             "input": ("float32", [1, self.spec.input.height, self.spec.input.width, 3]),

@@ -76,7 +76,10 @@ class Features:
         Raises:
             UsageError: the variable `SIZE_VARIABLE` is not a size.
         """
-        self._interpreters, self._spec, self._shared, self._row_bytes = interpreters, spec, shared, spec.feature_bytes
+        self._interpreters = interpreters
+        self._spec = spec
+        self._shared = shared
+        self._row_bytes = spec.feature_bytes
         self._capacity = 0 if spec.features is None else min(_read_limit(most_bytes), _room()) // self._row_bytes
         #: An example's hash -> the place of its features, in rows of the file; the oldest first.
         self._places = OrderedDict[bytes, int]()
@@ -139,7 +142,8 @@ class Features:
         Rounded features are identified by those of a made-up example. So programs with other heads or classes share them, and an
         engine or a processor that rounds differently does not.
         """
-        spec, shared = self._spec, self._shared
+        spec = self._spec
+        shared = self._shared
         if shared is None or not (spec.has_rounded_features or self._row_bytes <= limits.SAVED_EXAMPLE_BYTES):
             return None
         identity = shared.program
@@ -263,7 +267,8 @@ def compute_features(program: bytes, spec: TaskSpec, x: Array) -> Array:
 
 def images_of(x: Array, rows: Rows) -> Array:
     """Return rows of x [n, ...]. Rows from n on are the images [height, width, channels], flipped horizontally."""
-    chosen, flipped = x[rows % len(x)], rows >= len(x)
+    chosen = x[rows % len(x)]
+    flipped = rows >= len(x)
     if flipped.any():
         chosen[flipped] = chosen[flipped, :, ::-1]
     return chosen

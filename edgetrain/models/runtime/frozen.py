@@ -75,7 +75,8 @@ def measure(
             for image in _yield_until(x.astype(np.uint8, copy=False), deadline)
         ]
         return measure_detections(spec, detections, y, detector.spec.min_score, classes)
-    model, answers = (folder / keys.MODEL_FILE).read_bytes(), None
+    model = (folder / keys.MODEL_FILE).read_bytes()
+    answers = None
     if TABLE_COLUMNS in spec.preprocessing and len(x) >= row_batches.MIN_ROWS and deadline == math.inf:
         loaded = FrozenModel(model)
         answers = row_batches.RowBatches(folder, spec, loaded, loaded.output(LOGITS)).run(x)
@@ -84,10 +85,12 @@ def measure(
     wanted = len(classes or spec.labels)
     if answers.shape[-1] != wanted and not is_single_logit(spec.kind, wanted, answers.shape[-1]):
         raise ProgramInvalid(f"the model answers with {list(answers.shape[1:])} numbers: expected {wanted}")
-    own, counted = None, None
+    own = None
+    counted = None
     if spec.own_metrics or spec.masked:
         program = TrainingProgram((folder / keys.PROGRAM_FILE).read_bytes(), spec)
-        own, counted = program.measure, program.counted(x)
+        own = program.measure
+        counted = program.counted(x)
     inputs = x if stored_x is None else stored_x
     return measure_answers(spec, answers, y, clients, classes, x=inputs, owners=owners, own=own, counted=counted)
 
@@ -135,7 +138,8 @@ def measure_answers(
     kept = slice(None) if counted is None else counted
     is_binary = spec.kind == "classification" and len(spec.labels) == 2
     if classes:
-        own, answers = None, move_answers(spec.kind, answers, places, len(spec.labels) + len(further))
+        own = None
+        answers = move_answers(spec.kind, answers, places, len(spec.labels) + len(further))
         if spec.kind == "classification":
             spec = spec.model_copy(update={"labels": (*spec.labels, *further)})
             spec = spec.with_thresholds(move_thresholds(spec.thresholds, places, len(spec.labels)))

@@ -120,7 +120,8 @@ class FrozenModel:
 
     def encoded(self, values: Array) -> Array:
         """Return numbers in the type of the model's input: for a quantised one, their nearest levels."""
-        (scale, zero), kind = self._input["quantization"], self._input["dtype"]
+        scale, zero = self._input["quantization"]
+        kind = self._input["dtype"]
         if not scale:
             return values.astype(np.float32, copy=False)
         levels: Array = np.clip(np.rint(values / scale) + zero, np.iinfo(kind).min, np.iinfo(kind).max).astype(kind)

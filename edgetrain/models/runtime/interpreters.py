@@ -44,7 +44,10 @@ class Interpreters:
 
     def __init__(self, load: Callable[[], Any], threads: int = 1, *, size: int = 0) -> None:
         """`load` returns a new interpreter. `size` is the program's bytes, whose constants each interpreter copies."""
-        self.first, self.threads, self._load, self._size = load(), threads, load, size
+        self.first = load()
+        self.threads = threads
+        self._load = load
+        self._size = size
         self._loaded = [self.first]
         self._calls = defaultdict[str, _Calls](_Calls)
 
@@ -84,10 +87,12 @@ class Interpreters:
                 return [self._measured(self._calls[signature], calls[0]), *(other.result() for other in others)]
 
     def _measured(self, calls: _Calls, call: Callable[[], Result]) -> Result:
-        before, began = 0 if calls.fitting else used_memory(), time.thread_time()
+        before = 0 if calls.fitting else used_memory()
+        began = time.thread_time()
         result = call()
         seconds = time.thread_time() - began
-        calls.seconds, calls.shortest = calls.seconds + seconds, min(calls.shortest, seconds)
+        calls.seconds = calls.seconds + seconds
+        calls.shortest = min(calls.shortest, seconds)
         if not calls.fitting:
             used = used_memory()
             each = max(0, used - before) + self._size + 1

@@ -43,8 +43,10 @@ class StandaloneProgram(TrainingProgram):
         learner = load_learner(spec)
         if not isinstance(learner, StandaloneLearner):
             raise ProgramInvalid(f"the learner of task {spec.task!r} needs a network")
-        self.spec, self.learner = spec, learner
-        self.classes, self._check_labels = len(spec.labels), CHECKS[spec.kind]
+        self.spec = spec
+        self.learner = learner
+        self.classes = len(spec.labels)
+        self._check_labels = CHECKS[spec.kind]
 
     @property
     def threads(self) -> int:
@@ -123,10 +125,13 @@ def sum_examples(
     """
     if held is None and program not in _OF_PROGRAMS:
         _OF_PROGRAMS[program] = CachingLearner(program.spec)
-    held, spec = held or _OF_PROGRAMS[program], program.spec
+    held = held or _OF_PROGRAMS[program]
+    spec = program.spec
     labels, weights = program.weigh_labels(x, y)
-    seen, size = program.features_of(x), max(1, limits.LEARNER_BATCH_BYTES // (4 * max(spec.x.size, spec.seen.size)))
-    total, losses = np.zeros(0, np.int64), []
+    seen = program.features_of(x)
+    size = max(1, limits.LEARNER_BATCH_BYTES // (4 * max(spec.x.size, spec.seen.size)))
+    total = np.zeros(0, np.int64)
+    losses = []
     for first in range(0, len(x), size):
         rows = slice(first, min(first + size, len(x)))
         inputs = x[rows] if spec.features is None else seen(np.arange(first, rows.stop))

@@ -26,7 +26,8 @@ class _Gradients:
     """The signature `gradients` of one interpreter, which runs in place. For its methods see `Engine`."""
 
     def __init__(self, interpreter: Any, spec: TaskSpec) -> None:
-        self._interpreter, self._spec = interpreter, spec
+        self._interpreter = interpreter
+        self._spec = spec
         # A runner that stays alive prevents LiteRT from running in place.
         runner = interpreter.get_signature_runner(signatures.GRADIENTS)
         details = {**runner.get_input_details(), **runner.get_output_details()}
@@ -77,8 +78,11 @@ class LiteRTEngine:
         Raises:
             ProgramInvalid: LiteRT cannot run the program.
         """
-        self._interpreters, self._spec = interpreters, spec
-        self._infer_batch, self._answer, self._rule = infer_batch, answer, Rule()
+        self._interpreters = interpreters
+        self._spec = spec
+        self._infer_batch = infer_batch
+        self._answer = answer
+        self._rule = Rule()
         #: The first holds the engine's weights.
         self._signatures = [_Gradients(interpreters.first, spec)]
         self._pairs = self._signatures[0].pairs
@@ -126,7 +130,8 @@ class LiteRTEngine:
 
     def step(self, batch: Batch, learning_rate: float, draws: np.random.Generator) -> float:
         """See `Engine`."""
-        rule, spec = self._rule, self._spec
+        rule = self._rule
+        spec = self._spec
         if batch.size <= spec.program_batch and rule.is_plain:
             loss = self.gradients(*batch.part(slice(None)), learning_rate, draws)
             for weight, gradient in self._pairs:
@@ -134,8 +139,10 @@ class LiteRTEngine:
                 np.subtract(w, gradient(), out=w)
                 del w
             return loss
-        loss, sums = 0.0, [np.zeros(tensor.shape, np.float32) for tensor in spec.weights]
-        parts, rate = batch.parts(spec.program_batch), rule.scale(learning_rate)
+        loss = 0.0
+        sums = [np.zeros(tensor.shape, np.float32) for tensor in spec.weights]
+        parts = batch.parts(spec.program_batch)
+        rate = rule.scale(learning_rate)
         for count, own, pairs in self._each(parts, lambda count: rate * (count / batch.size), draws):
             share = count / batch.size
             loss += share * own
@@ -161,7 +168,8 @@ class LiteRTEngine:
     def infer(self, weights: Sequence[Float32], x: Array) -> Float32:
         """See `Engine`."""
         arrays = {signatures.weight(i): array for i, array in enumerate(weights)}
-        size, answers = self._infer_batch, np.empty((len(x), *self._answer), np.float32)
+        size = self._infer_batch
+        answers = np.empty((len(x), *self._answer), np.float32)
         begins = range(0, len(x), size)
         arguments = ({signatures.X: padded(x[begin : begin + size], size), **arrays} for begin in begins)
         for begin, results in zip(begins, self._interpreters.map(signatures.INFER, arguments), strict=True):
@@ -175,7 +183,8 @@ class LiteRTEngine:
 
         `rate_of` returns the learning rate for a number of examples. Parts are taken, and their numbers drawn, one after the other.
         """
-        waiting, with_weights = iter(parts), 1
+        waiting = iter(parts)
+        with_weights = 1
         while True:
             counts = []
             for number, (x, y) in enumerate(islice(waiting, self._interpreters.at_once(signatures.GRADIENTS))):

@@ -42,15 +42,18 @@ def check_signatures(interpreter: Any, spec: TaskSpec) -> tuple[int, tuple[int, 
         signatures.check_tensors(f"results of {name}", runner.get_output_details(), signatures.step_outputs(spec, name))
     if spec.features:
         runner = interpreter.get_signature_runner(signatures.INFER_FEATURES)
-        taken, returned = signatures.features_inputs(spec, spec.features_batch), [signatures.features_output(spec)]
+        taken = signatures.features_inputs(spec, spec.features_batch)
+        returned = [signatures.features_output(spec)]
         signatures.check_tensors("arguments of infer_features", runner.get_input_details(), taken)
         signatures.check_tensors("results of infer_features", runner.get_output_details(), returned)
     if spec.constrained:
-        runner, tensors = interpreter.get_signature_runner(signatures.PROJECT), signatures.constrained_tensors(spec)
+        runner = interpreter.get_signature_runner(signatures.PROJECT)
+        tensors = signatures.constrained_tensors(spec)
         signatures.check_tensors("arguments of project", runner.get_input_details(), tensors)
         signatures.check_tensors("results of project", runner.get_output_details(), tensors)
     runner = interpreter.get_signature_runner(signatures.INFER)
-    inputs, outputs = runner.get_input_details(), runner.get_output_details()
+    inputs = runner.get_input_details()
+    outputs = runner.get_output_details()
     batch = _extent(inputs.get(signatures.X), 0)
     signatures.check_tensors("arguments of infer", inputs, signatures.infer_inputs(spec, batch))
     answer = (

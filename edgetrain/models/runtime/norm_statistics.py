@@ -55,10 +55,12 @@ def with_statistics_of(
         except TrainingFailed as error:
             raise ModelDiverged(f"the statistics of {len(x)} examples cannot be computed: {error}") from error
 
-    batch, zeros = rows[: program.spec.program_batch], {name: np.zeros_like(weights[name]) for name in names}
+    batch = rows[: program.spec.program_batch]
+    zeros = {name: np.zeros_like(weights[name]) for name in names}
     near = step(zeros, batch)
     far = {name: np.full_like(weights[name], FAR * max(1.0, float(np.abs(near[name]).max()))) for name in names}
-    moved, all_batches = step(far, batch), step(zeros, rows)
+    moved = step(far, batch)
+    all_batches = step(zeros, rows)
     computed = {}
     for name in names:
         momentum = _momentum(name, (moved[name].astype(np.float64) - near[name]) / far[name])

@@ -27,7 +27,8 @@ class Optimizer(ABC):
     second: Sequence[Float32] = ()
 
     def __init__(self, shapes: Iterable[tuple[int, ...]], settings: Mapping[str, float]) -> None:
-        self.settings, shapes = settings, list(shapes)
+        self.settings = settings
+        shapes = list(shapes)
         if settings.get("momentum") or "beta_1" in settings:
             self.first = allocate_tensors(shapes)
         if "beta_2" in settings:

@@ -65,14 +65,16 @@ class OwnData:
 
     def encoded(self) -> bytes:
         """Return JSON, which a simulation stores in place of a client's examples. It has nothing of the files' content."""
-        (folder, split, reader), numbers = self.reading, None if self.numbers is None else self.numbers.tolist()
+        folder, split, reader = self.reading
+        numbers = None if self.numbers is None else self.numbers.tolist()
         return json.dumps(vars(self) | {"reading": (str(folder), split, reader), "numbers": numbers}).encode()
 
     @classmethod
     def decoded(cls, body: bytes) -> Self:
         """Read what `encoded` has returned."""
         fields = json.loads(body)
-        (folder, split, reader), numbers = fields.pop("reading"), fields.pop("numbers")
+        folder, split, reader = fields.pop("reading")
+        numbers = fields.pop("numbers")
         reading = Reading(Path(folder), split, Reader(*reader))
         return cls(reading, numbers=None if numbers is None else np.array(numbers, np.int64), **fields)
 
@@ -118,7 +120,8 @@ class Subset:
     """The items of `dataset` with these `indices`, each fetched when it is asked for, as by PyTorch's class of this name."""
 
     def __init__(self, dataset: Any, indices: Numbers) -> None:
-        self._dataset, self._indices = dataset, indices
+        self._dataset = dataset
+        self._indices = indices
 
     def __len__(self) -> int:
         return len(self._indices)

@@ -58,7 +58,8 @@ class NoisyGradients:
         *self._ends, self._size = accumulate(tensor.size for tensor in weights)
         self._rows = np.empty((min(MAX_EXAMPLES_AT_ONCE, -(-CLIPPED_AT_ONCE // self._size)), self._size))
         self._views = [self._tensors(row) for row in self._rows]
-        self._noise, self._total = SecretNoise(privacy.noise_multiplier * UNITS), aligned_zeros((self._size,), np.int64)
+        self._noise = SecretNoise(privacy.noise_multiplier * UNITS)
+        self._total = aligned_zeros((self._size,), np.int64)
 
     def of(self, batch_size: int, compute: ExampleGradient, scale: float) -> list[Float32]:
         """Return `scale` times the gradient of a step, for each tensor. It is summed in NumPy."""
@@ -92,8 +93,10 @@ def compute_noisy_mean(
 
     `compute_terms` takes row numbers. Its rows are clipped to the norm 1, whatever the clip norm of gradients is.
     """
-    noise, total = SecretNoise(privacy.noise_multiplier * UNITS), aligned_zeros((size,), np.int64)
-    mean, steps = np.zeros(size), 0
+    noise = SecretNoise(privacy.noise_multiplier * UNITS)
+    total = aligned_zeros((size,), np.int64)
+    mean = np.zeros(size)
+    steps = 0
     for rows in batches:
         noise.fill(total)
         for begin in range(0, len(rows), rows_at_once):

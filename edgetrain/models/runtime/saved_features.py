@@ -23,8 +23,11 @@ class SavedFeatures:
 
     def __init__(self, folder: Path, most_bytes: int) -> None:
         """Use `folder`, which together with the folders beside it takes at most `most_bytes`."""
-        self._folder, self._most_bytes, self._opened = folder, most_bytes, folder.stat().st_mtime_ns
-        self._room, self._is_full = 0, False
+        self._folder = folder
+        self._most_bytes = most_bytes
+        self._opened = folder.stat().st_mtime_ns
+        self._room = 0
+        self._is_full = False
 
     @classmethod
     def open(cls, cache: Path, identity: bytes, most_bytes: int) -> Self | None:
@@ -50,7 +53,8 @@ class SavedFeatures:
         """Return the `size` bytes of an example's features, or None if they are missing or damaged."""
         try:
             with (self._folder / key.hex()).open("rb") as file:
-                checksum, values = file.read(CHECKSUM_BYTES), file.read(size)
+                checksum = file.read(CHECKSUM_BYTES)
+                values = file.read(size)
         except OSError:
             return None
         return values if len(values) == size and checksum == _checksum(values) else None

@@ -41,12 +41,14 @@ def compute_scaled_change(
     Raises:
         DataInvalid: the settings, the model or the examples do not fit the program.
     """
-    scaling, privacy = settings.scaling, settings.example_privacy
+    scaling = settings.scaling
+    privacy = settings.example_privacy
     if scaling is None or privacy is None or settings.strategy is not None or not isinstance(program, TrainingProgram):
         raise DataInvalid("the round has scaling: expected DP-SGD of a Keras model, without a strategy's client side")
     if (reason := find_dp_sgd_obstacle(program.spec, settings)) is not None:
         raise DataInvalid(reason)
-    x, estimate = as_array(x), base[SCALING_TENSOR]
+    x = as_array(x)
+    estimate = base[SCALING_TENSOR]
     scaler = Scaler(program.spec, scaling, estimate)
     change = {name: np.zeros_like(values) for name, values in base.items()}
     if round_number > scaling.rounds:

@@ -131,10 +131,8 @@ def check_tensors(what: str, actual: Mapping[str, Mapping[str, Any]], expected: 
             f"{what}: missing {sorted(names - actual.keys())}, not in task.json {sorted(actual.keys() - names)}"
         )
     for tensor in expected:
-        shape, dtype = (
-            tuple(int(extent) for extent in actual[tensor.name]["shape"]),
-            actual[tensor.name]["dtype"].__name__,
-        )
+        shape = tuple(int(extent) for extent in actual[tensor.name]["shape"])
+        dtype = actual[tensor.name]["dtype"].__name__
         if (shape, dtype) != (tensor.shape, tensor.dtype):
             raise ProgramInvalid(
                 f"{what}, {tensor.name}: is {dtype} {list(shape)}, task.json says {tensor.dtype} {list(tensor.shape)}"

@@ -115,7 +115,8 @@ class Rule:
 
     def apply(self, weight: Callable[[int], Float32], sums: Sequence[Float32], learning_rate: float) -> None:
         """Change the weights in NumPy. `sums` are a batch's gradients times `scale`, and are overwritten."""
-        scale, learned = self.scale(learning_rate), [sums[i] for i in self.learned]
+        scale = self.scale(learning_rate)
+        learned = [sums[i] for i in self.learned]
         if self.proximal_mu:
             for i in self.learned:
                 add_proximal(sums[i], weight(i), self.anchor[i], scale * self.proximal_mu)

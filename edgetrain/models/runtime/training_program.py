@@ -84,7 +84,8 @@ class TrainingProgram:
         Raises:
             ProgramInvalid: it is not a program, or its signatures or its plan do not match `spec`.
         """
-        self.spec, self._interpreters = spec, load(program, threads)
+        self.spec = spec
+        self._interpreters = load(program, threads)
         self._interpreter = self._interpreters.first
         self._infer_batch, self._answer = check_signatures(self._interpreter, spec)
         self.classes = classes_of(spec, self._answer)
@@ -189,7 +190,8 @@ class TrainingProgram:
         Raises:
             DataInvalid, TrainingFailed: see `train`.
         """
-        given, y = y.get(SAMPLE_WEIGHT), self._checked(x, y)
+        given = y.get(SAMPLE_WEIGHT)
+        y = self._checked(x, y)
         noisy = self._noisy_gradients(settings, len(x), 1.0 if scaler is None else scaler.gradient_unit)
         weighting = self._weighting(x, y, given, is_training=True)
         weigh = None if weighting is None else weighting.of if noisy is None else weighting.of_each
@@ -200,13 +202,17 @@ class TrainingProgram:
         planned, examples_of = self._examples(x, y, settings, planned)
         is_in_memory = self.spec.features is None and not settings.views
         fetched_rows = MAX_FETCHED_INPUTS // self.spec.x.size if is_in_memory else 0
-        total, examples, steps, stopped = 0.0, 0, 0, False
+        total = 0.0
+        examples = 0
+        steps = 0
+        stopped = False
         with self._engine.following(rule):
             for rows, learning_rate in planned:
                 if deadline is not None and clock() >= deadline:
                     stopped = True
                     break
-                batch, steps = _batch(examples_of, weigh, rows), steps + 1
+                batch = _batch(examples_of, weigh, rows)
+                steps = steps + 1
                 if scaler is not None:
                     batch = self._scale(batch, scaler)
                 elif self.spec.program_batch < len(rows) <= fetched_rows:
@@ -215,7 +221,8 @@ class TrainingProgram:
                     loss = self._engine.step(batch, learning_rate, self._draws)
                     if not math.isfinite(loss):
                         raise TrainingFailed(f"the loss became {loss} in step {steps}: expected a number")
-                    total, examples = total + loss * len(rows), examples + len(rows)
+                    total = total + loss * len(rows)
+                    examples = examples + len(rows)
                 else:
                     self._engine.private_step(batch, noisy, learning_rate, self._draws)
                 self._project()
@@ -247,7 +254,8 @@ class TrainingProgram:
         y = self._checked(x, y)
         self._engine.set_weights(self._checked_weights(weights))
         seen = self._features.of(x)
-        step, total = self.spec.program_batch, 0.0
+        step = self.spec.program_batch
+        total = 0.0
         if (weighting := self._weighting(x, y, None, is_training=False)) is not None:
             y[SAMPLE_WEIGHT] = weighting.of(np.arange(len(x)))
         batches_of_rows = np.split(np.arange(len(x)), range(step, len(x), step))
@@ -269,7 +277,8 @@ class TrainingProgram:
         if self.spec.features is None or not len(x):
             return self._engine.infer(arrays, x)
         fitting = limits.KEPT_FEATURES_BYTES // (4 * self.spec.seen.size * self.spec.program_batch)
-        seen, step = self._features.of(x), min(INFERRED_AT_ONCE, max(fitting, self.threads)) * self.spec.program_batch
+        seen = self._features.of(x)
+        step = min(INFERRED_AT_ONCE, max(fitting, self.threads)) * self.spec.program_batch
         answers = np.empty((len(x), *self._answer), np.float32)
         for rows in np.split(np.arange(len(x)), range(step, len(x), step)):
             answers[rows] = self._engine.infer(arrays, seen(rows))
@@ -302,7 +311,8 @@ class TrainingProgram:
         """Return which labels of these examples are not padding, [examples, *steps]; None if the model masks nothing."""
         if not self.spec.masked:
             return None
-        seen, size = self._features.of(x), self.spec.program_batch
+        seen = self._features.of(x)
+        size = self.spec.program_batch
         batches_of_rows = np.minimum(np.arange(-(-len(x) // size) * size), len(x) - 1).reshape(-1, size)
         arguments = ({signatures.X: seen(rows).astype(np.float32)} for rows in batches_of_rows)
         parts = [one[signatures.COUNTED] > 0 for one in self._interpreters.map(signatures.UNMASKED, arguments)]
@@ -325,8 +335,10 @@ class TrainingProgram:
             draws = self._draws
             if self.spec.noise and self.spec.features:
                 # More threads draw views further ahead, which must not change the numbers of Dropout.
-                planned, draws = list(planned), draws.spawn(1)[0]
-            (name, objects), (planned, ahead) = next(iter(y.items())), tee(planned)
+                planned = list(planned)
+                draws = draws.spawn(1)[0]
+            name, objects = next(iter(y.items()))
+            planned, ahead = tee(planned)
             # DP-SGD bounds the influence of one example, which in mosaics would change the gradients of others.
             partners = range(len(x) if settings.example_privacy is None else 0)
             views = Views(x, objects, STRONG, settings.mirror, partners)
@@ -345,7 +357,8 @@ class TrainingProgram:
 
     def _scale(self, batch: Batch, scaler: Scaler) -> Batch:
         """Return a batch with standardised examples."""
-        spec, name = self.spec, self.spec.y[0].name
+        spec = self.spec
+        name = self.spec.y[0].name
 
         def scale(part: Part) -> Part:
             x, y = part
@@ -358,7 +371,8 @@ class TrainingProgram:
     def _rule(
         self, settings: ClientSettings, optimizer: Optimizer | None, start: Sequence[Float32], correction: Correction
     ) -> Rule:
-        names, given = [tensor.name for tensor in self.spec.weights], correction.constant or {}
+        names = [tensor.name for tensor in self.spec.weights]
+        given = correction.constant or {}
         anchor = start if correction.anchor is None else self._checked_weights(correction.anchor)
         constants = {i: np.ascontiguousarray(given[names[i]], np.float32) for i in self._learned if names[i] in given}
         decay = settings.of_optimizer["weight_decay"]

@@ -107,8 +107,11 @@ def make_update(
     """
     if program.spec.as_trained(assignment.terms.settings).learner is not None:
         return _make_sums_update(program, base, x, y, assignment, data_id, lambda: clock() > deadline)
-    client, terms, own = assignment.client, assignment.terms, choices or OwnChoices(len(x))
-    rng, examples = own.draws, own.examples
+    client = assignment.client
+    terms = assignment.terms
+    own = choices or OwnChoices(len(x))
+    rng = own.draws
+    examples = own.examples
     figures: list[dict[str, float] | None] = []
 
     def refuse_if_late(outcome: Outcome) -> None:
@@ -185,7 +188,8 @@ def _make_sums_update(
     is_late: Callable[[], bool],
 ) -> TrainedUpdate:
     """Return the update of a task with a learner."""
-    terms, spec = assignment.terms, program.spec
+    terms = assignment.terms
+    spec = program.spec
     if terms.learner is None or not isinstance(program, TrainingProgram):
         raise DataInvalid("task.json has a learner: expected a round that names it, and no trainer")
     if terms.privacy is not None or terms.settings.example_privacy is not None:
@@ -230,7 +234,9 @@ def _encoded(
     spec: TaskSpec, assignment: Assignment, delta: dict[str, npt.NDArray[np.float32]], examples: int, loss: float | None
 ) -> TrainedUpdate:
     """Protect, check and encode the difference to the global model. The update may share its memory."""
-    client, terms, reported = assignment.client, assignment.terms, assignment.get_reported_examples(examples)
+    client = assignment.client
+    terms = assignment.terms
+    reported = assignment.get_reported_examples(examples)
     kept = list_local_statistics(spec, terms.norm_statistics)
     for name in kept:
         delta[name] = np.zeros_like(delta[name])
@@ -259,7 +265,8 @@ def _check_auxiliary(spec: TaskSpec, terms: RoundTerms, base: Tensors) -> None:
 
 def _check_bounds(spec: TaskSpec, terms: RoundTerms, client: str, delta: Tensors, examples: int) -> None:
     """Check the bounds that the aggregator checks again, so that a client notices first."""
-    statistics, advice = spec.exchanged(terms.settings).statistics, spec.rate_advice
+    statistics = spec.exchanged(terms.settings).statistics
+    advice = spec.rate_advice
     bounds = {name: compute_value_bound(name, statistics, terms.number_format, examples) for name in delta}
     if beyond := [name for name, part in delta.items() if not is_within_bound(part, bounds[name])]:
         # The worst one, so that the limit which the message proposes suffices for all.

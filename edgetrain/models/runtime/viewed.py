@@ -18,7 +18,10 @@ class Viewed:
     """
 
     def __init__(self, views: Views, planned: Iterable[Rows], features: Features, rng: np.random.Generator) -> None:
-        self._views, self._rows, self._features, self._rng = views, chain.from_iterable(planned), features, rng
+        self._views = views
+        self._rows = chain.from_iterable(planned)
+        self._features = features
+        self._rng = rng
         self._examples = self._all()
 
     def take(self, count: int) -> tuple[Array, Array]:

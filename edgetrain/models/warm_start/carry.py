@@ -49,7 +49,8 @@ def plan_carry(
     Raises:
         CannotCarry: the message has the cause and the remedy.
     """
-    classes, inputs = match_classes(old, new), match_inputs(old, new)
+    classes = match_classes(old, new)
+    inputs = match_inputs(old, new)
     _check_input_kind(old, new)
     _check_related(old, new, classes, inputs)
     if old.is_standalone or new.is_standalone:
@@ -60,10 +61,8 @@ def plan_carry(
     wanted = {tensor.name: tensor.shape for tensor in new.weights if tensor.name not in may_lack}
     if old.model != new.model and shapes.keys() != wanted.keys():
         raise _refuse_other_model(old, new, shapes, wanted)
-    first, last = (
-        plan_inputs(old, new, inputs, fronts, shapes),
-        plan_outputs(old, new, classes, shapes, only_old=only_old),
-    )
+    first = plan_inputs(old, new, inputs, fronts, shapes)
+    last = plan_outputs(old, new, classes, shapes, only_old=only_old)
     growth = None
     if shapes != wanted and (growth := plan_growth(old, new, shapes)) is None:
         raise _refuse_other_model(old, new, shapes, wanted)
@@ -80,7 +79,8 @@ def plan_carry(
 
 def _check_input_kind(old: TaskSpec, new: TaskSpec) -> None:
     """Refuse a version whose declared input means something else, even if it has the same shape."""
-    before, after = find_settings(old), find_settings(new)
+    before = find_settings(old)
+    after = find_settings(new)
     if before is None or after is None:
         return
     meanings = ({"kind": one.kind, **one.describe_meaning()} for one in (before, after))
@@ -127,7 +127,8 @@ def _describe(new: TaskSpec, classes: NameMatch, inputs: InputMatch | None, fres
     added, removed = ([f"{word} {name}" for name in names] for names in (classes.added, classes.removed))
     if inputs is not None:
         kept.append(f"{sum(bool(one.factors) for one in inputs.inputs)} of its {inputs.old.width} inputs")
-        added, removed = [*added, *inputs.added], [*removed, *inputs.removed]
+        added = [*added, *inputs.added]
+        removed = [*removed, *inputs.removed]
     yield f"Carried over from the base version, in the task's order and scales: {' and '.join(kept) or 'all weights'}."
     if added or fresh:
         yield f"Starting fresh: {listed([*added, *fresh])}."

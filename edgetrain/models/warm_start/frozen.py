@@ -25,7 +25,8 @@ def measure_normalization(spec: TaskSpec, front: Front) -> Array | None:
     x = np.outer(LEVELS, np.ones(spec.x.size))
     x[-1] *= np.random.default_rng(0).uniform(-1, 1, spec.x.size)
     features = _compute_features(spec, front, x)
-    scale, offset = (features[1] - features[2]) / (x[1] - x[2]), features[0]
+    scale = (features[1] - features[2]) / (x[1] - x[2])
+    offset = features[0]
     return make_scaling(spec.x.shape, scale, offset) if _agree(x * scale + offset, features) else None
 
 

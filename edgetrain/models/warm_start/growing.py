@@ -15,10 +15,12 @@ def plan_growth(old: TaskSpec, new: TaskSpec, shapes: Shapes) -> Change | None:
     A further unit keeps its initial weights, and no old unit reads it yet. A further layer passes the old units on: they are not
     negative, so its ReLU does not change them.
     """
-    before, after = _list_dense_layers(old), _list_dense_layers(new)
+    before = _list_dense_layers(old)
+    after = _list_dense_layers(new)
     if not 1 < len(before) <= len(after):
         return None
-    wanted, width = {tensor.name: tensor.shape for tensor in new.weights}, shapes[before[-1][0]][0]
+    wanted = {tensor.name: tensor.shape for tensor in new.weights}
+    width = shapes[before[-1][0]][0]
     sources = [*before[:-1], *[None] * (len(after) - len(before)), before[-1]]
     own = [(width, width) if source is None else shapes[source[0]] for source in sources]
     room = np.array([wanted[kernel] for kernel, _ in after]) - np.array(own)

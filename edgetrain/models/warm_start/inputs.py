@@ -52,7 +52,8 @@ def plan_inputs(
         if fronts is None or (old.x, old.features) != (new.x, new.features):
             _check_column_scales(match)
             return None
-        match, starts = None, (compare_features(new, *fronts), starts[1])
+        match = None
+        starts = (compare_features(new, *fronts), starts[1])
     return _plan_first_layer(old, new, match, starts, shapes)
 
 
@@ -68,7 +69,8 @@ def _plan_first_layer(
         if not _keeps_scales(match, *starts):
             raise CannotCarry("its frozen layers have other scales, and its next layer is not known", "restore them")
         return None if match is None or match.keeps_places else _plan_by_shape(old, new, match, shapes)
-    (step, own), (other_step, other) = before[0], after[0]
+    step, own = before[0]
+    other_step, other = after[0]
     is_single = len(before) == len(after) == 1 and step.operator == other_step.operator
     if is_single and step.operator == "dense" and match is not None:
         return _plan_dense(get_layer(old, step), match, own.reshape(-1, 3), other.reshape(-1, 3), shapes)
@@ -92,9 +94,11 @@ def _plan_dense(layer: Layer, match: InputMatch, old: Array, new: Array, shapes:
         return None
     rows = {int(place): row for row, place in enumerate(new[:, PLACE]) if new[row, SCALE]}
     columns = [column for column in match.old.columns for _ in range(len(column.scales) + column.gaps)]
-    terms, shifts = list[tuple[int, int, float]](), np.zeros(len(old))
+    terms = list[tuple[int, int, float]]()
+    shifts = np.zeros(len(old))
     for row, (place, scale, offset) in enumerate(old):
-        one, column = match.inputs[int(place)], columns[int(place)]
+        one = match.inputs[int(place)]
+        column = columns[int(place)]
         if not one.factors and isinstance(column, Number) and column.mean is None:
             continue  # only the model knows the mean of this removed column, which it scales to 0
         if not one.factors.keys() <= rows.keys():
@@ -119,7 +123,8 @@ def _plan_dense(layer: Layer, match: InputMatch, old: Array, new: Array, shapes:
 def _plan_rescaling(layer: Layer, step: PlanStep, old: Array, new: Array) -> Change:
     """Plan a linear layer whose inputs keep their places, and have the scaling `new` instead of `old`."""
     rows = old[..., SCALE].size if step.operator == "dense" else old.shape[2]
-    old, new = old.reshape(-1, rows, 3), new.reshape(-1, rows, 3)
+    old = old.reshape(-1, rows, 3)
+    new = new.reshape(-1, rows, 3)
     if not (new[..., SCALE].all() and all(np.allclose(one[..., SCALE:], one[0, :, SCALE:]) for one in (old, new))):
         raise CannotCarry(f"{layer.kernel} cannot make up for the new scales of its inputs", "restore the scales")
     factors = old[0, :, SCALE] / new[0, :, SCALE]
@@ -137,7 +142,8 @@ def _plan_rescaling(layer: Layer, step: PlanStep, old: Array, new: Array) -> Cha
 
 def _plan_by_shape(old: TaskSpec, new: TaskSpec, match: InputMatch, shapes: Shapes) -> Change:
     """Move the rows of the first matrix, and of the vectors before it, if no other axis has the size of the inputs."""
-    axes, pairs = find_axes(old, new, (match.old.width, match.new.width), -2), _pair_inputs(match)
+    axes = find_axes(old, new, (match.old.width, match.new.width), -2)
+    pairs = _pair_inputs(match)
     names = [name for name, _ in axes]
     if names != [*shapes][: len(names)] or [len(shapes[name]) for name in names] != [*[1] * (len(names) - 1), 2]:
         raise CannotCarry(
@@ -166,7 +172,9 @@ def _keeps_scales(match: InputMatch | None, old: Array, new: Array) -> bool:
     """Return whether two scalings have all inputs in their order, and treat those that remain alike."""
     if match is None:
         return np.array_equal(old, new)
-    old, new, pairs = old.reshape(-1, 3), new.reshape(-1, 3), _pair_inputs(match)
+    old = old.reshape(-1, 3)
+    new = new.reshape(-1, 3)
+    pairs = _pair_inputs(match)
     in_order = [old[:, PLACE].tolist(), new[:, PLACE].tolist()] == [
         [*range(match.old.width)],
         [*range(match.new.width)],
@@ -178,7 +186,8 @@ def _check_column_scales(match: InputMatch | None) -> None:
     """Refuse a column with another mean or deviation, for a model that may or may not standardise with them."""
     if match is None:
         return
-    old, new = match.old, match.new
+    old = match.old
+    new = match.new
     names = [column.name for column in old.columns for _ in range(len(column.scales) + column.gaps)]
     pairs = _pair_inputs(match).items()
     if changed := [

@@ -49,7 +49,8 @@ def make_scaling(shape: Sequence[int], scale: Array | float = 1.0, offset: Array
 
 def trace_inputs(spec: TaskSpec, start: Array) -> list[tuple[PlanStep, Array]]:
     """Return the first steps that do more than scale or rearrange the plan's input `start`, each with the scaling that it reads."""
-    scalings, first = {0: start}, list[tuple[PlanStep, Array]]()
+    scalings = {0: start}
+    first = list[tuple[PlanStep, Array]]()
     for number, step in enumerate(spec.plan, 1):
         read = [scalings[source] for source in step.sources if source in scalings]
         if read and (result := _pass_through(spec, step, read)) is not None:
@@ -61,7 +62,9 @@ def trace_inputs(spec: TaskSpec, start: Array) -> list[tuple[PlanStep, Array]]:
 
 def trace_outputs(spec: TaskSpec) -> tuple[PlanStep, Array, Array]:
     """Return the last step of a plan that does more than scale, and the factors and offsets that follow it."""
-    step, scale, offset = spec.plan[-1], np.ones(1), np.zeros(1)
+    step = spec.plan[-1]
+    scale = np.ones(1)
+    offset = np.zeros(1)
     while (own := _read_scaling(spec, step)) is not None and step.sources[0]:
         if len({scale.size, offset.size, own[0].size, own[1].size} - {1}) > 1:
             break

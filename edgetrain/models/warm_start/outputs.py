@@ -38,10 +38,13 @@ def plan_outputs(
     """
     sizes = _count_outputs(old), _count_outputs(new)
     is_same = classes.is_same and sizes[0] == sizes[1]
-    scalings, layers, axis = [(np.ones(1), np.zeros(1))] * 2, None, -1
+    scalings = [(np.ones(1), np.zeros(1))] * 2
+    layers = None
+    axis = -1
     if old.plan and new.plan:
         traced = trace_outputs(old), trace_outputs(new)
-        steps, scalings = [one[0] for one in traced], [one[1:] for one in traced]
+        steps = [one[0] for one in traced]
+        scalings = [one[1:] for one in traced]
         is_rescaled = not all(map(np.array_equal, *scalings))
         is_same &= not is_rescaled
         if all(
@@ -65,7 +68,8 @@ def plan_outputs(
     if layers is None:
         found, axis = _find_by_shape(old, new, sizes, shapes)
         layers = found, found
-    (layer, new_layer), ((scale, offset), (new_scale, new_offset)) = layers, scalings
+    layer, new_layer = layers
+    (scale, offset), (new_scale, new_offset) = scalings
     resize(shapes, layer.kernel, axis, sizes[1])
     if layer.bias is not None:
         resize(shapes, layer.bias, 0, sizes[1])

@@ -29,7 +29,8 @@ def plan_trees(
     had_linear, has_linear = (any(one.name.startswith(LINEAR) for one in spec.weights) for spec in (old, new))
     if had_linear and not has_linear:
         raise CannotCarry("it has trees of version 2, and the task now has version 1", "restore Trees(version=2)")
-    before, after = list_features(old), list_features(new)
+    before = list_features(old)
+    after = list_features(new)
     layouts = [[(one.input, one.categories, one.mark) for one in features] for features in (before, after)]
     if inputs is None and layouts[0] != layouts[1]:
         raise CannotCarry("the inputs have changed, and have no names to match them by", "restore them")
@@ -64,7 +65,8 @@ def _move_terms(
 ) -> LinearPart:
     """Point the terms to the new features, and drop those of removed ones. A removed number then counts as its mean."""
     owners = _find_owners(after)
-    feature, code = np.zeros_like(part.feature), part.code.copy()
+    feature = np.zeros_like(part.feature)
+    code = part.code.copy()
     is_kept = part.code == CONSTANT
     for at in np.flatnonzero(~is_kept):
         old = before[part.feature[at]]
@@ -97,22 +99,27 @@ def _move_splits(
     A new category goes where unknown words go. For a split of a removed feature, return the child that its mean or such a word reaches.
     """
     owners = _find_owners(after)
-    subsets, children = [weights["subsets"][0]], dict[int, int]()
+    subsets = [weights["subsets"][0]]
+    children = dict[int, int]()
     for node in np.flatnonzero(forest.left != np.arange(len(forest.left))).tolist():
-        old, turns = before[forest.feature[node]], forest.subsets[forest.subset[node]]
+        old = before[forest.feature[node]]
+        turns = forest.subsets[forest.subset[node]]
         own = places[old.input : old.input + (old.categories or 1)]
         usual = int(turns[0] if old.categories else np.float32(old.mean) > forest.threshold[node])
         if max(own) < 0:
             children[node] = int(forest.left[node]) + usual
             continue
-        weights["feature"][node], new = owners[max(own)], after[owners[max(own)]]
+        weights["feature"][node] = owners[max(own)]
+        new = after[owners[max(own)]]
         if old.categories:
-            codes, row = np.zeros(new.categories + 2, np.intp), np.zeros_like(subsets[0])
+            codes = np.zeros(new.categories + 2, np.intp)
+            row = np.zeros_like(subsets[0])
             codes[-1] = (old.categories + 1) * (old.mark >= 0)
             for code, place in enumerate(own, 1):
                 if place >= 0:
                     codes[place - new.input + 1] = code
-            row[: len(codes)], weights["subset"][node] = turns[codes], len(subsets)
+            row[: len(codes)] = turns[codes]
+            weights["subset"][node] = len(subsets)
             subsets.append(row)
         elif old.mark < 0:  # its gaps were filled with the mean
             weights["missing_right"][node] = usual
@@ -122,11 +129,13 @@ def _move_splits(
 
 def _skip_splits(weights: Weights, children: Mapping[int, int]) -> None:
     """Replace nodes by one of their children, and drop the nodes that no example reaches any longer."""
-    nodes, sources = np.arange(len(weights["left"])), np.arange(len(weights["left"]))
+    nodes = np.arange(len(weights["left"]))
+    sources = np.arange(len(weights["left"]))
     for node in sorted(children, reverse=True):
         sources[node] = sources[children[node]]
     is_leaf = weights["left"][sources] == sources
-    left, is_reached = np.where(is_leaf, nodes, weights["left"][sources]), np.isin(nodes, weights["roots"])
+    left = np.where(is_leaf, nodes, weights["left"][sources])
+    is_reached = np.isin(nodes, weights["roots"])
     for node in np.flatnonzero(~is_leaf).tolist():
         is_reached[left[node] : left[node] + 2] |= is_reached[node]
     places = is_reached.cumsum() - 1

@@ -34,7 +34,8 @@ def is_pooled(given: Given) -> bool:
 
 def _divide(given: Given) -> Mapping[str, Any]:
     """Return the data of each client by its name; data without owners are divided."""
-    data, owner = given.data, given.options.client_column
+    data = given.data
+    owner = given.options.client_column
     _refuse_tf_data("data", data)
     if is_pooled(given):
         x, y, *weights = convert_to_pair("data", data, given)

@@ -30,7 +30,8 @@ def merge_options(data: Any, keywords: Mapping[str, Any]) -> tuple[Any, DataOpti
         if data is not None:
             raise UsageError(f"{name}= names the data a second time: expected them only once")
         if not isinstance(value, str | os.PathLike):
-            data, options = value, replace(options, **dict[str, Any].fromkeys([name]))
+            data = value
+            options = replace(options, **dict[str, Any].fromkeys([name]))
     if isinstance(data, str | os.PathLike):
         return None, replace(options, files=Path(data))
     return data, options

@@ -59,7 +59,8 @@ def gather_arguments(**arguments: Any) -> Given:
     own["data"], options = merge_options(own.get("data"), arguments)
     label: Any = options.label_column
     if not isinstance(label, str | None):
-        own["label_columns"], options = tuple(label), replace(options, label_column=None)
+        own["label_columns"] = tuple(label)
+        options = replace(options, label_column=None)
     check_pairs(options)
     for name in ("public_test", "test_clients"):
         if own.get("test") is not None and name in options.given():
@@ -67,7 +68,8 @@ def gather_arguments(**arguments: Any) -> Given:
     if own.get("test") is not None and options.test_last and not options.test_share:
         raise UsageError("--test cannot be combined with --test-last: expected one of them")
     if not isinstance(options.public_test, str | os.PathLike | None):
-        own["test"], options = options.public_test, replace(options, public_test=None)
+        own["test"] = options.public_test
+        options = replace(options, public_test=None)
     return Given(**own, options=options)
 
 

@@ -146,7 +146,8 @@ def _open_frames(
 def _open_arrays(given: Given) -> Iterator[tuple[Task, Split | ClientSource]]:
     what = "arrays or several label columns: expected files, or DataFrames with one label column"
     refuse_other_options(given, {*ARRAY_OPTIONS, "test_last"}, what)
-    options, clients = given.options, list_clients(given)
+    options = given.options
+    clients = list_clients(given)
     if given.test is not None and options.test_share is None:
         options = replace(options, test_share=0)
     task = resolve_task(given, clients)

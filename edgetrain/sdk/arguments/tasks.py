@@ -79,7 +79,10 @@ def resolve_task(given: Given, clients: Mapping[str, Sequence[Any]] | None) -> T
         raise UsageError(f"learner is {given.learner!r}: expected edgetrain.Linear() for a Keras model")
     if not isinstance(given.input_kind, InputSettings | None):
         raise UsageError(f"input_kind is {given.input_kind!r}: expected one of edgetrain.inputs, such as Arrays()")
-    name, labels, example, origin = given.name or UNNAMED, given.labels, given.example, None
+    name = given.name or UNNAMED
+    labels = given.labels
+    example = given.example
+    origin = None
     check_name_is_free(name, "name")
     ys = []
     if clients and (by_head := _list_labels_by_head(clients)):

@@ -72,7 +72,8 @@ def deploy_to_account(
     """
     from edgetrain.deployment import embedded, process
 
-    running, application = process.start_account(data_dir, account), application_dir()
+    running = process.start_account(data_dir, account)
+    application = application_dir()
     cache = application / process.ACCOUNT_ASSEMBLIES
     assembly = embedded.assembly(cache, say, application, context=context, kept=KEPT_ASSEMBLIES)
     embedded.deploy(running.endpoint, assembly, say, stacks, place=running.place)

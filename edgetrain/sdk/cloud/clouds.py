@@ -18,8 +18,10 @@ DATA_DIR = ".edgetrain"
 #: Synthesised applications by the hash of their source, in the application's folder.
 ASSEMBLIES = Path("build", "assembly")
 ENDPOINT = "AWS_ENDPOINT_URL"
-CLOUD_VARIABLE, DATA_DIR_VARIABLE = "EDGETRAIN_CLOUD", "EDGETRAIN_DATA_DIR"
-LOCAL_PAUSE, AWS_PAUSE = 0.5, 3.0
+CLOUD_VARIABLE = "EDGETRAIN_CLOUD"
+DATA_DIR_VARIABLE = "EDGETRAIN_DATA_DIR"
+LOCAL_PAUSE = 0.5
+AWS_PAUSE = 3.0
 
 
 def locate_data_dir(option: Path | None) -> Path:

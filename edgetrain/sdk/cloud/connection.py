@@ -125,7 +125,8 @@ def _refuse_page(response_dict: Mapping[str, Any], **_: Any) -> None:
     Raises:
         UsageError: the response is an HTML page.
     """
-    status, kind = response_dict["status_code"], response_dict["headers"].get("content-type", "")
+    status = response_dict["status_code"]
+    kind = response_dict["headers"].get("content-type", "")
     if 400 <= status < 500 and kind.startswith("text/html"):
         raise UsageError(
             f"a proxy answered instead of AWS (status {status}): ask its administrator for access, or add the host to NO_PROXY"

@@ -23,7 +23,8 @@ SETTINGS_ERRORS: Final = (
     exceptions.PartialCredentialsError,
 )
 #: botocore's names for a role's profile and for `credential_process`.
-ROLE, PROCESS = "assume-role", "custom-process"
+ROLE = "assume-role"
+PROCESS = "custom-process"
 
 
 @dataclass(frozen=True)
@@ -115,7 +116,8 @@ def _explain_refusal(error: exceptions.ClientError) -> Problem | None:
 
 def _explain_retrieval(error: exceptions.CredentialRetrievalError) -> Problem:
     details: Mapping[str, Any] = error.kwargs
-    provider, reason = details["provider"], " ".join(str(details["error_msg"]).split()).rstrip(".")
+    provider = details["provider"]
+    reason = " ".join(str(details["error_msg"]).split()).rstrip(".")
     if provider == PROCESS:
         cause = f"the profile's credential_process has failed ({reason or 'it gives no reason'})"
         return Problem(cause, "run that program yourself: it has to print valid credentials as JSON")

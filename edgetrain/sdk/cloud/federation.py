@@ -76,7 +76,8 @@ def connect(connection: Connection) -> Federation:
     """
     flat = read_outputs(connection)
     outputs = Outputs.parse(flat, connection)
-    s3, dynamodb = connection.client("s3"), connection.client("dynamodb")
+    s3 = connection.client("s3")
+    dynamodb = connection.client("dynamodb")
     rows = TableRows(dynamodb, outputs.ledger_table)
     return Federation(
         outputs=outputs,

@@ -112,7 +112,8 @@ class LogReader:
     """
 
     def __init__(self, client: "CloudWatchLogsClient", groups: Mapping[str, str], *, since: float) -> None:
-        self._client, self._groups = client, groups
+        self._client = client
+        self._groups = groups
         self._since = dict.fromkeys(groups, int(since * 1000))
         self._seen: dict[str, set[str]] = {state: set() for state in groups}
 
@@ -126,7 +127,9 @@ class LogReader:
         ]
 
     def _new(self, state: str) -> "Sequence[FilteredLogEventTypeDef]":
-        group, since, seen = self._groups[state], self._since[state], self._seen[state]
+        group = self._groups[state]
+        since = self._since[state]
+        seen = self._seen[state]
         events: list[FilteredLogEventTypeDef] = []
         try:
             with translated(f"log group {group}"):
@@ -138,7 +141,8 @@ class LogReader:
         if events:
             newest = max(event["timestamp"] for event in events)
             if newest > since:
-                self._since[state], seen = newest, set()
+                self._since[state] = newest
+                seen = set()
             self._seen[state] = seen | {event["eventId"] for event in events if event["timestamp"] == newest}
         return events
 

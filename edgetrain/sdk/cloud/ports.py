@@ -25,9 +25,11 @@ def start_on_port(
 
     For port 0, the last one is tried first. A copy of the directory leaves that to the original.
     """
-    record, place = data_dir / LAST_PORT, str(data_dir.resolve())
+    record = data_dir / LAST_PORT
+    place = str(data_dir.resolve())
     known = re.fullmatch(r"([0-9]{1,5})\n(.*)", record.read_text(), re.DOTALL) if record.exists() else None
-    last, running = None if known is None else int(known[1]), None
+    last = None if known is None else int(known[1])
+    running = None
     if port == ANY_PORT and known is not None and known[2] == place:
         with suppress(PortInUse):  # the warning below follows
             running = start(port=last)

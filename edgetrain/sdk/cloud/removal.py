@@ -56,7 +56,8 @@ def find_leftovers(connection: Connection, prefix: str, of: Sequence[str] = APPL
 
     Resources that another stack has imported since then belong to that stack, and are not among them.
     """
-    formation, names = connection.client("cloudformation"), _names(prefix, of)
+    formation = connection.client("cloudformation")
+    names = _names(prefix, of)
     pages = formation.get_paginator("list_stacks").paginate(StackStatusFilter=[DELETED])
     stacks = [stack for page in pages for stack in page["StackSummaries"] if stack["StackName"] in names]
     listed = dict.fromkeys(
@@ -74,7 +75,8 @@ def remove(connection: Connection, prefix: str, say: Say, of: Sequence[str] = AP
 
     Can be repeated after an interruption, and works while a stack is being created or deleted.
     """
-    formation, left = connection.client("cloudformation"), []
+    formation = connection.client("cloudformation")
+    left = []
     for name, stack_id in _fetch_stack_ids(formation, prefix, of).items():
         say(f"deleting stack {name}")
         _wait_for_stack(formation, name)

@@ -40,7 +40,8 @@ def set_up(connection: Connection, say: Say, operator: str | None = None, *, coc
     """
     federation = connect(connection)
     outputs = federation.outputs
-    invitation, password = None, None
+    invitation = None
+    password = None
     if operator is not None:
         sign_in = connect_sign_in(connection)
         if "@" in operator:

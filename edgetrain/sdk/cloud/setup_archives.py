@@ -36,10 +36,12 @@ def write_archive(part: str, application: Path, folder: Path) -> Path:
 def main(part: str, application: str, folder: str) -> int:
     """Print the archive's name and return 0, or print why it cannot be built and return 1."""
     try:
-        line, code = write_archive(part, Path(application), Path(folder)).name, 0
+        line = write_archive(part, Path(application), Path(folder)).name
+        code = 0
     # Some systems have no client of the hub, which is an ImportError.
     except (EdgetrainError, OSError, ImportError) as error:
-        line, code = " ".join(str(error).split()), 1
+        line = " ".join(str(error).split())
+        code = 1
     sys.stdout.write(f"{line}\n")
     return code
 

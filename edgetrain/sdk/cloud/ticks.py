@@ -18,7 +18,8 @@ def invoke_tick(connection: Connection, name: str, event: Mapping[str, str] | No
         NotDeployed: the deployment does not have it.
         TransientError: it has failed, for at least one task.
     """
-    outputs, output = read_outputs(connection), f"{name}Function"
+    outputs = read_outputs(connection)
+    output = f"{name}Function"
     require(outputs, [output], f"the function {name} is", connection)
     try:
         with translated(f"the function {name}"):

@@ -93,7 +93,8 @@ class _Import:
             return part
         if self.trained is not None:
             self.trained.append(hash_rows(part.x))
-        self.clients[part.client], self.labels[part.client] = entry, count_labels(part.y, self.encoding)
+        self.clients[part.client] = entry
+        self.labels[part.client] = count_labels(part.y, self.encoding)
         return None
 
     def _hash_if_stored(self, key: str, part: ClientPart) -> str | None:
@@ -153,7 +154,8 @@ def store_clients(
         DataInvalid: a stored object of this data set was modified.
     """
     source.earlier_columns = columns_now(federation.data, task.name)
-    data, current = federation.data, _find_current(federation.data, task.name)
+    data = federation.data
+    current = _find_current(federation.data, task.name)
     source.choose_default_test(current)
     settings = {**source.description(), "test_examples": test_examples, "seed": seed}
     settings |= {"test_clients": sorted(source.test_clients)} if source.test_clients else {}
@@ -184,7 +186,8 @@ def store_clients(
             return history.mark_overlap(
                 data, store(dataset_id, {**settings, FIRST_ID: first_id}), is_excluded=is_excluded
             )
-    source.earlier_sides, source.earlier_settings = NOTHING_KNOWN, ()
+    source.earlier_sides = NOTHING_KNOWN
+    source.earlier_settings = ()
     try:
         return history.mark_overlap(data, store(first_id, settings))
     except _SideEmpty as side:
@@ -222,8 +225,10 @@ def _store_dataset(
     progress: Callable[[int, int], None] | None,
     check: Check | None,
 ) -> DataIndex:
-    data, encoding = federation.data, derive_encoding(task, source.labels)
-    seed, test_examples = settings["seed"], settings["test_examples"]
+    data = federation.data
+    encoding = derive_encoding(task, source.labels)
+    seed = settings["seed"]
+    test_examples = settings["test_examples"]
     existing_index = find_record(data, keys.dataset_index(task.name, dataset_id), DataIndex)
     if existing_index is not None and not existing_index.is_retired:
         return existing_index
@@ -246,7 +251,8 @@ def _store_dataset(
     for part, entries in parts:
         if not entries:
             raise _SideEmpty(part)
-    shared, recurring_share = 0, 0.0
+    shared = 0
+    recurring_share = 0.0
     if done.trained:
         trained = np.concatenate(done.trained)
         is_recurring = np.isin(trained, source.recurring_inputs)

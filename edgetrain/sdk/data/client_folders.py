@@ -58,7 +58,8 @@ def client_folders(data: Any, test: Any, test_share: float | None) -> ClientFold
         UsageError: one is not a folder, or there are no clients.
         DataFileInvalid: a folder cannot be listed, or two names give the same id.
     """
-    remarks, tested = Remarks(), None if test is None else _folder("test", test, "the folder of a common test set")
+    remarks = Remarks()
+    tested = None if test is None else _folder("test", test, "the folder of a common test set")
     if isinstance(data, Mapping):
         named = {str(name): _folder(f"client {name}", one, "the client's folder") for name, one in data.items()}
         if not named or len(named) < len(data):
@@ -115,7 +116,9 @@ def store_folders(
         DataFileInvalid: `read` fails, or no client has examples.
         UsageError: the share of the test set is invalid, or cannot be applied.
     """
-    task, program, remarks = built.spec.task, _load_trainer_program(built), Remarks()
+    task = built.spec.task
+    program = _load_trainer_program(built)
+    remarks = Remarks()
     examples = _read_clients(program, folders, remarks, progress)
     common = None if folders.test is None else _read_test(program, folders.test, examples, remarks).encoded()
     training = _not_empty({client: one.x for client, one in examples.items()})
@@ -134,7 +137,8 @@ def store_folders(
             for client, part in parts.items()
         )
 
-    clients, tests = store_parts(keys.client_data, training), store_parts(keys.client_test_data, testing)
+    clients = store_parts(keys.client_data, training)
+    tests = store_parts(keys.client_test_data, testing)
     if common is None:
         _remark_on_tests(clients, tests, remarks)
     index = DataIndex(
@@ -166,7 +170,9 @@ def _read_clients(
     program: SelfTrainingProgram, folders: ClientFolders, remarks: Remarks, progress: Callable[[int, int], None] | None
 ) -> dict[str, ClientExamples]:
     """Return the examples of the clients that have any to train on."""
-    found, total, has_share = {}, len(folders.clients), folders.test_share is not None
+    found = {}
+    total = len(folders.clients)
+    has_share = folders.test_share is not None
     for number, (client, folder) in enumerate(folders.clients.items()):
         reader = Reader(client, number, total)
         examples = read_own(program, folder, reader, folders.hold_out, has_share=has_share, may_be_empty=True)

@@ -65,7 +65,9 @@ def hold_out(
         remedy = "runs use them with --evaluation-clients. For another share, import the data again"
         remedy += " first" if "held_out" in index.source else " with --test-share"
         raise UsageError(f"{len(index.client_tests)} clients of task {task!r} already have a test set: {remedy}")
-    parts, known, examples = [], update_history(federation, task).known, count_examples(index)
+    parts = []
+    known = update_history(federation, task).known
+    examples = count_examples(index)
     for number, member in enumerate(index.clients):
         if progress is not None:
             progress(number, len(index.clients))
@@ -79,7 +81,8 @@ def hold_out(
     tested = sum(part.tested_examples for part in parts)
     caveats = describe_trained(sum(part.trained for part in parts), tested, "examples of the clients' own test sets")
     dataset_id = compute_dataset_id(task, source["held_out"], [*digests, *caveats])
-    clients, tests = [], []
+    clients = []
+    tests = []
     for part in parts:
         key = keys.client_data(task, dataset_id, part.client)
         clients.append(store_part(federation.data, key, part.client, part.kept, part.kept_examples))
@@ -99,7 +102,8 @@ def hold_out(
 
 def hold_out_for_own_models(federation: Federation, run_input: Mapping[str, Any]) -> str | None:
     """Give the clients test sets if the run is personalised and they have none. Returns a sentence about that, or None."""
-    wanted, index = parse_input(run_input), read_index(federation.data, run_input["task"])
+    wanted = parse_input(run_input)
+    index = read_index(federation.data, run_input["task"])
     if wanted.personal:
         # Windows of logs and sound have near copies, so randomly held-out ones would favour a client's own model.
         if index.client_tests or find_kind(read_program(federation.models, index)[1]) in (LOGS, AUDIO):

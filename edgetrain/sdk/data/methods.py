@@ -83,7 +83,8 @@ class DataMethods:
         from edgetrain.sdk.tasks.growth_advice import TaskData
 
         parameters = select_arguments(locals())
-        session, reporter = self._session, self._session.reporter
+        session = self._session
+        reporter = self._session.reporter
         refuse_unnamed(_unnamed, 'import_data(keras_model, name="mine"')
         if name is None and is_model(task):
             raise UsageError('a Keras model needs a name: expected import_data(keras_model, name="mine", data=parts)')
@@ -137,7 +138,8 @@ class DataMethods:
 
         if fresh:
             forget_task(format_task_argument(task))
-        session, place = self._session, None if folder is None else from_home(folder)
+        session = self._session
+        place = None if folder is None else from_home(folder)
         chosen = session.find_task(format_task_argument(task))
         return build_task(
             session.federation,

@@ -26,7 +26,8 @@ def build_sample(model: str | None, say: Callable[[str], None]) -> Sample:
         federation = wrap_as_federation(folder_stores(Path(folder), MemoryStateTable()))
         # Its notes would speak of uploads.
         import_task(federation, task, split, model=model, progress=lambda _: None, built=built)
-        data, models = _read_objects(federation.data), _read_objects(federation.models)
+        data = _read_objects(federation.data)
+        models = _read_objects(federation.models)
     return Sample(data=data, models=models, bare_program_id=built.program_id)
 
 

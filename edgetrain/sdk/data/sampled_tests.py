@@ -26,7 +26,8 @@ class HeldOutSample:
 
     def __init__(self, most: int, seed: int, *, are_forecasts: bool = False) -> None:
         self._are_forecasts = are_forecasts
-        self._most, self._seed = most, seed
+        self._most = most
+        self._seed = seed
         #: A heap of the kept examples, whose first one is dropped next: minus its draw, minus its number, and its row in `_kept`.
         self._heap: list[tuple[float, int, int]] = []
         self._added = 0
@@ -63,7 +64,8 @@ class HeldOutSample:
         for begin in range(0, len(new), AT_ONCE):
             rows = np.array(new[begin : begin + AT_ONCE])
             free = [places[row] for row in rows.tolist()]
-            self._kept[0][free], self._kept[1][free] = x[rows], y[rows]
+            self._kept[0][free] = x[rows]
+            self._kept[1][free] = y[rows]
 
     def list_clients(self) -> tuple[int, ...]:
         """Return the client of each row of `arrays`, numbered in the order in which they were added."""
@@ -102,8 +104,11 @@ def _reorder(array: Array, order: npt.NDArray[np.int64]) -> None:
     """Move row `order[i]` to position i in place, along the cycles of the permutation: a copy might not fit in memory."""
     left = order.copy()
     for first in range(len(order)):
-        place, row = first, array[first].copy()
+        place = first
+        row = array[first].copy()
         while (source := int(left[place])) != first:
-            array[place], left[place] = array[source], place
+            array[place] = array[source]
+            left[place] = place
             place = source
-        array[place], left[place] = row, place
+        array[place] = row
+        left[place] = place

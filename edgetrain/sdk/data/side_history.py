@@ -84,7 +84,8 @@ class SideHistory:
         self, data: ObjectStore, current: DataIndex | None, task: str, wanted: Mapping[str, Any]
     ) -> KnownSides:
         """Return the sides for an import with the `wanted` hold-out. They move only if the user asks for another share."""
-        known, latest = self.known, find_dataset(data, task, self.datasets[-1]) if self.datasets else None
+        known = self.known
+        latest = find_dataset(data, task, self.datasets[-1]) if self.datasets else None
         if latest is not None:
             had = compute_test_share(latest)
             if not had or not (wanted["together"] or _has_settings(latest, wanted, "share", "together")):
@@ -225,7 +226,9 @@ def read_history(federation: Federation, task: str) -> SideHistory:
 def _add_new_uses(federation: Federation, task: str, history: SideHistory) -> SideHistory:
     data = federation.data
     uses = sorted(_list_new_uses(federation, task, set(history.uses)))
-    known, datasets, unreadable = history.known, [*history.datasets], list[str]()
+    known = history.known
+    datasets = [*history.datasets]
+    unreadable = list[str]()
     for dataset_id in history.unreadable:
         index = find_dataset(data, task, dataset_id)
         if index is None or (sides := find_sides(data, index, known, is_trained=True)) is None:
@@ -294,7 +297,8 @@ def _decode_record(body: bytes) -> SideHistory:
 
 
 def _write_record(data: ObjectStore, task: str, history: SideHistory) -> None:
-    known, body = history.known, io.BytesIO()
+    known = history.known
+    body = io.BytesIO()
     about = json.dumps([known.columns, history.datasets, history.uses, history.unreadable])
     np.savez(
         body,

@@ -23,7 +23,10 @@ class StoredImages:
 
     def __init__(self, data: ObjectStore, bucket: str, task: str, labels: tuple[str, ...]) -> None:
         """Store images in `data`, whose bucket has the name `bucket`."""
-        self._data, self._bucket, self._task, self._labels = data, bucket, task, labels
+        self._data = data
+        self._bucket = bucket
+        self._task = task
+        self._labels = labels
         self._prefix = keys.images_prefix(task)
         #: Keys of stored images, also of other data sets.
         self._existing = set(data.keys(self._prefix))
@@ -38,7 +41,9 @@ class StoredImages:
         Raises:
             DataFileInvalid: an image has changed during the import.
         """
-        images, annotations, names = PackedList(), PackedList(), set[str]()
+        images = PackedList()
+        annotations = PackedList()
+        names = set[str]()
         for image in part.pictures:
             entry = self._store_image(image)
             names.add(entry["file_name"])

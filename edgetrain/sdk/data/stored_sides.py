@@ -41,7 +41,9 @@ def find_dataset(data: ObjectStore, task: str, dataset_id: str) -> DataIndex | N
 
 def find_sides(data: ObjectStore, index: DataIndex, known: KnownSides, *, is_trained: bool) -> KnownSides | None:
     """Return a data set's sides for `KnownSides.merge`, or None if it is damaged. Image files that are `known` are not read again."""
-    entries, owned, fingerprints = [KnownSides().entries], [KnownSides().owned], dict[int, bytes]()
+    entries = [KnownSides().entries]
+    owned = [KnownSides().owned]
+    fingerprints = dict[int, bytes]()
     try:
         for _, found, bound, sides, thumbnails in _read_parts(data, index, known):
             entries.append(make_entries(found, sides, is_trained & (sides == TRAINING)))
@@ -125,7 +127,8 @@ def _read_rows(data: ObjectStore, index: DataIndex) -> Iterator[Part]:
                 files.setdefault(member.client, []).append((member, side))
     if (has_public_test(index) or not index.client_tests) and not index.erased:
         files[""] = [(index.test, TEST)]
-    identifier, examples = RowIdentifier(), count_examples(index)
+    identifier = RowIdentifier()
+    examples = count_examples(index)
     for client, own in files.items():
         parts = [_read_tensors(data, file) for file, _ in own]
         x, y = (np.concatenate([part[name] for part in parts]) for name in "xy")

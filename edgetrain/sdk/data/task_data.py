@@ -30,7 +30,8 @@ from edgetrain.tasks.files.without_keras import own_examples
 from edgetrain.tasks.partition import Split, dirichlet, groups_of
 
 #: Names of the tensors for inputs and labels (`TaskSpec.x`, `TaskSpec.y`).
-X, Y = "x", "y"
+X = "x"
+Y = "y"
 PRUNED_MEANWHILE: Final = "`edgetrain prune` has deleted these data during their import: import them again"
 JSON = "application/json"
 #: Approximate size of the pieces in which examples are encoded.
@@ -92,7 +93,8 @@ def store_split(
     encoding = derive_encoding(task)
     digests = [*(compute_sha256(body) for body, _ in bodies), compute_sha256(test)]
     dataset_id = compute_dataset_id(task.name, {**asdict(split), **serialise_data_settings(task, encoding)}, digests)
-    clients, counts = [], {}
+    clients = []
+    counts = {}
     total = len(bodies) + 1
     for number, (body, count) in enumerate(bodies):
         if progress is not None:
@@ -124,7 +126,8 @@ def _keep_sides(examples: Examples, known: KnownSides) -> Examples:
     """Move examples to the sides that they had before, unless that leaves one side empty."""
     if not len(known):
         return examples
-    x, y = np.concatenate([examples.x, examples.test_x]), np.concatenate([examples.y, examples.test_y])
+    x = np.concatenate([examples.x, examples.test_x])
+    y = np.concatenate([examples.y, examples.test_y])
     earlier = known.find(hash_rows(x))["side"]
     tested = np.where(earlier == UNKNOWN, np.arange(len(y)) >= len(examples.y), earlier == TEST)
     return Examples(x[~tested], y[~tested], x[tested], y[tested]) if 0 < tested.sum() < len(y) else examples

@@ -75,7 +75,8 @@ class DetectionApi:
         reply = self._call("POST", f"/detections?{query}", body, image.media_type)
         try:
             found = json.loads(reply.body)[0]
-            rows, notes = ROWS.validate_python(found["prediction"]), NOTES.validate_python(found.get("notes", ()))
+            rows = ROWS.validate_python(found["prediction"])
+            notes = NOTES.validate_python(found.get("notes", ()))
         except (ValueError, LookupError, TypeError) as error:
             raise self._make_wrong_api_error(reply) from error
         header = reply.headers.get("x-model-version", "")

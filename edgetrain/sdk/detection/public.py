@@ -37,7 +37,8 @@ class LocalDetector:
             raise UsageError(
                 f'{folder} has no {keys.DETECTOR_FILE}: expected the folder of deployment.models.download("detection", folder)'
             )
-        self._predictor, self._labels = predictor, predictor.detector.labels
+        self._predictor = predictor
+        self._labels = predictor.detector.labels
 
     def detect(self, image: Any, *, min_score: float | None = None) -> Sequence[DetectedDocument]:
         """Return the objects in an image, best first: a file, its bytes, a Pillow image, or an array uint8 [height, width, 3].

@@ -169,7 +169,8 @@ def _list_used_files(data: Path, settings: SiteData, spec: TaskSpec) -> set[Path
 
 def _join_rows(folder: Path, new: ExampleFiles, settings: SiteData, spec: TaskSpec | None) -> Mapping[str, bytes]:
     """Return the latest file with the same columns, extended by the new rows; or the next file, if that one is full."""
-    (body,), header = new.files.values(), new.header or b""
+    (body,) = new.files.values()
+    header = new.header or b""
     latest = max(folder.glob(name_typed_csv(header, "[0-9]" * 6)), default=None)
     if latest is not None and latest.stat().st_size < MAX_JOINED_BYTES:
         earlier = latest.read_bytes()

@@ -38,7 +38,8 @@ def convert_boxes(image: Any, boxes: Any, data: Path, known: Sequence[str]) -> E
         body = scale(read_bytes(image))
     except PictureInvalid as error:
         raise InputInvalid(f"the image is invalid: {error}") from error
-    names, lines = _read_classes(data, known), []
+    names = _read_classes(data, known)
+    lines = []
     for name, xmin, ymin, xmax, ymax in boxes:
         if not (0 <= xmin < xmax <= 1 and 0 <= ymin < ymax <= 1 and name.strip()):
             raise InputInvalid(f"an object is {(name, xmin, ymin, xmax, ymax)}: expected {EXPECTED}")
@@ -56,7 +57,8 @@ def convert_boxes(image: Any, boxes: Any, data: Path, known: Sequence[str]) -> E
 
 def _read_classes(data: Path, known: Sequence[str]) -> list[str]:
     """Return the classes in the order of their numbers in a folder's label files."""
-    files, own = [*files_below(data)], data / CLASSES_FILE
+    files = [*files_below(data)]
+    own = data / CLASSES_FILE
     for file in files:
         if file.parent != data or file.suffix.lower() in CONFIGS or (is_list_of_classes(file) and file != own):
             raise UsageError(

@@ -139,7 +139,8 @@ def _list_labels(labels: Any, count: int) -> list[Any]:
 
 
 def _sort_into_classes(items: Sequence[Any], labels: Any, predictor: Predictor | None) -> ExampleFiles:
-    files, formats = {}, set()
+    files = {}
+    formats = set()
     for at, (item, label) in enumerate(zip(items, _list_labels(labels, len(items)), strict=True)):
         body = read_bytes(item)
         found, ending = _recognise_media(body, str(item) if isinstance(item, str | PathLike) else f"example {at}")
@@ -208,7 +209,8 @@ def _convert_array(
 
 def _join_head_labels(x: Array, labels: Any, predictor: Predictor) -> Array:
     """Return the labels of one example or of several in one row each, also if they are given by head."""
-    heads, is_single = predictor.interface.heads or (), x.shape == predictor.interface.shape
+    heads = predictor.interface.heads or ()
+    is_single = x.shape == predictor.interface.shape
     if is_single and isinstance(labels, Mapping):
         labels = {name: [label] for name, label in labels.items()}
     elif is_single and len(labels) == len(heads):

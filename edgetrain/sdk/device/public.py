@@ -90,10 +90,15 @@ class Device:
         _check_personal(personal, examples, updates=updates)
         if share_counts and not updates:
             raise UsageError("with updates=False, no answers are counted: leave out share_counts=True")
-        self._task, self._home, self._updates = task, choose_folder(folder), updates
+        self._task = task
+        self._home = choose_folder(folder)
+        self._updates = updates
         load_enrolment(self._home, task, api)
-        self._own, self._say = self._home / "tasks" / task, choose_reporter(progress).note
-        self._lock, self._threads, self._is_closed = threading.RLock(), WatchedThreads(), False
+        self._own = self._home / "tasks" / task
+        self._say = choose_reporter(progress).note
+        self._lock = threading.RLock()
+        self._threads = WatchedThreads()
+        self._is_closed = False
         self._examples = ExampleFolder()
         data, terms = _choose_terms(task, train, policy, share_counts=share_counts)
         self._trained_on = None if data is None else (data.resolve(), terms.rules.read)

@@ -28,11 +28,15 @@ class Versions:
         pauses: Pauses,
         say: Callable[[str], None],
     ) -> None:
-        self._own, self._open_device, self._pauses, self._say = own, open_device, pauses, say
+        self._own = own
+        self._open_device = open_device
+        self._pauses = pauses
+        self._say = say
         self.device: Device | None = None
         self._runner: Runner | None = None
         self._opened = ExitStack()
-        self._speaking, self._stopped = threading.Lock(), threading.Event()
+        self._speaking = threading.Lock()
+        self._stopped = threading.Event()
         self._thread: threading.Thread | None = None
         self._was_free = False
         #: The version that was read from the other process's files.

@@ -16,7 +16,8 @@ from edgetrain.server.api.routes import ROUTES
 #: The API's codes while an endpoint starts.
 STARTING: Final = frozenset({"endpoint_busy", "too_slow"})
 #: API Gateway's own statuses while its authoriser does not know a new app client, and while a route or a function is throttled.
-UNKNOWN_CLIENT, THROTTLED = 401, (429, 503)
+UNKNOWN_CLIENT = 401
+THROTTLED = (429, 503)
 
 
 @dataclass(frozen=True)
@@ -70,7 +71,8 @@ class Caller:
         headers |= {} if body is None else {"Content-Type": "application/json"}
         attempts = 0
         while True:
-            started, attempts = time.monotonic(), attempts + 1
+            started = time.monotonic()
+            attempts = attempts + 1
             reply = self.send(method, url, headers, None if body is None else json.dumps(body).encode())
             ended = time.monotonic()
             code, message = read_problem(reply.body)

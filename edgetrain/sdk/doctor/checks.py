@@ -63,7 +63,8 @@ class ConsoleChecks:
 
     def read(self, name: str) -> str:
         """Call a reading route. If there is no item for its path, the route has to look for one and answer that it is missing."""
-        route, path = ROUTES[name], defaultdict[str, object](lambda: self.name, version=1)
+        route = ROUTES[name]
+        path = defaultdict[str, object](lambda: self.name, version=1)
         if runs := self.list_items("ListRuns", "runs"):
             path["run"] = runs[0].run_id
         if live := self.list_items("ListServedTasks", "tasks"):
@@ -118,8 +119,10 @@ class DeviceChecks:
     """The life of a device. It polls for a task that does not exist, so that it takes no seat in a round and no part in a roll-out."""
 
     def __init__(self, operator: Caller, api_url: str, name: str, key: PrivateKey) -> None:
-        self._operator, self._anonymous = operator, replace(operator, url=api_url, token=None)
-        self._name, self._key = name, key
+        self._operator = operator
+        self._anonymous = replace(operator, url=api_url, token=None)
+        self._name = name
+        self._key = key
 
     def list_steps(self) -> dict[str, Callable[[], str]]:
         """Return the checks in their order. Each needs those before it."""

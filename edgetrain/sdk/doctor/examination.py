@@ -79,18 +79,24 @@ class _Examination:
     """One check of a deployment."""
 
     def __init__(self, connection: Connection, report: Callable[[Finding], None], say: Callable[[str], None]) -> None:
-        self._connection, self._report, self._say = connection, report, say
-        self._diagnosis, self._send = Diagnosis(connection), http_send()
+        self._connection = connection
+        self._report = report
+        self._say = say
+        self._diagnosis = Diagnosis(connection)
+        self._send = http_send()
         self._name = "doctor-" + "".join(secrets.choice(string.ascii_lowercase) for _ in range(12))
-        self._key, self._image = new_key(), make_image()
+        self._key = new_key()
+        self._image = make_image()
         self._console: ConsoleChecks | None = None
-        self._ended, self._deadline = threading.Event(), 0.0
+        self._ended = threading.Event()
+        self._deadline = 0.0
 
     def run(self) -> None:
         """Run the checks. AWS's errors become findings, because their messages name the account."""
         with self._report_errors("deployment"):
             stacks, flat = read_stacks(self._connection)
-            outputs, deploy = Outputs.parse(flat, self._connection), self._diagnosis.deploy
+            outputs = Outputs.parse(flat, self._connection)
+            deploy = self._diagnosis.deploy
             if unwell := [f"{name} is {status}" for name, status in stacks.items() if status not in HEALTHY_STACK]:
                 level = fail if outputs.api_url is None else warn
                 self._report(

@@ -31,7 +31,8 @@ class Lease(Contract):
 
 def acquire(rows: TableRows, mine: Lease, clean_up: Callable[[Lease], None], say: Callable[[str], None]) -> None:
     """Write the row. Wait for another check to end first, or `clean_up` after it if it is dead."""
-    seen, since = None, time.monotonic()
+    seen = None
+    since = time.monotonic()
     while not rows.claim(*row_keys.DYNAMO_DOCTOR, mine):
         other = rows.get(*row_keys.DYNAMO_DOCTOR, Lease)
         if other is None:
@@ -39,7 +40,8 @@ def acquire(rows: TableRows, mine: Lease, clean_up: Callable[[Lease], None], say
         if seen is None:
             say(f"another check is running or was killed: waiting until it ends, or is silent for {SILENT_SECONDS} s")
         if other != seen:
-            seen, since = other, time.monotonic()
+            seen = other
+            since = time.monotonic()
         elif time.monotonic() - since > SILENT_SECONDS:
             clean_up(other)
             release(rows, other)

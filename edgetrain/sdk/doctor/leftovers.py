@@ -34,7 +34,8 @@ def delete_leftovers(
 
 
 def _delete_device(rows: TableRows, lease: Lease) -> None:
-    name, device = lease.name, lease.device
+    name = lease.name
+    device = lease.device
     rows.delete(row_keys.DYNAMO_DEVICES, device)
     rows.delete(row_keys.DYNAMO_DEVICE_NAMES, row_keys.dynamo_device_name(name, device))
     rows.delete(row_keys.dynamo_check_ins(name), device)

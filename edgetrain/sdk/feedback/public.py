@@ -92,7 +92,8 @@ class Feedback:
         """
         from edgetrain.sdk.feedback.access import parse_boxes, read_boxes
 
-        name, objects = self._resolve_task_name(task), None
+        name = self._resolve_task_name(task)
+        objects = None
         if boxes is not None:
             labels = self._store.get(name, feedback_id).labels
             objects = (

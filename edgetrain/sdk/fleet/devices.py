@@ -24,7 +24,8 @@ from edgetrain.server.state.fleet.task_devices import TaskDevice
 
 def list_devices(devices: DeviceStore, now: datetime | None = None) -> DevicesDocument:
     """List all devices by name, with their last reports and their health."""
-    rollouts, at = {one.ordered.task: one for one in devices.rollouts()}, (now or datetime.now(UTC)).timestamp()
+    rollouts = {one.ordered.task: one for one in devices.rollouts()}
+    at = (now or datetime.now(UTC)).timestamp()
     reports: dict[str, list[ReportRow]] = {}
     reporters: dict[str, list[str]] = {}
     for report in devices.reports():
@@ -106,7 +107,8 @@ def accept_drift(devices: DeviceStore, task: str, named: str | None) -> None:
     sources = {row.source for row in rows}
     entries = [one for one in monitoring.list_attention() if one.task == task and one.version is not None]
     if named is not None:
-        sources, entries = sources & {row.device for row in _require_enrolled(devices, named)}, []
+        sources = sources & {row.device for row in _require_enrolled(devices, named)}
+        entries = []
     if not sources and not entries:
         raise DataNotFound(
             f"task {task!r} has no counts of {named or 'any device or endpoint'}: `edgetrain devices list` shows who shares them"

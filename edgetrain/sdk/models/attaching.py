@@ -33,7 +33,8 @@ def attach_onnx(
         UsageError: the model or its answer is too large, or `export` writes another one than is attached.
     """
     attached = read_attached_onnx(manifest.task, manifest.version, federation.models.get)
-    whole, is_attached = add_attached_onnx(manifest, federation.models.get), attached is not None
+    whole = add_attached_onnx(manifest, federation.models.get)
+    is_attached = attached is not None
     if attached is not None:
         _check_size(attached[0], attached[0].files[0].size, on_devices=on_devices)
     if is_attached and not compare:
@@ -51,7 +52,8 @@ def attach_onnx(
         _store(federation.models, manifest, files)
         whole = add_attached_onnx(manifest, federation.models.get)  # another process may have been first
     if not _answer_alike(fetch_version_files(federation, whole, (keys.ONNX_SPEC_FILE, keys.SELF_TEST_FILE)), files):
-        task, version = manifest.task, manifest.version
+        task = manifest.task
+        version = manifest.version
         raise UsageError(
             f"version {version} has the {keys.ONNX_FILE} of an earlier export, which answers differently and cannot be replaced: "
             f"serve that with `edgetrain models promote {task} --version {version}`, or publish a new version, as by a run with "
@@ -67,7 +69,8 @@ def _parse_onnx_spec(files: Mapping[str, bytes]) -> OnnxSpec:
 
 
 def _check_size(described: OnnxSpec, size: int, *, on_devices: bool) -> None:
-    interface, here = described.interface, "or apply it on your own machine, with `edgetrain predict`"
+    interface = described.interface
+    here = "or apply it on your own machine, with `edgetrain predict`"
     taker, most = ("a device", limits.DEVICE_MODEL_BYTES) if on_devices else ("an endpoint", limits.ONNX_BYTES)
     if size > most:
         raise UsageError(

@@ -28,7 +28,8 @@ def compare_on_same_data(
     published = read_comparison(federation.models.get, new, old)
     change = published.interface_change
     owner, other = (old, new) if change is not None and old.version > new.version else (new, old)
-    dataset, has_model = find_test_data(owner), any(entry.name == keys.MODEL_FILE for entry in owner.files)
+    dataset = find_test_data(owner)
+    has_model = any(entry.name == keys.MODEL_FILE for entry in owner.files)
     if published.is_same_data or dataset is None or is_private(owner) or not has_model:
         return published
     try:
@@ -71,7 +72,9 @@ def announce_change(
     note: Callable[[str], None],
 ) -> dict[str, Any]:
     """Name the change of interface that a run or a training with this input would bring. Return the input with `confirm`'s answer."""
-    task, models, answer = given["task"], federation.models, given.get("accept_interface_change")
+    task = given["task"]
+    models = federation.models
+    answer = given.get("accept_interface_change")
     if (live := find_live(models, task)) is None:
         return {**given}
     if models.find(keys.program_pointer(task)) is None:  # a built-in task needs no program for central training

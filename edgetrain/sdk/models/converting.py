@@ -39,7 +39,8 @@ def export(
         UsageError: The folder has no model, the model has no such format, or a file of yours is in the way.
     """
     wanted = Format(format or "files", columns, None if images is None else from_home(images))
-    session, saved = open_offline_session(choose_reporter(progress)), from_home(model)
+    session = open_offline_session(choose_reporter(progress))
+    saved = from_home(model)
     source = open_saved_folder(session, saved, None if task is None else format_task_argument(task))
     if folder is not None:
         place = from_home(folder)

@@ -141,7 +141,8 @@ def evaluate_folder(
         rare = None if manifest is None else find_rare_class(manifest)
         spec = spec.with_thresholds(choose_thresholds(spec, thresholds, rare))
         published = None  # other thresholds have given that result
-    check, parts = None, list[ClientPart]()
+    check = None
+    parts = list[ClientPart]()
     if spec.trainer is None and (folder / keys.MODEL_FILE).is_file():
         labelled, x, y, notes, clients = _read_with_related_labels(spec, related, data, parts)
         if find_kind(spec) is LOGS and (folder / keys.REFERENCE_FILE).is_file():
@@ -172,7 +173,8 @@ def evaluate_folder(
                 )
                 quality = add_caveats(quality, describe_difference(check))
         else:
-            x, y = as_array(tested[0]), tested[1][spec.y[0].name]
+            x = as_array(tested[0])
+            y = tested[1][spec.y[0].name]
             with _refuse_other_labels(version):
                 if spec.trainer is not None and not spec.predicts:
                     raise NotComparable("its trainer has no `predict`")
@@ -286,7 +288,8 @@ def _measure_other_labels(
 def _measure_program(
     program: Program, weights: Mapping[str, Array], tested: Examples, min_score: float, clients: list[str]
 ) -> Results:
-    spec, (x, y) = program.spec, tested
+    spec = program.spec
+    x, y = tested
     if spec.kind == "detection":
         objects = y[spec.y[0].name]
         found = detections_in(spec, infer_answers(program, weights, as_array(x)))
@@ -345,7 +348,8 @@ def _read_examples(
     chosen = next(split for split in ("test", "validation", "train") if split in splits)
     unused = sum(len(part.y) for part in parts if part.split != chosen)
     read += [part for part in parts if part.split == chosen]
-    x, y = np.concatenate([part.x[:] for part in read]), np.concatenate([part.y for part in read])
+    x = np.concatenate([part.x[:] for part in read])
+    y = np.concatenate([part.y for part in read])
     names, counts = zip(*(source.origins.get(chosen) or [(part.client, len(part.y)) for part in read]), strict=True)
     clients = np.repeat(np.array(names, object), counts).tolist() if len({*names}) > 1 else []
     notes = [*source.notes]

@@ -20,7 +20,8 @@ from edgetrain.models.runtime.trainers.boxes import read_predictions
 #: The made-up examples of a comparison.
 EXAMPLES: Final = 4
 #: The share of the largest answer by which the two may differ, which leaves room for a quantised graph; and the least tolerance.
-SHARE, MIN_TOLERANCE = 0.1, 1e-3
+SHARE = 0.1
+MIN_TOLERANCE = 1e-3
 #: Smaller probabilities count as this one, because float32 rounds their complement to 1.
 MIN_PROBABILITY: Final = 1e-4
 #: A graph may have a threshold of its own, so it may find nothing where `predict` has only scores below this.

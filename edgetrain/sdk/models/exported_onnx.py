@@ -25,7 +25,8 @@ from edgetrain.models.inference.onnx_detector import OnnxDetector
 from edgetrain.models.inference.onnx_model import OnnxModel
 from edgetrain.models.runtime.frozen_model import LOGITS
 
-PROBABILITIES, VALUES = "probabilities", "values"
+PROBABILITIES = "probabilities"
+VALUES = "values"
 PIXELS: Final = (0, 255)
 #: The ending of an output's name which states that its last axis has the classes.
 CLASSES_LAST: Final = "_classes_last"
@@ -69,7 +70,8 @@ def make_served_files(
         raise ProgramInvalid(
             f"{keys.ONNX_FILE} has dropout, random numbers or the statistics of a batch, as in training: export net.eval()"
         )
-    classes_first, are_probabilities = False, spec.kind != "regression" and output.startswith(PROBABILITIES)
+    classes_first = False
+    are_probabilities = spec.kind != "regression" and output.startswith(PROBABILITIES)
     if spec.kind != "detection":
         arranged, classes_first = _by_class(np.atleast_1d(answer), output, spec)
         if spec.kind != "regression":
@@ -120,7 +122,8 @@ def _choose_output(model: OnnxModel, spec: TaskSpec) -> str:
 
 def _by_class(answer: Array, output: str, spec: TaskSpec) -> tuple[Array, bool]:
     """Return an example's answer as [*steps, labels], and whether the graph has the classes before the steps, as PyTorch does."""
-    count, shown = len(spec.labels), f"{keys.ONNX_FILE} answers an example with {[*answer.shape]} numbers"
+    count = len(spec.labels)
+    shown = f"{keys.ONNX_FILE} answers an example with {[*answer.shape]} numbers"
     if spec.kind != "classification":
         wanted = spec.y[0].size if spec.y else count if spec.kind == "multilabel" or count > 1 else 0
         if wanted and answer.size != wanted:

@@ -99,7 +99,8 @@ class Exporter:
         task = self.task()
         if not isinstance(task, TrainerTask) or task.export is None:
             raise _without_export(self.trainer)
-        function, given = task.export, self.state_dict(weights)
+        function = task.export
+        given = self.state_dict(weights)
         if str(getattr(function, "__module__", "")).partition(".")[0] in LIBRARIES:
             raise _without_export(self.trainer)
         try:
@@ -250,7 +251,8 @@ def open_exporter(session: "Session", manifest: Manifest, typed: str) -> Exporte
 
 def open_saved_exporter(session: "Session", model: StagedModel, folder: Path, typed: str) -> Exporter | None:
     """Return the exporter of a `model` that is saved in `folder`, or None if it has no trainer. `typed` is the trainer's file."""
-    trainer, archive = model.spec.trainer, model.read(keys.TRAINER_FILE)
+    trainer = model.spec.trainer
+    archive = model.read(keys.TRAINER_FILE)
     if trainer is None or archive is None:
         return None
     task = cache(lambda: _own_task(session, typed, trainer, archive))

@@ -33,7 +33,8 @@ def list_head_columns(whole: "Predictions") -> list[tuple[str, Array]]:
     """
     columns: list[tuple[str, Array]] = []
     for head in whole.outputs:
-        name, own = head.name, whole.heads[head.name]
+        name = head.name
+        own = whole.heads[head.name]
         if own.kind != "classification":
             columns += zip(own.labels, own.values.T, strict=True)
             continue

@@ -164,7 +164,8 @@ def _read_paths(encoder: InputEncoder, paths: Sequence[Path], options: DataOptio
 
 def _choose_files(encoder: InputEncoder, folder: Path) -> tuple[list[Path], list[str]]:
     """Return the files below a folder that are of the first kind that the model takes, and the names of the others."""
-    interface, files = encoder.interface, [*files_below(folder)]
+    interface = encoder.interface
+    files = [*files_below(folder)]
     found = next(filter(None, encoder.group_files(files)), None)
     if found is None:
         raise UsageError(

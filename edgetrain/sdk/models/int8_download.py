@@ -41,7 +41,9 @@ def convert_to_int8(
     """
     _check_detector(model)
     files = {name: body for name in FILES if (body := model.read(name)) is not None}
-    spec, manifest, note = model.spec, model.manifest or source.shared_manifest, model.note
+    spec = model.spec
+    manifest = model.manifest or source.shared_manifest
+    note = model.note
     with quiet():  # LiteRT prints a greeting
         network = convertible(files[keys.MODEL_FILE])
     if images is not None:

@@ -43,7 +43,8 @@ def fetch_imported_images(data: ObjectStore, manifest: Manifest, spec: TaskSpec)
         UsageError: the version is from a private run.
         DataNotFound: the cloud has no images with the version's classes.
     """
-    name, lineage = f"version {manifest.version} of task {manifest.task}", manifest.lineage
+    name = f"version {manifest.version} of task {manifest.task}"
+    lineage = manifest.lineage
     if PRIVACY in lineage or "epsilon" in lineage:
         raise UsageError(
             f"{name} is from a private run, and its epsilon would not cover a calibration on the clients' images: {REMEDY}"
@@ -82,7 +83,8 @@ def _with_boxes(folder: Folder, spec: TaskSpec) -> Images:
     source = folder.source(make_reader_task(spec))
     parts = {part.split: part for part in source}
     training = parts.get("train") or next(iter(parts.values()))
-    test, count = parts.get("test") or parts.get("validation") or training, len(training.y)
+    test = parts.get("test") or parts.get("validation") or training
+    count = len(training.y)
     rows = _spread(count, min(CALIBRATION, (count + 1) // 2) if test is training else CALIBRATION)
     others = np.setdiff1d(np.arange(len(test.y)), rows if test is training else [])
     others = others[_spread(len(others), max(1, limits.MEASURED_IMAGES_BYTES // spec.x.size))]
@@ -92,7 +94,8 @@ def _with_boxes(folder: Folder, spec: TaskSpec) -> Images:
 
 def _sample_client_images(data: ObjectStore, clients: Sequence[ClientData]) -> Iterator[Array]:
     """Yield images from all over the clients' examples. Only these are downloaded."""
-    rows, begin = _spread(sum(client.num_examples for client in clients), CALIBRATION), 0
+    rows = _spread(sum(client.num_examples for client in clients), CALIBRATION)
+    begin = 0
     for client in clients:
         own = rows[(rows >= begin) & (rows < begin + client.num_examples)] - begin
         begin += client.num_examples

@@ -49,7 +49,9 @@ def pair_examples(program: TrainerProgram, interface: ModelInterface, sets: Iter
     """
     if program.spec.counts_own_data:
         raise DataInvalid("the app reads its examples itself, so Edgetrain has none to send")
-    found, count, reason = list[Paired](), 0, DataInvalid("there are no test examples")
+    found = list[Paired]()
+    count = 0
+    reason = DataInvalid("there are no test examples")
     for x, y in sets:
         if isinstance(x, OwnData) and interface.fit is not None:
             try:
@@ -70,7 +72,8 @@ def pair_examples(program: TrainerProgram, interface: ModelInterface, sets: Iter
 def _pair_rows(x: Array, y: Mapping[str, Array], rows: Array) -> Paired:
     """Pair examples from Edgetrain's readers, which encode tables and images with the same code as requests."""
     if len(rows) < len(x):
-        x, y = x[rows], {name: labels[rows] for name, labels in y.items()}
+        x = x[rows]
+        y = {name: labels[rows] for name, labels in y.items()}
     (labels,) = y.values()
     return Paired([(x, y)], lambda: ((x[row, None], labels[row, None]) for row in range(len(x))))
 
@@ -93,7 +96,8 @@ def _request_items(program: TrainerProgram, interface: ModelInterface, data: Own
 
 def _pair_images(program: TrainerProgram, interface: ModelInterface, data: OwnData) -> Paired:
     """Pair all items that `read` finds in a folder with its image files. Nothing shows which file is behind a held-out item."""
-    folder, whole = data.reading.folder, replace(data, numbers=None)
+    folder = data.reading.folder
+    whole = replace(data, numbers=None)
     classes = _find_classes(folder, interface.labels) if interface.kind == "classification" else {}
     if not classes or interface.steps:
         raise DataInvalid(f"only read knows the labels of the images in {folder}: expected folders named as `labels`")

@@ -19,7 +19,9 @@ def write_onnx(model: StagedModel, *, by_column: bool | None) -> None:
         ExtraMissing: the packages for ONNX are not installed.
         ProgramInvalid: the file would not run, or give other results than `predict`.
     """
-    spec, frozen, path = model.spec, model.frozen, model.folder / keys.ONNX_FILE
+    spec = model.spec
+    frozen = model.frozen
+    path = model.folder / keys.ONNX_FILE
     columns = _choose_columns(model, by_column=by_column)
     if not spec.is_standalone:
         network = model.load_network()

@@ -31,7 +31,9 @@ from edgetrain.sdk.models.exports import NoExport, Weights
 from edgetrain.sdk.models.onnx_examples import Examples, Paired, pair_examples
 from edgetrain.sdk.models.registry import stage_files
 
-MSE, R2, BALANCED = "mean_squared_error", "r2_score", "balanced_accuracy"
+MSE = "mean_squared_error"
+R2 = "r2_score"
+BALANCED = "balanced_accuracy"
 #: The metrics that are compared if the trainer has a `predict`. The second of each kind shows a rare class that is lost.
 COMPARED: Final = {
     "classification": ("accuracy", BALANCED),
@@ -45,12 +47,14 @@ UNAMBIGUOUS: Final = {
     "regression": {MAE, MSE, RMSE, R2},
 }
 #: A score may differ by this much, as that of a quantised graph does; and by one answer, but not by two.
-SCORE_TOLERANCE, ANSWERS_TOLERANCE = 0.02, 1.5
+SCORE_TOLERANCE = 0.02
+ANSWERS_TOLERANCE = 1.5
 #: Another resizing changes some close answers, for better and worse. If it changes 4 %, this over the root of the number of examples
 #: is three standard deviations of the difference.
 RESIZING_TOLERANCE: Final = 0.6
 #: An error may differ by this share of itself, plus this share of the labels' standard deviation.
-ERROR_TOLERANCE, DEVIATION_TOLERANCE = 0.05, 0.01
+ERROR_TOLERANCE = 0.05
+DEVIATION_TOLERANCE = 0.01
 #: With fewer examples, equal figures show nothing.
 MIN_EXAMPLES: Final = 10
 #: A detector's threshold may be the very score of a box, which the graph rounds differently.
@@ -72,7 +76,8 @@ def measure_onnx(
     `note` gets the reason for that, unless the trainer exports no graph at all; or that the two agree. A difference is left to the caller.
     """
     try:
-        files, program = export(), load_trainer()
+        files = export()
+        program = load_trainer()
         with tempfile.TemporaryDirectory(prefix="edgetrain-") as folder:
             described = {**files, keys.SPEC_FILE: program.spec.model_dump_json().encode()}
             predictor = Predictor(stage_files(Path(folder), described.items()), usable_cores())
@@ -105,7 +110,8 @@ def _compare_boxes(
 ) -> list[Compared]:
     """Compare the AP50 of the boxes that a request gets. Those with lower scores do not count, because a graph may drop them."""
     assert predictor.detector is not None  # noqa: S101
-    spec, threshold = program.spec, max(0.0, predictor.detector.min_score - SCORE_ROUNDING)
+    spec = program.spec
+    threshold = max(0.0, predictor.detector.min_score - SCORE_ROUNDING)
     ((x, y),) = pairs[0].trainer
     objects = y[spec.y[0].name]
     own = detections_in(spec, infer_answers(program, weights, as_array(x)))
@@ -127,7 +133,8 @@ def _compare_answers(
     spec = _describe_comparison(program.spec, predictor.interface.labels)
     if not program.spec.predicts and SHORT_METRICS.get(spec.metrics[0], spec.metrics[0]) not in {*ACCURACIES, MAE, MSE}:
         pairs = [max(pairs, key=len)]  # its value for several test sets is not their mean
-    parts, examples = [part for pair in pairs for part in pair.trainer], sum(map(len, pairs))
+    parts = [part for pair in pairs for part in pair.trainer]
+    examples = sum(map(len, pairs))
 
     def ask() -> Iterator[tuple[Array, Array]]:
         for pair in pairs:
@@ -147,7 +154,8 @@ def _compare_answers(
     else:
         (name,) = spec.metrics
         own = {name: math.fsum(evaluated(program, weights, x, y)[name] * len(x) for x, y in parts) / examples}
-    served, found = metrics_of(spec, tally, detailed=True), assess_tally(spec, tally, detailed=True)
+    served = metrics_of(spec, tally, detailed=True)
+    found = assess_tally(spec, tally, detailed=True)
     scores = [
         OnnxScores(metric=name, served=served[name], trainer=own[name], examples=examples)
         for name in spec.metrics
@@ -180,7 +188,8 @@ def _describe_comparison(spec: TaskSpec, labels: tuple[str, ...]) -> TaskSpec:
 
 def _compute_tolerance(scores: OnnxScores, found: Assessment, *, is_resized: bool) -> float:
     """Return by how much a right export's metric may differ. `found` describes the labels."""
-    name, floor = SHORT_METRICS.get(scores.metric, scores.metric), DEVIATION_TOLERANCE * found.baseline.get(RMSE, 0)
+    name = SHORT_METRICS.get(scores.metric, scores.metric)
+    floor = DEVIATION_TOLERANCE * found.baseline.get(RMSE, 0)
     if name in (MAE, RMSE):
         return ERROR_TOLERANCE * scores.trainer + floor
     if name == MSE:

@@ -41,7 +41,8 @@ def measure_once(
     """Measure the export that a version serves on the imported test set, unless it was measured. A finding about another export goes."""
     from edgetrain.sdk.models.exported_onnx import hash_export  # imports onnx, which only a graph needs
 
-    earlier, sha256 = read_onnx_check(manifest, federation.models.get), hash_export(files)
+    earlier = read_onnx_check(manifest, federation.models.get)
+    sha256 = hash_export(files)
     if earlier is not None and earlier.differs is not None and earlier.export_sha256 == sha256:
         return
     if measure_on_test_set(federation, manifest, exporter, lambda: files, weights) is None and earlier is not None:

@@ -39,7 +39,8 @@ def parse_labels(labels: Sequence[str]) -> Array:
 
 def make_array(predictions: "Predictions", *, as_text: bool = False) -> Array:
     """Return one answer for each row: a class, a row of classes or numbers, or a detector's objects. `as_text`: the classes' names."""
-    values, labels = predictions.values, predictions.labels
+    values = predictions.values
+    labels = predictions.labels
     if predictions.heads:  # a column for each head's class, and for each of its labels or numbers
         return np.column_stack(
             [make_array(one, as_text=as_text).reshape(len(values), -1) for one in predictions.heads.values()]
@@ -90,7 +91,9 @@ def make_frame(predictions: "Predictions") -> Any:
 
 def _make_answer_columns(predictions: "Predictions") -> dict[str, Array]:
     """Return the columns with the answers and the probabilities of a model with one output, or of one head."""
-    answers, values, labels = make_array(predictions), predictions.values, predictions.labels
+    answers = make_array(predictions)
+    values = predictions.values
+    labels = predictions.labels
     columns = {PREDICTION: _make_column(answers)}
     is_numbers = predictions.classes is None and predictions.kind in (None, "regression")
     if is_numbers and predictions.objects is None:

@@ -173,7 +173,8 @@ class Predictions(ArrayOperations):
 
     def _list_rows(self) -> Iterator[Sequence[Any]]:
         """Yield the header and the rows of the CSV file."""
-        labels, first = [*map(_as_text, self.labels)], dict[str, Iterable[Any]]()
+        labels = [*map(_as_text, self.labels)]
+        first = dict[str, Iterable[Any]]()
         if self.files is not None:
             first["file"] = map(_as_text, self.files)
         if self.series is not None:
@@ -375,7 +376,8 @@ def answer_in_batches(
 
     The last batch has the notes on the outliers of all, and on what was irregular in several recordings.
     """
-    parts, interface = read_parts(encoder, data), encoder.interface
+    parts = read_parts(encoder, data)
+    interface = encoder.interface
     has_class = interface.kind == "classification" and not interface.steps
     # Faults in short tables and in arrays show here, before the first answer.
     encoded = [encoder.encode(part.inputs, as_flag) for part in parts.parts]
@@ -388,10 +390,8 @@ def answer_in_batches(
         for batch in totals.watch(batches, part.files[0]) if len(encoded) > 1 else batches:
             if held is not None:
                 yield held
-            answers, files = (
-                answer(replace(batch, files=tuple(part.files or ()))),
-                tuple(part.files or map(str, batch.instances)),
-            )
+            answers = answer(replace(batch, files=tuple(part.files or ())))
+            files = tuple(part.files or map(str, batch.instances))
             outliers = join_outliers([*outliers, *answers.outliers])
             times = _collect_span_fields(batch.spans)
             held = Predictions(

@@ -45,7 +45,8 @@ class Models:
         """Return the versions of one task or of all, newest first."""
         from edgetrain.sdk.models.registry import describe_model, list_models
 
-        name, federation = None if task is None else self._session.resolve_task_name(task), self._session.federation
+        name = None if task is None else self._session.resolve_task_name(task)
+        federation = self._session.federation
         return tuple(
             describe_model(federation, manifest) for manifest in list_models(federation, name, with_deleted=True)
         )
@@ -55,7 +56,8 @@ class Models:
         from edgetrain.sdk.models.registry import describe_model
         from edgetrain.server.history.monitoring import read_monitoring
 
-        federation, manifest = self._session.federation, self._find(task, version, with_deleted=True)
+        federation = self._session.federation
+        manifest = self._find(task, version, with_deleted=True)
         monitoring = None if federation.devices is None else read_monitoring(federation.devices.monitoring, manifest)
         return describe_model(federation, manifest).model_copy(update={"monitoring": monitoring})
 
@@ -99,7 +101,8 @@ class Models:
         from edgetrain.sdk.session import format_task_argument
 
         wanted = Format(format, columns, None if pictures is None else from_home(pictures))
-        federation, manifest = self._session.federation, self._find(task, version)
+        federation = self._session.federation
+        manifest = self._find(task, version)
         source = open_version(self._session, manifest, format_task_argument(task))
         if client is not None:
             client = client_id(str(client))
@@ -209,7 +212,8 @@ class Models:
         from edgetrain.sdk.models.documents import AccessDocument
         from edgetrain.server.state import version_access
 
-        manifest, federation = self._find(task, version), self._session.federation
+        manifest = self._find(task, version)
+        federation = self._session.federation
         if is_open is not None:
             decision = VersionAccess(is_open=is_open, decided_at=datetime.now(UTC).isoformat(timespec="seconds"))
             federation.models.put(
@@ -283,11 +287,13 @@ class Models:
         from edgetrain.server.state.central.promotions import Promotions
         from edgetrain.server.state.version_interfaces import find_live
 
-        session, manifest = self._session, self._find(task, version)
+        session = self._session
+        manifest = self._find(task, version)
         if not force and (worse := worse_than_constant(manifest.metrics)) is not None:
             raise UsageError(f"version {manifest.version} is not deployed without --force: {worse}")
         check_usable(manifest := self._attach(task, manifest, on_devices=False))
-        outputs, models = session.federation.outputs, session.federation.models
+        outputs = session.federation.outputs
+        models = session.federation.models
         if outputs.shared_endpoint is None and outputs.endpoints:
             raise NotDeployed(
                 "the endpoints are of an earlier release, and would not notice a promotion: run `edgetrain up` or `edgetrain deploy` first"
@@ -352,7 +358,9 @@ class Models:
         if not isinstance(percent, int) or not 1 <= percent <= 100:
             raise UsageError(f'percent is {percent!r}: expected 1 to 100, as in rollout("detection", 2, percent=10)')
         manifest = self._attach(task, self._find(task, version), on_devices=True)
-        rollouts, connection, note = self._rollouts(), self._session.connection, self._session.reporter.note
+        rollouts = self._rollouts()
+        connection = self._session.connection
+        note = self._session.reporter.note
         if plan is not None:
             check_stages(connection, rollouts.devices, manifest.task, plan, note)
         replaced = None if rollouts.has_begun(manifest, plan) else rollouts.find_replaced(manifest)

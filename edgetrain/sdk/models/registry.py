@@ -57,7 +57,8 @@ def find_model(
 
 def describe_model(federation: Federation, manifest: Manifest) -> ModelVersion:
     """Return a version's document. The conditions of an earlier version's epsilon depend on its data."""
-    lineage, index = manifest.lineage, None
+    lineage = manifest.lineage
+    index = None
     if "epsilon" in lineage and "dataset_id" in lineage:
         index = find_record(federation.data, keys.dataset_index(manifest.task, lineage["dataset_id"]), DataIndex)
     pointer = read_served_pointer(federation.models, manifest.task)

@@ -32,7 +32,8 @@ def renew_manifest(
     """
     files = {entry.name: entry for entry in manifest.files}
     for name, content in bodies.items():
-        entry, sha256 = files[name], compute_sha256(content)
+        entry = files[name]
+        sha256 = compute_sha256(content)
         if entry.sha256 not in (compute_sha256(models.get(entry.key)), sha256):
             raise DataInvalid(f"{entry.key} does not match its manifest")
         files[name] = entry.model_copy(update={"sha256": sha256, "size": len(content)})

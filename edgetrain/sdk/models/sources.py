@@ -57,7 +57,8 @@ def open_version(session: "Session", manifest: Manifest, typed: str) -> ModelSou
         return fetch_imported_images(federation.data, manifest, spec)
 
     trainer = open_exporter(session, manifest, typed) if manifest.has_trainer else None
-    stage, task = partial(_stage_published, federation, manifest), partial(session.task, typed)
+    stage = partial(_stage_published, federation, manifest)
+    task = partial(session.task, typed)
     return ModelSource(stage, session.reporter.note, task, trainer, fetch_images, shared_manifest=manifest)
 
 

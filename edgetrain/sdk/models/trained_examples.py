@@ -50,9 +50,11 @@ class TrainingData:
         versions: list[Manifest | None] = [version]
         while versions[-1] is not None and (base := versions[-1].lineage.get("base_version")) is not None:
             versions.append(find_record(self.models, keys.model_file(version.task, base, keys.MANIFEST_FILE), Manifest))
-        known, is_complete = KnownSides(), not any(one and "sites" in one.lineage for one in versions)
+        known = KnownSides()
+        is_complete = not any(one and "sites" in one.lineage for one in versions)
         for dataset_id in {None if one is None else one.lineage.get("dataset_id") for one in versions}:
-            index, sides = None if dataset_id is None else find_dataset(self.data, version.task, dataset_id), None
+            index = None if dataset_id is None else find_dataset(self.data, version.task, dataset_id)
+            sides = None
             if index is not None and _can_be_searched(index):
                 sides = find_sides(self.data, index, known, is_trained=True)
                 is_complete &= index.dataset_id == dataset_id and not index.erased

@@ -29,7 +29,8 @@ def warn_of_evaluation(federation: Federation, run_input: Mapping[str, Any]) -> 
     wanted = parse_input(dict(run_input))
     if not wanted.is_evaluation or wanted.base_version is None:
         return []
-    task, number = wanted.task, resolve_base_version(federation.models, federation.devices, wanted).base_version or 0
+    task = wanted.task
+    number = resolve_base_version(federation.models, federation.devices, wanted).base_version or 0
     version = find_record(federation.models, keys.model_file(task, number, keys.MANIFEST_FILE), Manifest)
     if version is None or version.lineage.keys().isdisjoint({PRIVACY, "epsilon"}):
         return []

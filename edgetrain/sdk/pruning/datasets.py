@@ -21,7 +21,9 @@ class StoredDatasets:
     """A listing of a task's data sets, with an item for each. One that an erasure has replaced goes with its successor."""
 
     def __init__(self, data: ObjectStore, task: str, now: datetime) -> None:
-        self._data, self._task, self._now = data, task, now
+        self._data = data
+        self._task = task
+        self._now = now
         self._versions: dict[str, list[StoredVersion]] = defaultdict(list)
         self._own: dict[str, set[str]] = defaultdict(set)
         for version in data.versions(keys.datasets_prefix(task)):
@@ -62,7 +64,8 @@ class StoredDatasets:
         return datetime.fromtimestamp(max(times, default=0), UTC)
 
     def _is_being_imported(self, dataset_id: str) -> bool:
-        index, newest = self._indexes.get(dataset_id), self._find_newest(self._own.get(dataset_id, ()))
+        index = self._indexes.get(dataset_id)
+        newest = self._find_newest(self._own.get(dataset_id, ()))
         is_open = index is None or (index.deleted_at is not None and newest > datetime.fromisoformat(index.deleted_at))
         return is_open and self._now - newest < MAX_IMPORT_PAUSE
 
@@ -70,7 +73,8 @@ class StoredDatasets:
         current = find_index(self._data, self._task)
         importing = {name for name in (*self._indexes, *without_index) if self._is_being_imported(name)}
         for name in (*self._indexes, *without_index):
-            index, why = self._indexes.get(name), None
+            index = self._indexes.get(name)
+            why = None
             dated = self._list_files(name) | {keys.dataset_index(self._task, name)}
             if index is not None and (index.erased or "erased" in index.source):  # an erasure makes no data younger
                 dated = {member.key for member in index.clients}

@@ -34,7 +34,8 @@ class TaskPlan:
     """The `items` of a task as they are stored now, each with its reason to stay, if it has one."""
 
     def __init__(self, federation: Federation, task: str, selection: Selection, list_released: ListReleased) -> None:
-        self._federation, self._task = federation, task
+        self._federation = federation
+        self._task = task
         self._named_runs = selection.runs
         self.rows = {row.run_id: row for row in federation.state_table.runs() if row.task == task}
         works = [*self._list_runs(), *self._list_trainings()]
@@ -62,7 +63,9 @@ class TaskPlan:
 
     def find_objects(self, item: Item) -> list[tuple[ObjectStore, list[StoredVersion]]]:
         """Return the objects to delete with an item, in the order of their deletion."""
-        data, runs, models = self._federation.data, self._federation.runs, self._federation.models
+        data = self._federation.data
+        runs = self._federation.runs
+        models = self._federation.models
         if item.kind == "dataset":
             return [(data, versions) for versions in self._dataset_objects[item.id]]
         if item.kind == "version":
@@ -118,7 +121,8 @@ class TaskPlan:
 
     def _keep_inputs(self, work: _Work, versions: Sequence[Item]) -> None:
         """Keep what a run or a training in progress needs, or a run that stays and can be resumed."""
-        item, is_running = work.item, work.status == "RUNNING"
+        item = work.item
+        is_running = work.status == "RUNNING"
         is_resumable = item.why is not None and item.kind != "training" and work.status != "SUCCEEDED"
         if work.record is not None and (is_running or is_resumable):
             why = f"{item.kind} {item.id} " + ("uses it" if is_running else "needs it to resume")
@@ -155,8 +159,6 @@ class TaskPlan:
             if record.task == self._task:
                 status, _ = settled_training(runs, self._federation.executions.describe, record)
                 is_marked = find_deletion_time(runs, name) is not None
-                created_at, why = (
-                    datetime.fromisoformat(record.created_at),
-                    "in progress" if status == "RUNNING" else None,
-                )
+                created_at = datetime.fromisoformat(record.created_at)
+                why = "in progress" if status == "RUNNING" else None
                 yield _Work(Item(record.task, "training", name, created_at, is_marked, why), record, status)

@@ -46,7 +46,8 @@ def prune(
         planned += plan.items
     if not confirm(preview := _build_document(planned, selection, is_done=False)):
         return preview
-    selection, done = replace(selection, confirmed={item.name for item in planned if item.goes}), list[Item]()
+    selection = replace(selection, confirmed={item.name for item in planned if item.goes})
+    done = list[Item]()
     for name in tasks:
         done += _prune_task(federation, name, selection, list_released, sleep)
     return _build_document(done, selection, is_done=True)
@@ -101,7 +102,8 @@ def _prune_task(
     """Delete the confirmed items that are still unused, and return these and the ones that stay."""
     plan = TaskPlan(federation, task, selection, list_released)  # the confirmation may have taken long
     going = [item for item in plan.items if item.why is None and item.name in (selection.confirmed or ())]
-    confirmed, deleted_at = {item.name for item in going}, selection.now.isoformat(timespec="milliseconds")
+    confirmed = {item.name for item in going}
+    deleted_at = selection.now.isoformat(timespec="milliseconds")
     if inputs := [item for item in going if item.kind in INPUTS]:
         for item in inputs:
             _mark_input(federation, item, deleted_at)

@@ -156,7 +156,8 @@ def _summarise_federated_run(
     run: RunDocument, rounds: tuple[RoundDocument, ...], facts: RunFacts, begin: CurvePoint, examples: int
 ) -> WayDocument:
     curve = [begin]
-    trained, seconds = 0, 0.0
+    trained = 0
+    seconds = 0.0
     for round_ in rounds:
         trained += sum(examples_trained(update.num_examples, run.client) for update in round_.updates)
         seconds += round_.seconds
@@ -195,7 +196,8 @@ def _central(
         marks,
         np.random.default_rng(run.input.seed),
     )
-    curve, error = [], None
+    curve = []
+    error = None
     try:
         for point in points:
             curve.append(_point(point, pooled.program.spec.score))
@@ -227,7 +229,8 @@ def _central(
 
 
 def _read_pooled(federation: Federation, facts: RunFacts) -> _Pooled:
-    record, spec = facts.record, facts.spec
+    record = facts.record
+    spec = facts.spec
     program = federation.models.get(keys.program_file(record.task, record.program_id, keys.PROGRAM_FILE))
     initial = read_verified(federation.runs, keys.global_model(record.run_id, 0), record.initial_sha256)
     bodies = [read_verified(federation.data, member.key, member.sha256) for member in facts.data.clients]

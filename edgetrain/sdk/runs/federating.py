@@ -37,7 +37,8 @@ def compose_run(
 
 def plan_run(session: Session, wanted: WantedRun) -> PlanDocument:
     """Estimate a run's time, data transfer and cost without starting it."""
-    federation, wanted = session.federation, use_task_devices(session, wanted)
+    federation = session.federation
+    wanted = use_task_devices(session, wanted)
     if wanted.parsed.devices and not is_trained(federation.models, wanted.parsed.task):
         build_without_import(session, wanted.task, needs_labels=not wanted.parsed.sites)
     session.check_task(wanted.task)

@@ -46,7 +46,9 @@ class RunWatcher:
     """Reads the progress of a run from an execution and its successors. Caches finished rounds, which never change."""
 
     def __init__(self, federation: Federation, run: StartedRun, *, clock: Clock = time.time) -> None:
-        self._federation, self._run, self._clock = federation, run, clock
+        self._federation = federation
+        self._run = run
+        self._clock = clock
         self._record: RunRecord | None = None
         self._done: list[RoundDocument] = []
         self._awaited: dict[tuple[int, int, int], tuple[str, ...]] = {}

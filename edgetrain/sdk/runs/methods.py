@@ -199,7 +199,8 @@ class RunMethods:
         from edgetrain.sdk.runs.trainings import connect_trainings, start_training
         from edgetrain.sdk.tasks.task_files import prepare_job
 
-        session, typed = self._session, format_task_argument(task)
+        session = self._session
+        typed = format_task_argument(task)
         session.check_task(typed)
         trainings = connect_trainings(session.connection)
         name = prepare_job(lambda: session.federation, typed, session.reporter.note)

@@ -11,7 +11,8 @@ from edgetrain.server.reports.markup import element, table
 
 def format_result(run: RunDocument) -> str:
     """Return the verdict, some rounds and the baselines. The classes keep Jupyter from taking dollar signs for formulas."""
-    last, verdict = run.rounds[-1], run.model.verdict
+    last = run.rounds[-1]
+    verdict = run.model.verdict
     names = [*last.metrics]
     rows = [
         [one.round, *(format_metric(name, one.metrics[name]) if name in one.metrics else "-" for name in names)]

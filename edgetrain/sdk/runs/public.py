@@ -34,7 +34,9 @@ class Run:
     """
 
     def __init__(self, session: "Session", started: "StartedRun", task: str | None = None) -> None:
-        self._session, self._started, self._task = session, started, task
+        self._session = session
+        self._started = started
+        self._task = task
         self.run_id: str = started.run_id
         self.execution_arn: str = started.execution_arn
         self.how: Literal["started", "attached", "complete"] = started.how
@@ -117,7 +119,8 @@ class Run:
         from edgetrain.server.state.deleted_versions import refuse_deleted_version
         from edgetrain.storage.base import read_record, read_verified
 
-        federation, run = self._session.federation, self.read()
+        federation = self._session.federation
+        run = self.read()
         if run.input.is_evaluation:
             raise UsageError(f"run {run.run_id} has only measured a version: its results are in read().evaluation")
         spec = read_record(
@@ -160,7 +163,9 @@ class Training:
     """
 
     def __init__(self, session: "Session", trainings: "Trainings", started: "TrainingExecution") -> None:
-        self._session, self._trainings, self._started = session, trainings, started
+        self._session = session
+        self._trainings = trainings
+        self._started = started
         self.training_id: str = started.training_id
         self.execution_arn: str = started.execution_arn
 
@@ -208,7 +213,8 @@ class Training:
         """
         from edgetrain.sdk.runs.trainings import ended, follow, parse_epoch
 
-        reporter, epochs = self._session.reporter, 0
+        reporter = self._session.reporter
+        epochs = 0
         with reporter.counting("epochs") as count:
             for line in follow(self._trainings, self._started, self._session.poll_interval):
                 reporter.note(line)

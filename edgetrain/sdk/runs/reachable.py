@@ -22,7 +22,8 @@ def check_reachable(session: Session, given: Mapping[str, Any], *, require_enrol
         NotDeployed: the deployment has no API.
         InvalidRunInput: with `require_enrolled`, if too few devices are enrolled, and browsers cannot train the task.
     """
-    federation, wanted = session.federation, parse_input(dict(given))
+    federation = session.federation
+    wanted = parse_input(dict(given))
     for sentence in describe_sleep(federation.tickets, wanted, time.time()):
         session.reporter.note(sentence)
     if not needed_devices(wanted) or (

@@ -201,7 +201,8 @@ def _conditions(federation: Federation, run: RunRecord) -> tuple[PrivacyConditio
 
 def round_document(run: RunRecord, cohort: Cohort, finished: FinishedRound) -> RoundDocument:
     """Return the document of a closed round."""
-    closed, summary = finished.closed, finished.summary
+    closed = finished.closed
+    summary = finished.summary
     return RoundDocument(
         round=summary.number,
         metrics=dict(summary.metrics),

@@ -75,10 +75,17 @@ class Result:
         self._open_files = open_source
         self._client: str | None = None
         self._reference = {} if reference is None else {keys.REFERENCE_FILE: reference}
-        self._detector, self._exporter = detector, exporter
+        self._detector = detector
+        self._exporter = exporter
         self._runnable: dict[str, bytes] = {}
-        self.run, self._trained, self._own_models = run, weights, own_models
-        self._spec, self._task, self._report, self._frozen, self._shared = spec, task, report, frozen, weights
+        self.run = run
+        self._trained = weights
+        self._own_models = own_models
+        self._spec = spec
+        self._task = task
+        self._report = report
+        self._frozen = frozen
+        self._shared = weights
 
     def __repr__(self) -> str:
         if self._client is not None:
@@ -189,7 +196,8 @@ class Result:
         vars(own).pop("weights", None)
         own._trained = self._own_models().weights(own._client, self._spec, self._shared)
         own._frozen = None if self._frozen is None else remake_model_file(self._frozen, self._spec, own._trained)
-        own._exporter, own._runnable = self._exporter and replace(self._exporter, attached=dict), {}
+        own._exporter = self._exporter and replace(self._exporter, attached=dict)
+        own._runnable = {}
         return own
 
     @property

@@ -26,7 +26,8 @@ def complete_input(federation: Federation, wanted: WantedRun, task: Callable[[],
         UsageError, TaskChanged: see `edgetrain.sdk.tasks.initial_weights.store_seeded_weights`.
     """
     run_input = deepcopy(wanted.input)
-    seed, run_id = run_input.get("initial_seed"), run_input.get("run_id")
+    seed = run_input.get("initial_seed")
+    run_id = run_input.get("run_id")
     record = None if run_id is None else find_record(federation.runs, keys.run_record(run_id), RunRecord)
     spec = find_current_spec(federation.models, run_input["task"])
     learner = record.learner if record else spec and spec.learner

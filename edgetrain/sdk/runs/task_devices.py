@@ -24,7 +24,8 @@ STARTING_SECONDS: Final = 30
 
 def use_task_devices(session: Session, wanted: WantedRun) -> WantedRun:
     """Return the run with the `cohort` that StartRun would give it, or has given it. Raises as `add_task_devices` does."""
-    federation, parsed = session.federation, wanted.parsed
+    federation = session.federation
+    parsed = wanted.parsed
     record = None if parsed.run_id is None else find_record(federation.runs, keys.run_record(parsed.run_id), RunRecord)
     if record is not None:
         cohort = record.fill_defaults(parsed).cohort
@@ -57,14 +58,17 @@ def _count_devices(session: Session, wanted: RunInput) -> int:
 
 def _wait_for_new_devices(session: Session, task: str) -> None:
     """Wait until the devices that have just enrolled ask for the task's work, or have had the time for it."""
-    federation, now = session.federation, time.time()
+    federation = session.federation
+    now = time.time()
     due = {
         row.device: until
         for row in islice(federation.enrolled(), limits.SAMPLED_DEVICES)
         if not (row.is_site or row.revoked_at)
         and now < (until := datetime.fromisoformat(row.enrolled_at).timestamp() + STARTING_SECONDS)
     }
-    latest, is_told = now + STARTING_SECONDS, False  # this machine's clock may be behind
+    # this machine's clock may be behind
+    latest = now + STARTING_SECONDS
+    is_told = False
     while due:
         asking = {one.client for one in federation.tickets.some_checked_in(task, due)}
         due = {

@@ -16,7 +16,8 @@ def verify(session: Session, run_id: str, *, noise: bool) -> VerifiedRunDocument
     Raises:
         RunNotFound: the run does not exist, or was deleted.
     """
-    federation, seeds = session.federation, None
+    federation = session.federation
+    seeds = None
     refuse_deleted_run(find_row(federation.state_table, run_id) if is_id(run_id) else None, "recomputed", RunNotFound)
     if noise:
         from edgetrain.sdk.privacy.budgets import open_seeds

@@ -42,7 +42,8 @@ def run_now(session: Session, task: str, *, is_evaluation: bool) -> Attempt:
     from edgetrain.sdk.schedules.progress import describe_progress
     from edgetrain.server.operations.schedules.planning import make_attempt
 
-    store, now = connect_schedules(session), format_time(datetime.now(UTC))
+    store = connect_schedules(session)
+    now = format_time(datetime.now(UTC))
     name = choose_schedule(store, task, is_evaluation=is_evaluation)
     schedule = change_schedule(store, task, name, lambda row: {} if row.current or row.asked_at else {"asked_at": now})
     for one in store.schedules(task):
@@ -78,7 +79,8 @@ def set_pause(session: Session, task: str, *, is_evaluation: bool, is_paused: bo
 
 def remove_schedule(session: Session, task: str, *, is_evaluation: bool) -> None:
     """See `Schedules.remove`."""
-    store, outputs = connect_schedules(session), read_outputs(session.connection)
+    store = connect_schedules(session)
+    outputs = read_outputs(session.connection)
 
     def mark_removed(row: TaskSchedule) -> dict[str, Any]:
         if row.name == "deployed" and MACHINES["central"] in outputs:

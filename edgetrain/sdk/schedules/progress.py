@@ -42,7 +42,8 @@ def _describe_last_round(federation: Federation, run_id: str) -> Iterator[str]:
     finished = RunHistory(federation.runs, federation.state_table, federation.tickets).closed(run_id, row.rounds_done)
     if finished is None:
         return
-    closed, wanted = finished.closed, read_run_record(federation.runs, run_id).input
+    closed = finished.closed
+    wanted = read_run_record(federation.runs, run_id).input
     count = f"{len(closed.updates)} of {wanted.most_updates}" if wanted.devices else len(closed.updates)
     parts = [f"Round {closed.round}/{row.rounds}: {count} trained", describe_missing(closed.missing_devices)]
     yield "; ".join(filter(None, parts)) + "."

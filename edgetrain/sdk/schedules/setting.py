@@ -86,7 +86,8 @@ def _check_training(session: Session, wanted: WantedSchedule, outputs: Mapping[s
     federation = session.open_federation(wanted.task)
     task = prepare_job(lambda: federation, wanted.task, session.reporter.note)
     given = {**wanted.document, **wanted.options, "task": task}
-    training, index = parse_as(TrainingInput, given), read_index(federation.data, task)
+    training = parse_as(TrainingInput, given)
+    index = read_index(federation.data, task)
     refuse_without_privacy(federation.state_table.privacy_budget(task), INSTEAD_OF_CENTRAL)
     if training.min_feedback is not None and index.pictures is None:
         raise UsageError(f"--min-feedback: task {task!r} is no detector, so it gets no feedback: leave it out")

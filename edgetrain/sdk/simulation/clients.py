@@ -113,7 +113,8 @@ def folder_stores(folder: Path, state_table: MemoryStateTable, *, is_private: bo
     """
     kind = PrivateFolder if is_private else FolderStore
     data = (PackedFolder if is_private else FolderStore)(folder / "data")
-    runs, models = kind(folder / "runs"), kind(folder / "models")
+    runs = kind(folder / "runs")
+    models = kind(folder / "models")
     return RoundStores(data, runs, models, state_table, tickets=cast("Any", None), is_simulated=True)
 
 
@@ -166,8 +167,11 @@ def start_workers(
     trainer's different notes. Unless a number of `processes` is given, this one does light work itself, and if the caller does not
     say that it `needs_updates`, computes a learner's total at once.
     """
-    state_table, runs = cast("MemoryStateTable", stores.state_table), cast("FolderStore", stores.runs)
-    cores, told, are_short = usable_cores(), set[str](), False
+    state_table = cast("MemoryStateTable", stores.state_table)
+    runs = cast("FolderStore", stores.runs)
+    cores = usable_cores()
+    told = set[str]()
+    are_short = False
     work = partial(_train, folder, isinstance(runs, PrivateFolder), has_trainer)
     joined: JoinedSums | None = None
     is_light = False
@@ -270,7 +274,8 @@ def _train(folder: Path, is_private: bool, is_trainer: bool, run_id: str, number
 
 def _train_batch(stores: RoundStores, is_trainer: bool, run_id: str, number: int, batch: ClientBatch) -> Trained:
     """Train a batch as TrainClient does, with a state table of its own."""
-    state_table, notes = MemoryStateTable(), list[str]()
+    state_table = MemoryStateTable()
+    notes = list[str]()
     deadline = time.time() + PATIENCE_SECONDS
     request = TrainClientRequest(run_id=run_id, round=number, batch=batch, deadline=deadline)
     logger = logging.getLogger(train_client.__module__)

@@ -109,7 +109,8 @@ class JoinedSums:
 
     def _record(self, cohort: Cohort, total: Int64, loss: float, seconds: float) -> None:
         """Store the total, and receipts with its checksum. A client's time and bytes follow from its share of the examples."""
-        runs, run_id = self._stores.runs, cohort.run_id
+        runs = self._stores.runs
+        run_id = cohort.run_id
         stored = runs.put_once(keys.partial_sum(run_id, cohort.round, 0), total.tobytes()).stored
         examples = sum(member.num_examples for member in cohort.clients)
         most_in_int32 = examples * 2**31 / max(find_largest_magnitude(total), 1)

@@ -126,7 +126,8 @@ def _clear_unfinished(folder: Path) -> tuple[str, ...]:
     Raises:
         UsageError: the folder has other files.
     """
-    marker, text = folder / UNFINISHED_FILE, _read_marker(folder)
+    marker = folder / UNFINISHED_FILE
+    text = _read_marker(folder)
     own = {UNFINISHED_FILE, *BUCKETS, *text.splitlines()[1:]} if text else set()
     recorded = {RECORD_FILE, *find_own_files(folder)} if text else set()
     if any(Path(name).parts[0] not in own and name not in recorded for name in list_files(folder)):
@@ -235,7 +236,8 @@ def _rescue_results(write: Callable[[Path], object]) -> str:
 
 def estimate_kept_bytes(run: CheckedRun) -> int:
     """Return about how large a run's data, updates, sums and models are together."""
-    given, spec = run.input, run.spec.exchanged(run.client)
+    given = run.input
+    spec = run.spec.exchanged(run.client)
     update = spec.parameters * (1 if given.update_format == "int8" else 4)
     if given.secure_aggregation:
         update = spec.parameters * 8

@@ -81,7 +81,8 @@ class LocalStep:
             DataNotFound: the client was erased, or the run's data set was pruned.
         """
         self._require_examples(client)
-        side, has_taken_part = self._side, client in self._members
+        side = self._side
+        has_taken_part = client in self._members
         training = side.read(self._members[client] if has_taken_part else self._tests[client])
         held_out = side.read(self._tests[client]) if has_taken_part and client in self._tests else None
         shared = adapt_norm_statistics(self._run, side.program, dict(shared), training)

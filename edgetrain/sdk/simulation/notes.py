@@ -31,7 +31,8 @@ def describe_skew(given: Given, index: DataIndex) -> str:
 
 def list_closing_notes(result: Result, task: Task, spec: TaskSpec, index: DataIndex) -> Iterator[str]:
     """Yield the verdict, the data's caveats that it lacks, and whether further columns or more trees would help."""
-    verdict, rounds = result.verdict, result.run.rounds
+    verdict = result.verdict
+    rounds = result.run.rounds
     if verdict is not None:
         yield from verdict.sentences()
     has_folds = verdict is not None and verdict.new_clients is not None

@@ -26,7 +26,9 @@ class Processes:
     """
 
     def __init__(self, cores: int, most: int, variables: Mapping[str, str]) -> None:
-        self._cores, self.most, self._variables = cores, most, variables
+        self._cores = cores
+        self.most = most
+        self._variables = variables
         self._pool: Any = None
         self._started = 0
 

@@ -283,7 +283,8 @@ def simulate(
         count = playing.enter_context(reporter.counting("rounds"))
 
         def report_round(round_: EvaluatedRound) -> None:
-            record, number = read_run_record(stores.runs, run_id), round_.closed.round
+            record = read_run_record(stores.runs, run_id)
+            number = round_.closed.round
             count(number, record.input.rounds)
             if on_round is not None:
                 finished = FinishedRound.of(round_)
@@ -298,8 +299,10 @@ def simulate(
             version_file(stores.models, chosen.name, published.version, name)
             for name in (keys.MODEL_FILE, keys.DETECTOR_FILE, keys.REFERENCE_FILE)
         )
-        spec, facts = read_spec(stores, chosen.name, imported.program_id), read_facts(stores, run_id)
-        exporter, caveats = None, tuple[str, ...]()
+        spec = read_spec(stores, chosen.name, imported.program_id)
+        facts = read_facts(stores, run_id)
+        exporter = None
+        caveats = tuple[str, ...]()
         manifest = read_record(stores.models, published.manifest_key, Manifest)
         if spec.trainer is not None:
             exporter = Exporter(

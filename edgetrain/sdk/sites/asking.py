@@ -69,8 +69,12 @@ class Questions:
         seconds: float,
         pause: Callable[[], None],
     ) -> None:
-        self._store, self._wake, self._task, self._sites = store, wake, task, tuple(sites)
-        self._seconds, self._pause = seconds, pause
+        self._store = store
+        self._wake = wake
+        self._task = task
+        self._sites = tuple(sites)
+        self._seconds = seconds
+        self._pause = pause
         self._peers = group_of(sorted(store.named(sites), key=lambda row: row.name), SiteInvalid)
         self._keeper = keeper if len(sites) >= MIN_MASKED and self._peers is None else None
 
@@ -124,7 +128,8 @@ class Questions:
     def _answers(
         self, work: SiteWork, question: TallyQuestion | None, masks: Masks | PeerMasks | None
     ) -> tuple[SiteTerms, Sequence[SiteOutcome]]:
-        now, name = time.time(), fresh_run_id("describe", datetime.now(UTC))
+        now = time.time()
+        name = fresh_run_id("describe", datetime.now(UTC))
         terms = SiteTerms(
             work=work, task=self._task, run_id=name, round=1, sites=self._sites, masks=masks, question=question
         )

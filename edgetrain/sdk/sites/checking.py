@@ -139,7 +139,8 @@ def suggest_size(rules: TaskPolicy, examples: ClientExamples) -> int:
 
 
 def _notes_on_size(policy: SitePolicy, rules: TaskPolicy, examples: ClientExamples | None) -> Iterator[str]:
-    declared, suggested = rules.declared_examples, None if examples is None else suggest_size(rules, examples)
+    declared = rules.declared_examples
+    suggested = None if examples is None else suggest_size(rules, examples)
     if declared is None and policy.max_example_epsilon is not None:
         yield exact_count_words(suggested)
     if declared is not None and examples is not None and not declared / 2 <= examples.people <= declared * 2:
@@ -166,7 +167,8 @@ def _description(folder: Path, rules: TaskPolicy, spec: TaskSpec | None) -> tupl
     Raises:
         DataFileInvalid: the task has no program, and its data cannot be read as tables.
     """
-    is_shared, withheld = "statistics" in rules.shares, dict[str, str]()
+    is_shared = "statistics" in rules.shares
+    withheld = dict[str, str]()
     if spec is not None and not is_shared:
         return None, []
     try:

@@ -24,7 +24,8 @@ def find_kms_keys(owner: Connection, rules: TaskPolicy, most: int | None = None)
 
     Each object keeps the key with which it was written, whatever the bucket's default is now. Asking for it needs no right on the key.
     """
-    s3, (bucket, prefix) = owner.client("s3"), rules.in_s3 or ("", "")
+    s3 = owner.client("s3")
+    bucket, prefix = rules.in_s3 or ("", "")
 
     def fetch_key_id(name: str) -> Any:
         with translated(f"s3://{bucket}/{name}"):

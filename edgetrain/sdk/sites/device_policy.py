@@ -11,7 +11,8 @@ from edgetrain.sdk.sites.homes import PRIVATE, Server
 
 def read_device_terms(file: Path, task: str, *, no_metrics: bool = False) -> Terms:
     """Return the terms that a policy gives a task, or raise `SiteInvalid` if it is invalid, lacks the task, or has an account."""
-    policy, beside = read_policy(file), file.absolute().parent
+    policy = read_policy(file)
+    beside = file.absolute().parent
     if policy.account is not None:
         raise SiteInvalid(f"{file} is for a site in account {policy.account}: expected a policy without an account")
     if task not in policy.tasks:
@@ -30,7 +31,8 @@ def terms_of_policy(
         SiteInvalid: the policy is invalid, lacks the task, or has what only a site can follow.
     """
     terms = read_device_terms(file, task, no_metrics=no_metrics)
-    rules, beside = terms.rules, file.absolute().parent
+    rules = terms.rules
+    beside = file.absolute().parent
     if rules.read.test_by == "position":
         raise SiteInvalid(
             f'{file} has test_by = "position", and a device holds out examples by their content: remove it'

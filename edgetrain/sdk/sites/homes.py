@@ -44,7 +44,8 @@ class Server:
     """`Home` in a folder beside the policy's file."""
 
     def __init__(self, policy: SitePolicy, beside: Path) -> None:
-        self.policy_in_force, self._beside = policy.sha256, beside
+        self.policy_in_force = policy.sha256
+        self._beside = beside
         self.folder = beside / STATE_FOLDER / (policy.name or "device")
 
     @cached_property

@@ -32,8 +32,11 @@ class InAccount:
     """`Home` in an account: of the embedded cloud on `data_dir` if the operator's API is on this machine, otherwise of AWS."""
 
     def __init__(self, policy: SitePolicy, data_dir: Path, stack: str | None) -> None:
-        self._policy, self._account, self._data_dir = policy, policy.account or "", data_dir
-        self._stack, self.is_embedded = stack or prefix_of() + SITE_STACK, is_on_this_machine(policy.api or "")
+        self._policy = policy
+        self._account = policy.account or ""
+        self._data_dir = data_dir
+        self._stack = stack or prefix_of() + SITE_STACK
+        self.is_embedded = is_on_this_machine(policy.api or "")
 
     @cached_property
     def connection(self) -> Connection:

@@ -16,7 +16,8 @@ LOOKED_AT = 200
 
 def read_log(store: ObjectStore, policy: SitePolicy, last: int | None) -> SiteLogDocument:
     """Return the `last` records, or all. Raises `DataInvalid` if one was changed or deleted."""
-    log, noted = AuditLog(store), set(store.keys(layout.NOTES))
+    log = AuditLog(store)
+    noted = set(store.keys(layout.NOTES))
     spent = log.spent()
     return SiteLogDocument(
         site=policy.name or "",

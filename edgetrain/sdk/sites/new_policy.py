@@ -89,9 +89,11 @@ def _count_sizes(
     policy: SitePolicy, invitation: Invitation, beside: Path, data_dir: Path, say: Callable[[str], None]
 ) -> dict[str, int]:
     """Return a round number of training examples for each task whose data can be read now. The owner is told about the others."""
-    home, sizes = Server(policy, beside) if policy.account is None else InAccount(policy, data_dir, None), {}
+    home = Server(policy, beside) if policy.account is None else InAccount(policy, data_dir, None)
+    sizes = {}
     for task, rules in policy.tasks.items():
-        spec, why = invitation.tasks[task].spec, "the task has no program yet, or its own code reads them"
+        spec = invitation.tasks[task].spec
+        why = "the task has no program yet, or its own code reads them"
         try:
             if spec is not None and not spec.reads_own_data:
                 with home.data() as open_data:

@@ -49,9 +49,11 @@ class Site:
     def __init__(self, file: Path, data_dir: Path, stack: str | None, reporter: Reporter) -> None:
         self.file: Path = file
         self.policy: SitePolicy = read_policy(file)
-        self._note, self._beside = reporter.note, file.absolute().parent
+        self._note = reporter.note
+        self._beside = file.absolute().parent
         self._reporter = reporter
-        self._data_dir, self._stack = data_dir, stack
+        self._data_dir = data_dir
+        self._stack = stack
         self._home = self._find_home()
         self._shown = ShownPrograms(self._beside, self.policy)
 
@@ -70,7 +72,8 @@ class Site:
         from edgetrain.models.runtime.trainers.thread_limits import libraries_limited_to
         from edgetrain.sdk.sites.checking import check_task, find_core_limit, read_allowed_code
 
-        (programs, specs), invitation = self._programs(), self._invitation()
+        programs, specs = self._programs()
+        invitation = self._invitation()
         files = [from_home(file) for file in ([code] if isinstance(code, str | Path) else code)]
         codes = read_allowed_code(self.policy, specs, files)
         with self._home.data() as open_data, libraries_limited_to(self.policy.cores):
@@ -248,7 +251,8 @@ class Site:
         Raises:
             SiteInvalid: It is not approved, or the policy itself names it.
         """
-        program, store = parse_program_hash(program), self._home.store
+        program = parse_program_hash(program)
+        store = self._home.store
         found = [one for one in self.approvals().approvals if one.program == program and task in (None, one.task)]
         if not found:
             of_task = "" if task is None else f" for task {task!r}"
@@ -328,7 +332,8 @@ class Site:
             raise UsageError("--out is for only the weights, and --save for the whole model: expected one of them")
         if save is None and shared is not None:
             raise UsageError("--shared is for the whole model: name its folder with --save")
-        key, store = keys.own_model(self.policy.name or "", run_id), self._home.store
+        key = keys.own_model(self.policy.name or "", run_id)
+        store = self._home.store
         if not is_id(run_id) or store.find(key) is None:
             raise SiteInvalid(
                 f"the site has no own model of run {run_id!r}: expected a run in `edgetrain site log` that has ended, with "

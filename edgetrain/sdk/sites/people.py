@@ -37,7 +37,8 @@ def notes_on_people(
     Raises:
         DataFileInvalid: the tables cannot be read.
     """
-    read, epsilon = rules.read, policy.max_example_epsilon
+    read = rules.read
+    epsilon = policy.max_example_epsilon
     noun = name_example(spec)
     is_own = spec is not None and spec.reads_own_data
     found = None if read.person_column is not None or is_own else _likely_ids(folder, rules, spec)

@@ -98,7 +98,8 @@ def follow_policy(policy: SitePolicy, file: Path, say: Callable[[str], None]) ->
             return policy
         if written.peers != policy.peers:
             say(f"Peers are now: {', '.join(written.peers) or 'none'}.")
-        policy, fault = policy.model_copy(update={"peers": written.peers}), ""
+        policy = policy.model_copy(update={"peers": written.peers})
+        fault = ""
         if written.tasks != policy.tasks and _omit_shares(written) == _omit_shares(policy):
             for task, rules in written.tasks.items():
                 say(f"Task {task} now shares: {', '.join(rules.shares) or 'only updates'}.")

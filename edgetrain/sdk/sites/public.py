@@ -161,8 +161,10 @@ class Sites:
         from edgetrain.sdk.sites.inviting import find_keeper, name_to_be, site_store
         from edgetrain.server.state.fleet.sites import region_of, waking
 
-        session, name = self._session, name_to_be(format_task_argument(task))
-        store, connection = site_store(session), session.connection
+        session = self._session
+        name = name_to_be(format_task_argument(task))
+        store = site_store(session)
+        connection = session.connection
         chosen = choose_sites(
             store, name, [site.strip() for site in sites.split(",")] if isinstance(sites, str) else sites
         )

@@ -33,7 +33,8 @@ def serve(
     say: Callable[[str], None],
 ) -> None:
     """See `edgetrain.Site.serve`."""
-    store, log = home.store, AuditLog(home.store)
+    store = home.store
+    log = AuditLog(home.store)
     courier = Courier(store, UrllibHttp(), say=say)
     membership.identity_of(store, policy)
     told = next(log.records()).number

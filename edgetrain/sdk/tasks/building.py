@@ -62,7 +62,8 @@ def build_task(
         except TaskChanged as error:
             not_uploaded = str(error)
         else:
-            bucket, not_uploaded = federation.outputs.models_bucket, None
+            bucket = federation.outputs.models_bucket
+            not_uploaded = None
     folder = folder or project_dir() / "build" / "tasks" / built.task / built.model
     with update_folder(folder) as update:
         write_files(update.staged, built.files)

@@ -60,7 +60,8 @@ class TaskData:
         try:
             yield
         except UsageError as error:
-            reason, growth = str(error).removesuffix(f". {advise_generating(self.task)}"), Growth()
+            reason = str(error).removesuffix(f". {advise_generating(self.task)}")
+            growth = Growth()
             is_contradiction = reason != str(error) and reason.startswith(
                 ("--classes", "--bounds", "--keep-column", "--text-column")
             )
@@ -133,7 +134,8 @@ class TaskData:
 
     def list_wide_columns(self) -> list[str]:
         """Return the columns that the generated task has left out for their many categories, and that are still no inputs."""
-        columns, file = columns_of(self.task), self.file
+        columns = columns_of(self.task)
+        file = self.file
         if columns is None or file is None or not file.is_file():
             return []
         return [name for name in TaskFile(file.read_bytes()).list_names(WIDE_COLUMNS) if name not in columns.names]
@@ -162,8 +164,10 @@ def describe_growth(growth: Growth) -> str:
 
 def describe_edits(task: Task, file: Path, growth: Growth) -> str:
     """Return the changes that a user has to make in a task's file."""
-    source, steps = TaskFile(file.read_bytes()), list[str]()
-    before, rest = source.lines, [f"add {name} to `columns`" for name in growth.unclear]
+    source = TaskFile(file.read_bytes())
+    steps = list[str]()
+    before = source.lines
+    rest = [f"add {name} to `columns`" for name in growth.unclear]
     rest += [f"remove {name} from `columns`, unless all tables get it" for name in growth.incomplete]
     if has_public_values(task):
         return f"In {file}, add those that are public at the end of `labels` and `columns`"

@@ -53,7 +53,8 @@ def with_names(models: ObjectStore, task: Task, built: BuiltProgram, index: Data
 
     A current program that an earlier version built without the task's names is kept until the task changes: sites have approved its hash.
     """
-    built, current = built.for_data(index), current_program(models, task.name)
+    built = built.for_data(index)
+    current = current_program(models, task.name)
     named = built.for_task(task, index)
     if named is built or current is None or current.program_id != built.program_id:
         return named
@@ -72,7 +73,9 @@ def store_build(
         InvalidRunInput, PrivacyBudgetSpent: the budget does not allow that.
         DataInvalid: a stored file of this build has other content.
     """
-    models, sha256, origin = federation.models, task_sha256(task), task.task_origin or TaskOrigin(kind="public")
+    models = federation.models
+    sha256 = task_sha256(task)
+    origin = task.task_origin or TaskOrigin(kind="public")
 
     def charge(budget: PrivacyBudget) -> PrivacyBudget:
         running = running_runs(federation.state_table, budget, federation.executions.describe)

@@ -63,7 +63,8 @@ def open_or_generate_task(
         return
     path = str(file) if "/" in str(file) else f"./{file}"
     if dataset is not None:
-        proposal, place = Proposal(public_task_source(dataset)), dataset.name
+        proposal = Proposal(public_task_source(dataset))
+        place = dataset.name
     elif kind is not None:
         check_kind_options(options, kind, kind.formats[0].name)
         folder = open_named_data(options, seed, frames=frames)
@@ -77,7 +78,8 @@ def open_or_generate_task(
             frames=frames,
             say=reporter.note,
         )
-        proposal, place = load_propose_module(kind).propose_task(request), str(folder.path)
+        proposal = load_propose_module(kind).propose_task(request)
+        place = str(folder.path)
     if proposal.refine is not None:
         proposal = _refine_draft(proposal.source, proposal.refine, file, reporter)
     with _write_provisionally(file, proposal.source):

@@ -24,8 +24,11 @@ def check_changes(session: "Session", wanted: "WantedRun") -> None:
     from edgetrain.server.state.current_task import has_trainer
     from edgetrain.tasks.registry import find_external_task
 
-    typed, run_input = wanted.task, wanted.input
-    federation, note, run_id = session.federation, session.reporter.note, run_input.get("run_id")
+    typed = wanted.task
+    run_input = wanted.input
+    federation = session.federation
+    note = session.reporter.note
+    run_id = run_input.get("run_id")
     if run_id is not None and federation.runs.find(keys.run_record(run_id)) is not None:
         session.check_task(typed)
         return
@@ -67,7 +70,8 @@ def build_without_import(
     from edgetrain.tasks.compiler.building import load_or_build
     from edgetrain.tasks.registry import find_external_task, find_file_in_current_folder, get_task_lazily, task_names
 
-    federation, note = session.federation, session.reporter.note
+    federation = session.federation
+    note = session.reporter.note
     task = task or find_external_task(typed, note)
     if (
         task is None

@@ -91,7 +91,8 @@ def update_task(
             text_column=text_column,
             **data_options,
         )
-        frames, options = list_frames(given), resolve_file_options(given)
+        frames = list_frames(given)
+        options = resolve_file_options(given)
         if frames is not None:
             check_frame_options(options)
         elif given.data is not None:
@@ -104,13 +105,16 @@ def update_task(
 
 
 def _update_file(data: TaskData, note: Callable[[str], None], *, dry_run: bool) -> TaskUpdateDocument:
-    task, file, options = data.task, data.file, data.options
+    task = data.task
+    file = data.file
+    options = data.options
     if task.takes_labels():
         raise UsageError(f"task {task.name} takes its classes from each import, so it needs no update: import the data")
     if file is None:
         raise UsageError(f"task {task.name} is installed, and cannot change: expected a generated task, or its file")
     check_learned(task, options)
-    growth, source = _choose_growth(data, note), TaskFile(file.read_bytes())
+    growth = _choose_growth(data, note)
+    source = TaskFile(file.read_bytes())
     before = source.lines
     if source.is_generated:
         try:
@@ -138,7 +142,8 @@ def _update_file(data: TaskData, note: Callable[[str], None], *, dry_run: bool) 
 
 def _choose_growth(data: TaskData, note: Callable[[str], None]) -> Growth:
     """Return what the task gets: the values that the options name, and those of the data unless it has only public ones."""
-    task, options = data.task, data.options
+    task = data.task
+    options = data.options
     has_data = bool(data.frames) or (find_format(options) is not None and options.leaf is None)
     named_only = {"classes", "bounds", "categories", "text_column", "ignore_column", "label_column", "missing"}
     if not has_data and not (options.given() and named_only.issuperset(options.given())):
@@ -149,7 +154,8 @@ def _choose_growth(data: TaskData, note: Callable[[str], None]) -> Growth:
         note(f"An update does not apply {' or '.join(map(flag, fixed))}: the task keeps its `input_kind`.")
     found = data.find_growth() if has_data else Growth()
     inputs = own.names if (own := columns_of(task)) else ()
-    ignored, header = list_texts(options.ignore_column), found.header
+    ignored = list_texts(options.ignore_column)
+    header = found.header
     texts = list_text_columns(options) if has_data else ()
     if unknown := _list_new((*ignored, *texts, *list_texts(options.keep_column)), (*header, *inputs)):
         raise UsageError(f"there is no column {listed(unknown)}: expected one of {listed(header or inputs)}")
@@ -184,7 +190,9 @@ def _choose_growth(data: TaskData, note: Callable[[str], None]) -> Growth:
 
 def _add_named_values(task: Task, options: DataOptions, growth: Growth, note: Callable[[str], None]) -> Growth:
     """Return the growth with the values of `--classes`, `--categories`, `--bounds` and `--text-column` in place of those of the data."""
-    public, own, classes = parse_public_values(options), columns_of(task), parse_classes(options)
+    public = parse_public_values(options)
+    own = columns_of(task)
+    classes = parse_classes(options)
     described = list_public_columns(public) if public else [*map(Text, list_text_columns(options))]
     if described and own is None:
         raise UsageError(
@@ -192,7 +200,9 @@ def _add_named_values(task: Task, options: DataOptions, growth: Growth, note: Ca
         )
     inputs = {plain(column.name): column for column in own.columns} if own else {}
     label = options.label_column or (task.label_column if task.kind == "classification" else task.labels[0])
-    categories, columns, scaled = {**growth.categories}, dict[str, Column](), list[str]()
+    categories = {**growth.categories}
+    columns = dict[str, Column]()
+    scaled = list[str]()
     for column in described:
         old = inputs.get(plain(column.name))
         if plain(column.name) == plain(label):
@@ -228,7 +238,8 @@ def _list_new(names: Sequence[str], known: Sequence[str]) -> list[str]:
 
 
 def _edit_source(source: TaskFile, data: TaskData, growth: Growth) -> None:
-    options, ignored = data.options, list_texts(data.options.ignore_column)
+    options = data.options
+    ignored = list_texts(data.options.ignore_column)
     source.grow(data.task, growth)
     if (own := columns_of(data.task)) is None:
         return

@@ -195,7 +195,8 @@ def remove(sign_in: SignIn, name: str) -> None:
         UserNotFound: there is no user of this name.
         UsageError: both a person and a machine user have this name, which this program never creates.
     """
-    machine, person = sign_in.find_machine(name), has_person(sign_in, name)
+    machine = sign_in.find_machine(name)
+    person = has_person(sign_in, name)
     if machine is not None and person:
         raise UsageError(
             f"both a person and a machine user are named {name!r}: remove one of them with the AWS console or the `aws` command"

@@ -14,10 +14,12 @@ def read_changes(store: ChangeStore, last: int | None) -> ChangesDocument:
     """
     if last is not None and (type(last) is not int or last < 1):
         raise UsageError(f"last is {last!r}: expected a whole number of 1 or more, or None for all changes")
-    changes, after = list[Change](), None
+    changes = list[Change]()
+    after = None
     while True:
         wanted = limits.CHANGES_PAGE if last is None else min(limits.CHANGES_PAGE, last - len(changes))
         page = store.page(wanted, after)
-        changes, after = [*changes, *page.changes], page.next
+        changes = [*changes, *page.changes]
+        after = page.next
         if after is None or len(changes) == last:
             return ChangesDocument(changes=tuple(changes), next=after)

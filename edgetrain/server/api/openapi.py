@@ -94,7 +94,8 @@ def document(sign_in_url: str = SIGN_IN_URL) -> Json:
     found, definitions = TypeAdapter.json_schemas(
         [(kind, "validation", TypeAdapter(kind)) for kind in types], ref_template="#/components/schemas/{model}"
     )
-    schemas, paths = {kind: schema for (kind, _), schema in found.items()}, dict[str, Json]()
+    schemas = {kind: schema for (kind, _), schema in found.items()}
+    paths = dict[str, Json]()
     for name, route in ROUTES.items():
         method, path = route.key.split()
         paths.setdefault(path, {})[method.lower()] = _operation(name, route, schemas)

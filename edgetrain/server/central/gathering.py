@@ -109,7 +109,8 @@ def _extend(document: dict[str, Any], labels: tuple[str, ...], new: Mapping[str,
             if label not in labels:
                 continue
             annotation_id += 1
-            width, height = (xmax - xmin) * feedback.width, (ymax - ymin) * feedback.height
+            width = (xmax - xmin) * feedback.width
+            height = (ymax - ymin) * feedback.height
             annotations.append(
                 {
                     "id": annotation_id,
@@ -120,4 +121,5 @@ def _extend(document: dict[str, Any], labels: tuple[str, ...], new: Mapping[str,
                     "iscrowd": 0,
                 }
             )
-    document["images"], document["annotations"] = images, annotations
+    document["images"] = images
+    document["annotations"] = annotations

@@ -50,7 +50,8 @@ def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Cloc
         bodies |= _complete_files(stores, training, spec, bodies, scored.thresholds)
         bodies[keys.ARCHIVE_FILE] = trained.archive
         files = tuple(_store(stores, training.task, version, name, body) for name, body in sorted(bodies.items()))
-        golden, doubt_score = trained.listed.golden, trained.listed.doubt_score
+        golden = trained.listed.golden
+        doubt_score = trained.listed.doubt_score
         measured = {name: value for name, value in trained.listed.metrics.items() if name not in scored.metrics}
     manifest = Manifest(
         task=training.task,

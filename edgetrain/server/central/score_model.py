@@ -64,7 +64,9 @@ def _scored(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
         kept = _keep_earlier_thresholds(stores, training, spec)
         spec = set_thresholds(spec, kept.thresholds)
         measured = measure(trained.folder, spec, x, y, index.test_row_clients, None, index.test_row_owners)
-        is_detector, shown, objects = spec.kind == "detection", measured, y
+        is_detector = spec.kind == "detection"
+        shown = measured
+        objects = y
         if is_detector and index.validation is not None:
             images, objects = _examples(stores, index.validation)
             shown = measure(trained.folder, spec, images, objects)

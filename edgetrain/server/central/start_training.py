@@ -155,7 +155,8 @@ def job_request(
     record: TrainingRecord, index: DataIndex, platform: Platform, base: Mapping[str, str]
 ) -> dict[str, Any]:
     """Build the request of SageMaker's CreateTrainingJob. `base` has the keys of the base version's files by channel."""
-    run_input, buckets = record.input, platform.bucket_names
+    run_input = record.input
+    buckets = platform.bucket_names
     settings = {"task": run_input.task, "epochs": run_input.epochs, "batch_size": run_input.batch_size}
     settings |= {"learning_rate": run_input.learning_rate, "patience": run_input.patience, "mirror": run_input.mirror}
     # A job that SageMaker stops has failed, so its limit is later than the program's own.
@@ -208,7 +209,8 @@ def _channels(
         clients = (
             index.clients[0].key.rpartition("/")[0] + "/"
         )  # after an erasure, they are those of an earlier data set
-        channel_keys, kind = {"train": clients, "test": index.test.key}, "S3Prefix"
+        channel_keys = {"train": clients, "test": index.test.key}
+        kind = "S3Prefix"
     channels = {name: (kind, f"{data}/{key}") for name, key in channel_keys.items()}
     if base and index.columns:
         channels["index"] = ("S3Prefix", f"{data}/{keys.dataset_index(index.task, index.dataset_id)}")
@@ -243,7 +245,8 @@ def _check_base(
     stores: RoundStores, index: DataIndex, given: TrainingInput, program: TrainingRecord | _OfProgram
 ) -> dict[str, str]:
     """Return the keys of the base version's files by channel. Refuse a version that is known not to fit before an instance starts."""
-    task, version = index.task, given.base_version
+    task = index.task
+    version = given.base_version
     if version is None:
         return {}
     key = partial(keys.model_file, task, version)

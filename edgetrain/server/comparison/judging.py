@@ -68,7 +68,8 @@ def judge_pair(
 
 def compare_results(stores: Stores, pair: VersionPair, results: Results, *, is_accepted: bool | None) -> Decision:
     """Decide by the two results only, and store them if they say enough."""
-    new, old = results.new, results.live
+    new = results.new
+    old = results.live
     if (metric := choose_shared_score(new.metrics, old.metrics)) is None:
         return _leave_to_person(explain_missing_score(new.metrics, old.metrics))
     live = None
@@ -78,7 +79,8 @@ def compare_results(stores: Stores, pair: VersionPair, results: Results, *, is_a
         if (measured_as := read_run_record(stores.runs, results.live_run_id).measured_as) is not None:
             caveats += measured_as.caveats
         caveats += [one for one in old.caveats if one not in caveats]
-        value, other = new.metrics[metric], old.metrics[metric]
+        value = new.metrics[metric]
+        other = old.metrics[metric]
         scores = f"{metric} {format_decimal(value)} and {format_decimal(other)}"
         if new.examples < MIN_COMPARED_EXAMPLES:
             return _leave_to_person(f"{scores} rest on {new.examples} examples, fewer than {MIN_COMPARED_EXAMPLES}")

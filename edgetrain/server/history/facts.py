@@ -164,7 +164,8 @@ class RunFacts:
         if self.last is None or self.row.status != "SUCCEEDED":
             return None
         quality = None if self.quality is None else self.quality.quality
-        last, is_private = self.last, self.record.is_protected
+        last = self.last
+        is_private = self.record.is_protected
         learner = None if self.record.learner is None else self.record.method
         verdict = verdict_of(
             last.metrics,

@@ -71,14 +71,16 @@ def read_facts(stores: Stores, run_id: str) -> RunFacts:
     record = read_run_record(stores.runs, run_id)
     history = RunHistory(stores.runs, stores.state_table, stores.tickets)
     participation: dict[str, Participation] = {}
-    rounds, tickets = list[RoundFacts](), TicketOutcomes()
+    rounds = list[RoundFacts]()
+    tickets = TicketOutcomes()
     for read in read_rounds(row.rounds, partial(_read_round, stores, history, record)):
         rounds.append(read.facts)
         _add(participation, read)
         if read.sealed is not None and record.input.privacy is None:
             tickets.add(read.sealed)
     spec_key = keys.program_file(record.task, record.program_id, keys.SPEC_FILE)
-    spec, manifest = read_record(stores.models, spec_key, TaskSpec), keys.MANIFEST_FILE
+    spec = read_record(stores.models, spec_key, TaskSpec)
+    manifest = keys.MANIFEST_FILE
     best = read_round_choice(stores.runs, record, row) if row.status == "SUCCEEDED" else None
     published = len(rounds) if best is None else best.round
     kept = None
@@ -134,7 +136,8 @@ def read_last_rounds(stores: Stores, run_id: str, most: int) -> tuple[RunRecord,
         RunNotFound: there is no such run.
         ObjectNotFound: its record is missing.
     """
-    done, record = stores.state_table.run(run_id).rounds_done, read_run_record(stores.runs, run_id)
+    done = stores.state_table.run(run_id).rounds_done
+    record = read_run_record(stores.runs, run_id)
     history = RunHistory(stores.runs, stores.state_table, stores.tickets)
     with ThreadPoolExecutor(ROUNDS_AT_ONCE, thread_name_prefix="rounds") as pool:
         numbers = range(max(1, done - most + 1), done + 1)
@@ -152,7 +155,8 @@ def _read_round(stores: Stores, history: RunHistory, record: RunRecord, number: 
     finished = history.closed(record.run_id, number)
     if finished is None:
         return None
-    closed, cohort = finished.closed, history.cohort(record.run_id, number)
+    closed = finished.closed
+    cohort = history.cohort(record.run_id, number)
     sealed = find_record(stores.runs, keys.sealed_round(record.run_id, number), SealedRound)
     accepted = {entry.client for entry in closed.updates}
     receipts = {

@@ -118,7 +118,8 @@ def _without_checksums(facts: RunFacts) -> RunFacts:
 
 def _index(index: DataIndex) -> DataIndex:
     """Return the clients' names and the import's options, and the test set if it is public."""
-    nothing, is_public = {"key": LEFT_OUT, "sha256": "0" * 64}, has_public_test(index)
+    nothing = {"key": LEFT_OUT, "sha256": "0" * 64}
+    is_public = has_public_test(index)
     return DataIndex(
         task=index.task,
         dataset_id=LEFT_OUT,

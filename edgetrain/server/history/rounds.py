@@ -151,7 +151,9 @@ class RunHistory:
     """The rounds of a deployment's runs."""
 
     def __init__(self, runs: ObjectStore, state_table: StateTable, tickets: TicketStore) -> None:
-        self._runs, self._state_table, self._tickets = runs, state_table, tickets
+        self._runs = runs
+        self._state_table = state_table
+        self._tickets = tickets
         self._drawn = lru_cache(DRAWN_ROUNDS)(self._read_drawn)
 
     def evaluated(self, run_id: str, number: int) -> FinishedRound | None:

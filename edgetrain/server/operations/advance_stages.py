@@ -20,7 +20,8 @@ from edgetrain.storage.base import ObjectStore
 
 ALLOWANCE: Final = Allowance(processor_seconds=2, seconds=6)
 #: The sample of a large fleet holds few of a small stage's devices. So this many ids are searched for this many selected ones.
-SEARCHED_IDS, WANTED_DEVICES = 10_000, 250
+SEARCHED_IDS = 10_000
+WANTED_DEVICES = 250
 #: A stage holds three samples: of the selected devices with each version, and of the others.
 SAMPLE_SHARE: Final = 0.25
 
@@ -48,18 +49,22 @@ def _store_judgement(devices: DeviceStore, read: Rollout, judged: Rollout) -> bo
 
 def _read_reports(devices: DeviceStore, rollout: Rollout, sample: DeviceSample, now: float) -> list[ReportRow]:
     """Return the reports of a task's sample, and of further selected devices if it has too few of them."""
-    order, record, reports = rollout.first_order, devices.task_devices, sample.reports
+    order = rollout.first_order
+    record = devices.task_devices
+    reports = sample.reports
     missing = WANTED_DEVICES - sum(is_chosen(order, rollout.percent, row.device) for row in reports)
     if sample.count.is_exact or missing <= 0:
         return reports
-    known, searched = {*sample.candidates.ids}, islice(record.read_reporters(order.task), SEARCHED_IDS)
+    known = {*sample.candidates.ids}
+    searched = islice(record.read_reporters(order.task), SEARCHED_IDS)
     chosen = (device for device in searched if device not in known and is_chosen(order, rollout.percent, device))
     return reports + [one.report for one in record.find(order.task, islice(chosen, missing), now) if one.report]
 
 
 def _read_evidence(devices: DeviceStore, models: ObjectStore, rollout: Rollout, now: float) -> Evidence:
     """Read the counts of the selected devices that have reported last, and of those that the roll-out would select next."""
-    order, monitoring = rollout.first_order, devices.monitoring
+    order = rollout.first_order
+    monitoring = devices.monitoring
     sample = devices.task_devices.sample(order.task, now)
     reports = _read_reports(devices, rollout, sample, now)
     latest_first = sorted(reports, key=lambda row: row.reported_at, reverse=True)

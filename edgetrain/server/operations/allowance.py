@@ -36,7 +36,8 @@ class Allowance(NamedTuple):
 
 def take_sample(rows: Iterable[WatchRow], share: float = 1) -> dict[str, WatchRow]:
     """Return the first rows by their sources, up to this share of what one judgement may hold. Ids are random, and so is the sample."""
-    sample, histograms = {}, 0
+    sample = {}
+    histograms = 0
     for row in islice(rows, round(share * limits.MAX_POOLED_SOURCES)):
         sample[row.source] = row
         day = row.watch.last_day or row.watch.today

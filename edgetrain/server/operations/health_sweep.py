@@ -51,8 +51,10 @@ def sweep_health(
         return False
     rollouts = {one.ordered.task: one for one in all_rollouts}
     entries = [one for one in attention if one.kind == "devices"]
-    after, found = stored.after, dict(stored.found)
-    next_at, news = 0.0, 0
+    after = stored.after
+    found = dict(stored.found)
+    next_at = 0.0
+    news = 0
     try:
         for page in ALLOWANCE.take(_read_pages(devices, after)):
             causes = _check_page(devices, page, rollouts, entries, now, found)

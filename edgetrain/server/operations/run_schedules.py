@@ -75,7 +75,8 @@ def _mirror_setting(
     services: CentralServices, schedules: list[TaskSchedule], due_at: str | None, now: datetime
 ) -> bool:
     """Keep a row for the setting `-c retrain` while it is deployed, and make it due at `due_at`. Return whether it has changed."""
-    store, given = services.stores.schedules, services.deployed_input
+    store = services.stores.schedules
+    given = services.deployed_input
     row = next((one for one in schedules if one.name == "deployed"), None)
     if given is None:
         return row is not None and store.replace(row, is_removed=True) is not None
@@ -198,7 +199,8 @@ def _store(stores: Stores, schedule: TaskSchedule, changed: TaskSchedule) -> Tas
 
 def _claim(services: Services, schedule: TaskSchedule, now: datetime) -> TaskSchedule | None:
     """Begin the attempt of a due time, and move `next_at` into the future. Return the changed row, or None."""
-    stores, store = services.stores, services.stores.schedules
+    stores = services.stores
+    store = services.stores.schedules
     if schedule.is_removed and schedule.current is None:
         update_attention(store, stores.monitoring, schedule)
         store.delete(schedule)
@@ -223,7 +225,8 @@ def _find_due_time(schedule: TaskSchedule, now: datetime) -> tuple[str | None, s
     """Return the time that is due, if any, and the next one. Of several missed times only the last is due."""
     if schedule.next_at is None or schedule.every_seconds is None or schedule.next_at > format_time(now):
         return schedule.asked_at, schedule.next_at
-    first, every = datetime.fromisoformat(schedule.next_at), timedelta(seconds=schedule.every_seconds)
+    first = datetime.fromisoformat(schedule.next_at)
+    every = timedelta(seconds=schedule.every_seconds)
     last = first + (now - first) // every * every
     return schedule.asked_at or format_time(last), format_time(last + every)
 

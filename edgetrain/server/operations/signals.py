@@ -61,7 +61,9 @@ class Signals:
 
         A fault is judged again each hour, because its devices may be revoked or silent by now.
         """
-        task, kind, version = attention.task, attention.kind, attention.version
+        task = attention.task
+        kind = attention.kind
+        version = attention.version
         if kind == "schedule" or version is None:
             return True
         if not is_in_use(self.devices, self.models, attention):

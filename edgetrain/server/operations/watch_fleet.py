@@ -29,8 +29,11 @@ JUDGEMENTS_ALLOWANCE: Final = Allowance(processor_seconds=2, seconds=6)
 
 def watch_fleet(devices: DeviceStore, models: ObjectStore, measures: Measures, now: datetime) -> None:
     """Do a minute's work. It is safe to repeat, also concurrently. One task's error is raised after the work for all others."""
-    monitoring, failures, signals = devices.monitoring, Failures(), Signals(devices, models, measures, now)
-    list_rollouts, list_attention = cache(devices.rollouts), cache(monitoring.list_attention)
+    monitoring = devices.monitoring
+    failures = Failures()
+    signals = Signals(devices, models, measures, now)
+    list_rollouts = cache(devices.rollouts)
+    list_attention = cache(monitoring.list_attention)
     with failures.collect("reading counts"):
         if (oldest := _add_waiting_parts(devices, models, failures)) is not None:
             measures.add("WatchFleetBacklog", max((now - datetime.fromisoformat(oldest)).total_seconds(), 0))
@@ -50,7 +53,8 @@ def watch_fleet(devices: DeviceStore, models: ObjectStore, measures: Measures, n
 
 def _feed_alarms(signals: Signals, entries: Iterable[Attention], failures: Failures) -> None:
     """Measure how many entries are alarming, and how many of their causes are new."""
-    monitoring, alarming = signals.devices.monitoring, []
+    monitoring = signals.devices.monitoring
+    alarming = []
     for attention in entries:
         is_kept = True
         with failures.collect(f"reviewing task {attention.task}"):
@@ -100,7 +104,9 @@ def _store_part(
     monitoring: MonitoringStore, received: ReceivedCounts, reference: Counts | None, rollout: Rollout | None
 ) -> None:
     """Add a part to its source's row, and request the fleet's judgement after a day's end. Log one that can never be added."""
-    task, version, source = received.task, received.part.version, received.source
+    task = received.task
+    version = received.part.version
+    source = received.source
     began_at = None
     if source != ENDPOINT and rollout is not None and rollout.stages is not None and rollout.is_staged:
         began_at = rollout.stages.began_at

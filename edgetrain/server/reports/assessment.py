@@ -65,7 +65,8 @@ def _build_tables(
 
 
 def _draw_timeline(timeline: Timeline) -> Markup:
-    times, truths = timeline.times, timeline.truths
+    times = timeline.times
+    truths = timeline.truths
     whose = "" if timeline.client is None else f" of {timeline.client}"
     chart = Chart(
         title=f"The latest forecasts{whose}",
@@ -115,7 +116,8 @@ def worst_examples(found: Assessment, inputs: Mapping[int, ShownInput], owners: 
 
 
 def _draw_example(example: WorstExample, file: bytes, client: str | None) -> Markup:
-    side, label = seen_images.SIDE, f"Test image {example.row}"
+    side = seen_images.SIDE
+    label = f"Test image {example.row}"
     image = element("image", href=seen_images.embed_png(file), width=side, height=side)
     drawing = element("svg", image, viewBox=f"0 0 {side} {side}", role="img", aria_label=label, class_="example")
     caption = ["Correct: ", example.truth, element("br"), "Answer: ", element("strong", example.answer)]

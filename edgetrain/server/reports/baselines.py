@@ -74,7 +74,8 @@ class Line(NamedTuple):
 
 def conclude(baselines: Baselines) -> str:
     """Return the sentences that follow from the rows."""
-    clauses, unclear = [], []
+    clauses = []
+    unclear = []
     for name, (*words, question) in ROWS.items():
         if (outcome := getattr(baselines, name).outcome) == "unclear":
             unclear.append(question)
@@ -106,7 +107,8 @@ def _conclude_for_personal(row: PersonalBaseline, *, is_strategy_personal: bool)
 
 def explain_personal_score(baselines: Baselines) -> list[str]:
     """Return why personal models can have a worse score than the run, if that matters although some clients keep its model."""
-    row, name = baselines.personal, baselines.metric
+    row = baselines.personal
+    name = baselines.metric
     if row is None or "shared" not in row.choices or row.outcome not in ("worse", "unclear"):
         return []
     return [CHOSEN_AGAIN] if metric_of(name).worsening(row.metrics[name], row.federated[name]) > 0 else []

@@ -50,7 +50,8 @@ class Training:
 
 def capacity_warnings(run: RunInput, training: Training, capacity: Capacity) -> Iterator[str]:
     """Yield a warning if a round, or a part of it, is likely to be late, and if its functions exceed the account's quota."""
-    deadline, seconds = run.round_timeout_seconds, training.seconds(run, capacity)
+    deadline = run.round_timeout_seconds
+    seconds = training.seconds(run, capacity)
     if seconds > deadline:
         yield (
             f"A round is likely to miss its deadline: its clients need about {seconds:,.0f} s with max_concurrency "
@@ -79,7 +80,8 @@ def capacity_warnings(run: RunInput, training: Training, capacity: Capacity) -> 
 
 def _remedies(run: RunInput, training: Training, capacity: Capacity) -> str:
     """Return the sentences that name a sufficient concurrency with its quota, and a sufficient deadline."""
-    functions, deadline = _enough_functions(run, training), _enough_time(run, training, capacity)
+    functions = _enough_functions(run, training)
+    deadline = _enough_time(run, training, capacity)
     if functions is None:
         more = f"No max_concurrency is enough for this deadline (the account's quota {_known(capacity)})."
     else:

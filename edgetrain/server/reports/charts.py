@@ -11,11 +11,16 @@ from edgetrain.server.reports.markup import Markup, element, joined
 
 Point = tuple[float, float]
 Item = TypeVar("Item")
-WIDTH, HEIGHT = 340, 220
+WIDTH = 340
+HEIGHT = 220
 #: The margins. Those at the sides grow with the numbers on the axes.
-LEFT, RIGHT, TOP, BOTTOM = 46, 12, 12, 34
+LEFT = 46
+RIGHT = 12
+TOP = 12
+BOTTOM = 34
 #: The space between a number and the grid; and the width of a digit in a wide font, at a phone's 13 pixels.
-GAP, DIGIT_WIDTH = 6, 8.3
+GAP = 6
+DIGIT_WIDTH = 8.3
 #: More points than this would be less than a pixel apart.
 MAX_POINTS: Final = 400
 #: Dashes of the lines by their position in a chart. The style sheet sets the colours (`line-0`, ...).
@@ -72,7 +77,8 @@ def draw(chart: Chart, identity: str) -> Markup:
         return element("p", "There are no data yet.", class_="note")
     is_constant_share = chart.percent and min(ys) == max(ys)
     ys += [0.0, 1.0] if is_constant_share else [0.0] if chart.from_zero else []
-    x_ticks, y_ticks = _whole_ticks(min(xs), max(xs)), ticks(min(ys), max(ys))
+    x_ticks = _whole_ticks(min(xs), max(xs))
+    y_ticks = ticks(min(ys), max(ys))
     labels = label_ticks(y_ticks, percent=chart.percent)
     right = max(RIGHT, ceil(DIGIT_WIDTH * len(f"{x_ticks[-1]:.0f}") / 2))
     x = Scale(min(xs), max(max(xs), min(xs) + 1), measure_margin(labels), WIDTH - right)
@@ -137,13 +143,16 @@ def ticks(low: float, high: float, wanted: int = 5) -> list[float]:
     """Return round numbers from at most `low` to at least `high`, about `wanted` of them, at least two."""
     size = max(abs(low), abs(high))
     if size < 1e-300:
-        low, high = 0.0, 1.0
+        low = 0.0
+        high = 1.0
     elif high - low < 1e-6 * size:  # constant, but for the rounding of a float32
-        low, high = low - 0.05 * size, high + 0.05 * size
+        low = low - 0.05 * size
+        high = high + 0.05 * size
     rough = (high - low) / (wanted - 1)
     power = 10.0 ** floor(log10(rough))
     step = next(factor * power for factor in (1, 2, 2.5, 5, 10) if factor * power >= rough * 0.999)
-    first, last = floor(low / step + 1e-6), ceil(high / step - 1e-6)
+    first = floor(low / step + 1e-6)
+    last = ceil(high / step - 1e-6)
     return [float(f"{index * step:.12g}") for index in range(first, max(last, first + 1) + 1)]
 
 
@@ -154,7 +163,8 @@ def label_ticks(marks: Sequence[float], *, percent: bool = False) -> dict[float,
     exponent = 0 if 10 * MIN_PLAIN <= float(largest) <= MAX_PLAIN else largest.adjusted()
     values = [value.scaleb(-exponent).normalize() for value in values]
     decimals = max(len(f"{value:f}".partition(".")[2]) for value in values)
-    power, unit = f"e{exponent}" if exponent else "", "\u00a0%" if percent else ""
+    power = f"e{exponent}" if exponent else ""
+    unit = "\u00a0%" if percent else ""
     texts = ("0" if exponent and not value else f"{value:,.{decimals}f}{power}" for value in values)
     return {mark: text + unit for mark, text in zip(marks, texts, strict=True)}
 

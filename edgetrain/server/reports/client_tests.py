@@ -32,7 +32,8 @@ def results_by_client(
     personal: Sequence[Markup] = (),
 ) -> Markup | None:
     """Build the section; None if it would be empty. A `command` that writes the ranking takes its place. `personal` is its end."""
-    found, parts = None if verdict is None else verdict.by_client, list[object]()
+    found = None if verdict is None else verdict.by_client
+    parts = list[object]()
     if found is not None:
         parts += _describe_ranking(found) if command is None else [element("p", WITHHELD, class_="lead"), command]
     if measured := [round_ for round_ in rounds if round_.spread]:
@@ -44,7 +45,8 @@ def results_by_client(
 def _describe_ranking(found: ClientResults) -> list[object]:
     low, middle, high = (numbers.metric(found.metric, value) for value in (found.p10, found.p50, found.p90))
     lead = f"On their own test examples, the {found.clients:,} clients have a median {name_metric(found.metric)} of {middle}."
-    first, rest = found.weakest[:FIRST_CLIENTS], found.weakest[FIRST_CLIENTS:]
+    first = found.weakest[:FIRST_CLIENTS]
+    rest = found.weakest[FIRST_CLIENTS:]
     if rest:
         lead += f" Eight of ten are between {low} and {high}."
     if any(one.examples < MIN_EXAMPLES for one in first):

@@ -93,7 +93,8 @@ def _by_examples(run: RunFacts, name: str) -> list[Point]:
     whole = sum(client.num_examples for client in run.data.clients)
     settings = run.record.client
     epochs = 1 if settings.full_batch or settings.steps is not None else settings.epochs
-    points, trained = [], 0
+    points = []
+    trained = 0
     for round_ in run.rounds:
         trained += epochs * round_.examples
         if name in round_.metrics:

@@ -204,7 +204,8 @@ def _transitions(n: _Counts, run_input: RunInput) -> CostLine:
 
 def _puts(n: _Counts, model_bytes: int) -> CostLine:
     """Count the objects written. The records of a round are cohort, batches, sealed, closed and evaluated."""
-    a_model, a_sum = _parts(model_bytes), _parts(2 * model_bytes)
+    a_model = _parts(model_bytes)
+    a_sum = _parts(2 * model_bytes)
     amount = 7 + n.updates + n.rounds * (5 + a_model) + n.tiles * (1 + a_sum) + n.arrays * a_sum
     arithmetic = (
         f"7 of the run + {n.updates:,} updates + {n.rounds:,} rounds x (5 records + {a_model} of the model) + {n.tiles:,} tiles x "

@@ -46,7 +46,8 @@ class Duration:
 
 def forecast(recorded: Sequence[tuple[Work, Duration]], planned: Work) -> Duration:
     """Return the predicted duration of a round with this work; `recorded` must have at least one round."""
-    works, durations = [work for work, _ in recorded], [duration for _, duration in recorded]
+    works = [work for work, _ in recorded]
+    durations = [duration for _, duration in recorded]
     return Duration(
         training=fitted(
             TRAINING, [*map(_of_training, works)], [duration.training for duration in durations], _of_training(planned)

@@ -41,7 +41,8 @@ def read_inputs(
     x = next((tensor for tensor in read_header(source).tensors if tensor.name == "x"), None)
     if x is None or x.dtype not in TYPES:
         return {}
-    inputs, kind = {}, np.dtype(TYPES[x.dtype])
+    inputs = {}
+    kind = np.dtype(TYPES[x.dtype])
     for row in (one.row for one in worst if one.row < x.shape[0]):
         body = bytearray(prod(x.shape[1:]) * kind.itemsize)
         source.read_into(x.begin + row * len(body), memoryview(body))
@@ -57,7 +58,8 @@ def images_of(data: ObjectStore, facts: RunFacts) -> dict[int, ShownInput]:
 
 def describe_input(example: Array, index: DataIndex, spec: TaskSpec | None) -> ShownInput:
     """Return an example as a PNG, or as texts by the names of its columns."""
-    known, flat = {} if spec is None else spec.preprocessing, example.ravel()
+    known = {} if spec is None else spec.preprocessing
+    flat = example.ravel()
     if (pixels := _find_pixels(example, is_drawing="ink" in known)) is not None:
         return png(_reduced(pixels))
     if TABLE_COLUMNS in known and (columns := Columns.of_json(known[TABLE_COLUMNS])).width == len(flat):

@@ -46,7 +46,8 @@ def metrics_in(scored: Iterable[Mapping[str, object]]) -> list[str]:
 
 
 def _repeats_loss(metrics: Mapping[str, object]) -> bool:
-    total, loss = metrics[TOTAL_LOSS], metrics.get("loss")
+    total = metrics[TOTAL_LOSS]
+    loss = metrics.get("loss")
     return isinstance(total, float) and isinstance(loss, float) and math.isclose(total, loss, rel_tol=1e-4)
 
 

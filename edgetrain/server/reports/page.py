@@ -46,7 +46,9 @@ CONTENTS: Final = {
     "again": "Reproduce",
 }
 HTML: Final = "text/html; charset=utf-8"
-GOOD, BAD, ODD = "good", "bad", "odd"
+GOOD = "good"
+BAD = "bad"
+ODD = "odd"
 
 
 def report(
@@ -64,7 +66,8 @@ def report(
     facts = redact_run(facts)
     if facts.record.input.is_evaluation:
         return _report_evaluation(facts, images)
-    cost, is_plain = cost_of(facts), not facts.is_private
+    cost = cost_of(facts)
+    is_plain = not facts.is_private
     body = [
         _how_good(facts, images),
         None if facts.record.is_protected else baselines.build_section(worth),
@@ -114,7 +117,8 @@ def _note_deletion(facts: RunFacts) -> Markup | None:
 
 def _report_evaluation(facts: RunFacts, images: Mapping[int, ShownInput] | None) -> str:
     """Return the report of a run without rounds."""
-    given, found = facts.record.input, facts.evaluation
+    given = facts.record.input
+    found = facts.evaluation
     where = f"on {numbers.counted(given.devices, 'device')}" if given.devices else "on the imported test set"
     where = f"at {', '.join(given.sites)}" if given.sites else where
     started = facts.record.created_at[:19].replace("T", " ")
@@ -168,9 +172,11 @@ def _locate_personal_models(facts: RunFacts) -> list[Markup]:
     given = facts.record.input
     if not given.personal:
         return []
-    where, command = "Each device makes its own with", "edgetrain device run --personal"
+    where = "Each device makes its own with"
+    command = "edgetrain device run --personal"
     if given.sites:
-        where, command = "Each site has made its own, and saves it with", f"edgetrain site model {facts.run_id}"
+        where = "Each site has made its own, and saves it with"
+        command = f"edgetrain site model {facts.run_id}"
     elif given.functions:
         where = "A saved simulation has these models in its folder clients. In a deployment, one is made by"
         command = f"edgetrain models download {given.task} --version VERSION --client NAME"

@@ -40,12 +40,14 @@ from edgetrain.server.validation.unused import notes_on_unused
 from edgetrain.storage.base import read_verified
 
 #: Number of recent runs that an estimate is based on, and of rounds in each.
-RUNS, ROUNDS = 8, 20
+RUNS = 8
+ROUNDS = 20
 #: Number of examples for measuring the training time if the task has no finished run, and the most numbers in all of them.
 MEASURED_EXAMPLES: Final = 64
 MEASURED_NUMBERS: Final = 2**24
 #: The most inputs and rounds with which a learner is measured.
-SUMMED_NUMBERS, SUMMED_ROUNDS = 2**18, 10
+SUMMED_NUMBERS = 2**18
+SUMMED_ROUNDS = 10
 #: Number of steps on all of them, if examples are protected.
 MEASURED_STEPS: Final = 4
 #: The most passes or steps, and the most seconds, of a measurement on generated examples, for which a request to the API waits.
@@ -146,7 +148,11 @@ def _work(run: RunInput, clients: int, capacity: Capacity, client_seconds: float
 def estimate(stores: Stores, platform: Platform, planned: PlannedRun) -> PlanDocument:
     """Estimate the time, data transfer and cost of a run that `check_plan` has accepted."""
     checked = planned.run
-    wanted, index, program, spec, settings = checked.input, checked.index, checked.program, checked.spec, checked.client
+    wanted = checked.input
+    index = checked.index
+    program = checked.program
+    spec = checked.spec
+    settings = checked.client
     recorded = list(_recorded(stores))
     alike = [run for run in recorded if run.run.program_id == program.program_id]
     as_fast = [run for run in alike if (run.run.client.example_privacy is None) == (settings.example_privacy is None)]
@@ -172,7 +178,8 @@ def estimate(stores: Stores, platform: Platform, planned: PlannedRun) -> PlanDoc
             alike, wanted, spec.exchanged(settings), wanted.count_most_examples(index.clients[: wanted.functions])
         ),
     )
-    work, expected = timing.work(wanted, capacity), timing.duration(wanted, capacity)
+    work = timing.work(wanted, capacity)
+    expected = timing.duration(wanted, capacity)
     # The plan of a private run shows nothing about a single client.
     largest = examples if wanted.privacy is not None else max(sizes)
     training = Training(
@@ -237,7 +244,8 @@ def _warnings(wanted: RunInput, work: Work) -> Iterator[str]:
         yield (
             f"The estimate leaves out devices and browsers. Each round may wait up to {wanted.device_wait_seconds:,} seconds for them."
         )
-    most, functions = limits.STS_REQUESTS_PER_SECOND, min(wanted.max_concurrency, wanted.functions)
+    most = limits.STS_REQUESTS_PER_SECOND
+    functions = min(wanted.max_concurrency, wanted.functions)
     seconds_of_a_client = work.client_seconds / wanted.functions + CLIENT_REQUESTS_SECONDS
     if wanted.functions > most and functions > most * seconds_of_a_client:
         fewer = max(1, int(most * seconds_of_a_client))
@@ -314,8 +322,10 @@ def _measured(
     if program.frozen_cost is not None:  # a deadline cannot interrupt a step
         most = min(most, ceil(FROZEN_SECONDS / program.frozen_cost.seconds))
     few = {name: array[:most] for name, array in examples.items()}
-    trainer, rng = load_built(body, spec), np.random.default_rng(0)
-    x, y = few["x"], {tensor.name: few[tensor.name] for tensor in spec.y}
+    trainer = load_built(body, spec)
+    rng = np.random.default_rng(0)
+    x = few["x"]
+    y = {tensor.name: few[tensor.name] for tensor in spec.y}
     if spec.learner is not None:
         # Sums also take time that does not depend on the examples, so these are repeated. Features would then come from the cache.
         count = len(x) if spec.features else min(ceil(of_client), ceil(SUMMED_NUMBERS / spec.x.size))
@@ -334,7 +344,8 @@ def _measured(
             "epochs": min(settings.epochs, BRIEF_PASSES),
             "steps": settings.steps and min(settings.steps, BRIEF_PASSES),
         }
-        settings, deadline = settings.model_copy(update=brief), time.time() + BRIEF_SECONDS
+        settings = settings.model_copy(update=brief)
+        deadline = time.time() + BRIEF_SECONDS
     began = time.perf_counter()
     if trainer.train(weights.decode_as_views(base), x, y, settings, rng, deadline=deadline).stopped:
         raise UsageError(
@@ -345,7 +356,9 @@ def _measured(
 
 def _time_sums(program: TrainingProgram, base: bytes, x: Array, y: dict[str, Array]) -> float:
     """Return the seconds that a learner needs for these examples after a few rounds, since its first ones may do less."""
-    learner, model, seconds = load_learner(program.spec), weights.decode_as_views(base), 0.0
+    learner = load_learner(program.spec)
+    model = weights.decode_as_views(base)
+    seconds = 0.0
     rounds = min(learner.rounds, SUMMED_ROUNDS)
     for number in range(1, rounds + 1):
         began = time.perf_counter()
@@ -362,7 +375,8 @@ def _measured_examples(spec: TaskSpec) -> int:
 
 def _generated(spec: TaskSpec) -> dict[str, Any]:
     """Return valid examples of the task's shapes. Inputs are below 1, so they can be indexes; the first class is 0, and weights are 1."""
-    label, count = A_BOX if spec.kind == "detection" else 0, _measured_examples(spec)
+    label = A_BOX if spec.kind == "detection" else 0
+    count = _measured_examples(spec)
     x = np.random.default_rng(0).random((count, *spec.x.shape), np.float32)
     y = {y.name: np.full((count, *y.shape), 1 if at else label, y.dtype) for at, y in enumerate(spec.y)}
     return {"x": x, **y}
@@ -370,7 +384,8 @@ def _generated(spec: TaskSpec) -> dict[str, Any]:
 
 def _rounds(wanted: RunInput, work: Work, expected: Duration, arrays: int, platform: Platform) -> list[CountedRound]:
     """Return the planned rounds in the form that reports use. `arrays`: number of arrays in the strategy's state."""
-    found, clients = [], _planned_clients(wanted)
+    found = []
+    clients = _planned_clients(wanted)
     for number in range(wanted.rounds):
         started = number * expected.seconds
         sealed = started + expected.training

@@ -21,7 +21,8 @@ def privacy(facts: RunFacts) -> Markup | None:
     losses = [
         (one.number, one.model_privacy.loss) for one in facts.rounds if one.model_privacy and one.model_privacy.loss
     ]
-    text, lines = "The model has no epsilon.", []
+    text = "The model has no epsilon."
+    lines = []
     if losses:
         loss = describe_privacy_loss(losses[-1][1])
         text = f"After round {last.number} the model has {loss}. The second applies to readers of this report."

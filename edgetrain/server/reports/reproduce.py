@@ -28,7 +28,8 @@ def stated_fields(run_input: RunInput, *, names_strategy: bool) -> dict[str, Any
     if own.server_learning_rate != strategy.server_learning_rate:
         del usual["strategy.server_learning_rate"]
     if own.schedule is not None and strategy.schedule is None:
-        wanted["strategy.schedule"], usual["strategy.schedule"] = None, own.schedule
+        wanted["strategy.schedule"] = None
+        usual["strategy.schedule"] = own.schedule
     always = {*ALWAYS, "sites", *(["strategy.name"] if names_strategy else [])} - (
         {"clients_per_round"} if run_input.sites else set()
     )
@@ -38,7 +39,8 @@ def stated_fields(run_input: RunInput, *, names_strategy: bool) -> dict[str, Any
 def federate_command(run_input: RunInput, defaults: RunDefaults | None = None, *, states_masks: bool = False) -> str:
     """Return the command that starts a run with exactly this input. `defaults` are the task's own. `states_masks`: also if it has none."""
     typed = stated_fields(run_input, names_strategy=defaults is not None)
-    words, rest = ["edgetrain", "federate"], {}
+    words = ["edgetrain", "federate"]
+    rest = {}
     for name, value in typed.items():
         if name in OPTIONS and value is not False:
             words += [OPTIONS[name]] if value is True else [OPTIONS[name], _word(value)]
@@ -100,7 +102,8 @@ def import_commands(data: DataIndex, model: str | None = None) -> tuple[str, ...
     commands = [shlex.join(words)]
     later = source.get("held_out")
     if isinstance(later, Mapping):
-        share, seed = str(later.get("share")), str(later.get("seed"))
+        share = str(later.get("share"))
+        seed = str(later.get("seed"))
         again = ["edgetrain", "data", "hold-out", "--task", data.task, "--share", share, "--seed", seed]
         commands.append(shlex.join(again))
     return tuple(commands)

@@ -16,7 +16,8 @@ from edgetrain.server.reports.markup import Markup, element, facts_list, folded,
 MAX_ROUNDS: Final = 250
 MAX_CLIENTS: Final = 250
 #: Devices that were late once hardly ever count if at most this share of at least so many further tickets does.
-HARDLY_EVER, MIN_RETRIED = 0.2, 5
+HARDLY_EVER = 0.2
+MIN_RETRIED = 5
 MAX_REFUSALS: Final = 100
 MEANS: Final = (
     "A mean over clients is the weighted mean of what the trainer's evaluate has returned for each client. For an F1 score or an AUC, "
@@ -31,7 +32,8 @@ def section(identity: str, heading: str, *children: object) -> Markup:
 
 def learning(facts: RunFacts) -> Markup:
     """Build the section with the global model's metrics after each round, and the clients' own losses."""
-    rounds, means = facts.rounds, facts.client_means
+    rounds = facts.rounds
+    means = facts.client_means
     if facts.record.origins is not None and facts.record.origins.metrics != "public":
         why = next(condition.why for condition in facts.conditions if condition.name == "metrics")
         scores = "" if facts.last is None else f"After round {facts.last.number}: {_scores(facts.last, means)}. "
@@ -50,7 +52,8 @@ def learning(facts: RunFacts) -> Markup:
     columns = ["round", *headings, "training loss", "clients", "refused", "examples", "rate", "seconds"]
     rows = [_round_row(round_, metrics) for round_ in thinned(rounds, MAX_ROUNDS)]
     if facts.is_private:  # only the metrics
-        columns, rows = columns[: len(metrics) + 2], [row[: len(metrics) + 2] for row in rows]
+        columns = columns[: len(metrics) + 2]
+        rows = [row[: len(metrics) + 2] for row in rows]
     elif not facts.spec.has_learning_rate:
         del columns[-2]
         rows = [[*row[:-2], row[-1]] for row in rows]
@@ -142,7 +145,8 @@ def _course(points: Sequence[tuple[float, float]], name: str) -> str:
     """Describe a line in words."""
     if not points:
         return "No round has been evaluated."
-    (first, first_value), (last, ended) = points[0], points[-1]
+    first, first_value = points[0]
+    last, ended = points[-1]
     return f"It is {numbers.metric(name, first_value)} after round {first:g} and {numbers.metric(name, ended)} after round {last:g}."
 
 
@@ -222,10 +226,8 @@ def ticket_paragraphs(tickets: TicketOutcomes) -> list[Markup]:
 
 
 def _added(facts: RunFacts) -> str:
-    added, refused = (
-        sum(round_.accepted for round_ in facts.rounds),
-        sum(len(round_.refused) for round_ in facts.rounds),
-    )
+    added = sum(round_.accepted for round_ in facts.rounds)
+    refused = sum(len(round_.refused) for round_ in facts.rounds)
     return f"{added:,} were accepted and {refused:,} refused."
 
 

@@ -44,7 +44,8 @@ def _marked_up(sentence: str) -> list[str]:
 
 
 def _by_class(quality: Quality) -> Markup:
-    test, training = quality.test, quality.training
+    test = quality.test
+    training = quality.training
     columns = ["class", "objects", "found", "boxes", "wrong"]
     columns += [] if training is None else ["found in training", "wrong in training"]
 

@@ -21,7 +21,8 @@ def steps(facts: RunFacts) -> Markup:
     columns = ["step", "median", "all rounds", "read", "written"]
     rounds = facts.rounds
     tested = facts.data.test.size
-    a_model, a_sum = facts.model_bytes, 2 * facts.model_bytes
+    a_model = facts.model_bytes
+    a_sum = 2 * facts.model_bytes
     if facts.spec.learner is not None:
         a_model = facts.spec.model_bytes
     updates = bytes_out_of_clients(rounds)
@@ -69,7 +70,8 @@ def steps(facts: RunFacts) -> Markup:
         lines=[Line("updates, all rounds so far", _growing(rounds))],
         from_zero=True,
     )
-    training, sent = numbers.duration(sum(round_.client_seconds for round_ in rounds)), numbers.size(updates)
+    training = numbers.duration(sum(round_.client_seconds for round_ in rounds))
+    sent = numbers.size(updates)
     work = f"; the clients trained for {training} in total. They sent {sent} of updates, and no other data."
     if facts.record.input.sites:
         work = f". The sites sent {sent} of updates, and do not say how long they trained."
@@ -94,7 +96,8 @@ def steps(facts: RunFacts) -> Markup:
 
 
 def _growing(rounds: Sequence[RoundFacts]) -> list[tuple[float, float]]:
-    points, total = [], 0
+    points = []
+    total = 0
     for round_ in rounds:
         total += round_.update_bytes or 0
         points.append((float(round_.number), total / 1e6))
@@ -184,7 +187,8 @@ def _spelled(value: Any) -> str:
 
 def lineage(facts: RunFacts) -> Markup:
     """Build the section about the run's sources and its results."""
-    record, row = facts.record, facts.row
+    record = facts.record
+    row = facts.row
     size = "" if facts.spec.is_standalone else f", {facts.spec.parameters:,} parameters"
     has_data = record.dataset_id != AT_SITES
     source = facts.data.source if has_data else {}
@@ -257,12 +261,12 @@ def _short(source: Mapping[str, Any]) -> dict[str, Any]:
 
 def again(facts: RunFacts) -> Markup:
     """Build the section about reproducing and verifying the run."""
-    record, trainer, where = facts.record, facts.spec.trainer, "in a cloud without this run"
+    record = facts.record
+    trainer = facts.spec.trainer
+    where = "in a cloud without this run"
     if trainer is not None and trainer.reads and facts.data.clients:
-        where, commands = (
-            "on the same folders",
-            [simulate_command(record.input, record.defaults, facts.data, trainer.file)],
-        )
+        where = "on the same folders"
+        commands = [simulate_command(record.input, record.defaults, facts.data, trainer.file)]
     else:
         defaults = record.defaults if record.learner is None else None  # a learner has no strategy to name
         start = federate_command(record.input, defaults, states_masks=record.masks_note is not None)

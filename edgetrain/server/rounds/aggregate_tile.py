@@ -108,7 +108,8 @@ def _apply_robust_rule(
     store: ObjectStore, rule: Rule, rules: UpdateRules, sealed: SealedRound, tile: Tile, sink: Sink
 ) -> TileSum:
     """Apply the rule to all updates, on the tile's range of the parameters. Return which of the tile's own updates were accepted."""
-    updates, parameters = _open_updates(store, sealed.accepted), sum(spec.size for spec in rules.specs)
+    updates = _open_updates(store, sealed.accepted)
+    parameters = sum(spec.size for spec in rules.specs)
     start, stop = (index * parameters // len(updates) for index in (tile.start, tile.stop))
     good, refused = combine_updates(updates, rules, rule, range(start, stop), sink, ahead=store.ahead)
     own = {update.client: update for update in updates[tile.start : tile.stop]}

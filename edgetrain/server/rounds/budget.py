@@ -57,7 +57,8 @@ def can_afford_round(stores: RoundStores, run: RunRecord, rounds_done: int) -> b
     last = read_record(stores.runs, keys.evaluated_round(run.run_id, rounds_done), EvaluatedRound).cost
     if last is None:
         return True
-    memory, price = stores.memory or FunctionMemory(), prices.LAMBDA_GB_SECOND_ON
+    memory = stores.memory or FunctionMemory()
+    price = prices.LAMBDA_GB_SECOND_ON
     memory_factor = max(1.0, memory.client_mb / last.client_mb, memory.server_mb / last.server_mb)
     factor = memory_factor * price[stores.architecture].dollars / price[last.architecture].dollars
     return last.leaves_room_in(run.input.budget_dollars, max(1.0, factor))

@@ -88,7 +88,8 @@ def _compute_closed_round(
     run, run_sha256 = read_digested(stores.runs, keys.run_record(request.run_id), RunRecord)
     cohort, cohort_sha256 = read_digested(stores.runs, keys.cohort(run.run_id, request.round), Cohort)
     sealed, sealed_sha256 = read_digested(stores.runs, keys.sealed_round(run.run_id, request.round), SealedRound)
-    last, previous_sha256 = None, run_sha256
+    last = None
+    previous_sha256 = run_sha256
     if request.round > 1:
         last, previous_sha256 = read_digested(
             stores.runs, keys.closed_round(run.run_id, request.round - 1), ClosedRound
@@ -183,7 +184,8 @@ def _write_next_model(
     ]
     code = read_strategy_code(stores.models, run.input.strategy)
     strategy = get_strategy(run.input.strategy, get_server_rate(run, cohort), code)
-    names, weight = state_names(strategy), choose_sum_divisor(cohort, sum(result.weight for result in results))
+    names = state_names(strategy)
+    weight = choose_sum_divisor(cohort, sum(result.weight for result in results))
     with ExitStack() as stack:
 
         def open_writer(key: str) -> ObjectWriter:
@@ -291,7 +293,8 @@ def _record_device_outcomes(stores: RoundStores, run_id: str, closed: ClosedRoun
     outcomes |= {refusal.client: refusal for refusal in closed.refused if is_remote(refusal.kind)}
     if not outcomes:
         return
-    run, round_id = read_run_record(stores.runs, run_id), f"{run_id}/{closed.round}"
+    run = read_run_record(stores.runs, run_id)
+    round_id = f"{run_id}/{closed.round}"
     with_state = closed.updates if run.client.has_state else ()
     updates = {entry.client: {run_id: CountedUpdate(round=closed.round, sha256=entry.sha256)} for entry in with_state}
     at = datetime.fromtimestamp(closed.closed_at, UTC).isoformat(timespec="seconds")

@@ -170,7 +170,8 @@ def _record_final_quality(
         return
     last = read_record(stores.runs, keys.evaluated_round(run.run_id, number), EvaluatedRound)
     reported = find_record(stores.runs, keys.reported_round(run.run_id, number), ReportedRound)
-    index, assessment = read_run_index(stores, run), None if reported is None else reported.assessment
+    index = read_run_index(stores, run)
+    assessment = None if reported is None else reported.assessment
     if run.input.privacy is not None and (run.origins is None or run.origins.metrics != "public"):
         return
     if program is not None and last.metrics:
@@ -182,7 +183,8 @@ def _record_final_quality(
         else:
             x, y = read_test_examples(stores, program, run, index)
             part = TEST_HALF if run.divides_test_set else slice(None)
-            clients, owners = index.test_row_clients[part], index.test_row_owners[part]
+            clients = index.test_row_clients[part]
+            owners = index.test_row_owners[part]
             assessment = assess_on(
                 program, read_published_weights(stores, last), after_round(x, number), y, last.metrics, clients, owners
             )
@@ -243,7 +245,8 @@ def _evaluate_round(
     model = drop_auxiliary_tensors(
         weights.decode_as_views(read_verified(stores.runs, closed.next.key, closed.next.sha256))
     )
-    clients, statistics = _evaluate_on_clients(stores, sessions, program, run, index, model, number), None
+    clients = _evaluate_on_clients(stores, sessions, program, run, index, model, number)
+    statistics = None
     if not index.test_examples:
         metrics = {}
     elif run.origins is not None and run.origins.metrics != "public":  # the common test set is not even read
@@ -324,7 +327,8 @@ def _compute_private_metric(
     noise = privacy.share.metric_noise if privacy is not None and privacy.is_measured else None
     if noise is None or run.input.privacy is None:
         return {}
-    name, max_value = program.spec.metrics[0], run.input.privacy.max_error or 1.0
+    name = program.spec.metrics[0]
+    max_value = run.input.privacy.max_error or 1.0
     tests = {member.client: member for member in index.client_tests}
     count = count_measured_clients(run.origins, len(index.clients))
 
@@ -358,7 +362,8 @@ def _evaluate_on_clients(
 
     A personalised run also measures each client's own model, and samples some clients by default, unless it is private.
     """
-    is_personal, count = run.client.is_personal and not run.input.sites, run.input.evaluation_clients
+    is_personal = run.client.is_personal and not run.input.sites
+    count = run.input.evaluation_clients
     if is_personal and not count and run.input.privacy is None:
         count = min(len(index.client_tests), limits.PERSONAL_EVALUATIONS)
     sample = sampling.select_uniform_sample(index.client_tests, count, run.input.seed, EVALUATION_SAMPLE_ROUND)
@@ -371,7 +376,8 @@ def _evaluate_on_clients(
         data = sessions.open_stores(run.run_id, member.client).data
         x, y = _read_examples(data, program, member.key, member.sha256)
         examples = after_round(x, number), y
-        adapted, personal = adapt_norm_statistics(run, program, model, examples), None
+        adapted = adapt_norm_statistics(run, program, model, examples)
+        personal = None
         if client_side is not None:
             state = ClientStates(data, member.client, run.run_id).read(latest_updates.get(member.client))
             personal = metrics_on(

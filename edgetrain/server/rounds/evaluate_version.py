@@ -53,12 +53,14 @@ def evaluate_version(stores: RoundStores, programs: ProgramCache, run: RunRecord
 
 def _signal_result(stores: RoundStores, devices: DeviceStore, run: RunRecord, reported: ReportedRound) -> None:
     """Add the result to the version's chart. It needs attention while the latest result in any place is alarming."""
-    metric, manifest = main_metric(reported.metrics), _read_manifest(stores, run)
+    metric = main_metric(reported.metrics)
+    manifest = _read_manifest(stores, run)
     if metric not in reported.metrics:
         return
     spec = read_spec(stores, run.task, run.program_id)
     evaluation = describe_run_evaluation(run, spec, reported)
-    points, facts = devices.monitoring.list_evaluations(run.task, manifest.version), metric_of(metric)
+    points = devices.monitoring.list_evaluations(run.task, manifest.version)
+    facts = metric_of(metric)
     if all(one.run_id != run.run_id for one in points):
         earlier = (one.value for one in points if (one.metric, one.tested_by) == (metric, evaluation.tested_by))
         published = read_published_result(manifest, is_imported=evaluation.tested_by == "cloud")
@@ -106,7 +108,8 @@ def _measure_version(
             write_record(stores.runs, keys.round_quality(run.run_id, EVALUATION_ROUND), RunQuality(quality=quality))
         return drop_examples(measured)
     reported = sum_reports(stores, run, request)
-    count, min_clients = len(reported.sites) + len(reported.devices), run.input.min_clients or 1
+    count = len(reported.sites) + len(reported.devices)
+    min_clients = run.input.min_clients or 1
     if not reported.metrics or count < min_clients:
         causes = [f"{count} have shared metrics, and min_clients is {min_clients}"] if reported.metrics else []
         if reported.missing_devices and run.input.privacy is None:
@@ -121,7 +124,8 @@ def _measure_test_set(stores: RoundStores, programs: ProgramCache, run: RunRecor
     """Measure the run's initial model on the stored test set, and return its metrics with an assessment, or a detector's findings."""
     spec = read_spec(stores, run.task, run.program_id)
     examples = weights.decode_as_views(read_test_set(stores, read_run_index(stores, run).test))
-    x, y = examples["x"], {spec.y[0].name: examples[spec.y[0].name]}
+    x = examples["x"]
+    y = {spec.y[0].name: examples[spec.y[0].name]}
     found = ReportedRound(
         round=EVALUATION_ROUND,
         metrics={},
@@ -132,12 +136,15 @@ def _measure_test_set(stores: RoundStores, programs: ProgramCache, run: RunRecor
         caveats=list_caveats(stores, run),
     )
     index = read_run_index(stores, run)
-    clients, owners = index.test_row_clients, index.test_row_owners
+    clients = index.test_row_clients
+    owners = index.test_row_owners
     objects = y[spec.y[0].name]
     if run.measured_as is not None and run.measured_as.model == "export":
         measured = _measure_export(stores, run, spec, x, objects)
         found = found.model_copy(update={"caveats": (*measured.caveats, *found.caveats)})
-        metrics, assessment, detections = measured.metrics, measured.assessment, measured.found
+        metrics = measured.metrics
+        assessment = measured.assessment
+        detections = measured.found
     else:
         program = programs.get(stores, run.task, run.program_id, run.thresholds)
         assert not isinstance(program, SelfTrainingProgram), "StartRun refuses a trainer"  # noqa: S101
@@ -145,9 +152,12 @@ def _measure_test_set(stores: RoundStores, programs: ProgramCache, run: RunRecor
             read_verified(stores.runs, keys.global_model(run.run_id, 0), run.initial_sha256)
         )
         if spec.kind == "detection":
-            metrics, assessment, detections = {}, None, tuple(detections_in(spec, program.infer(model, x)))
+            metrics = {}
+            assessment = None
+            detections = tuple(detections_in(spec, program.infer(model, x)))
         else:
-            metrics, detections = metrics_on(program, model, x, y), ()
+            metrics = metrics_on(program, model, x, y)
+            detections = ()
             assessment = assess_on(program, model, x, y, metrics, clients, owners)
     if assessment is not None:
         return found.model_copy(update={"metrics": metrics, "assessment": assessment})

@@ -35,7 +35,8 @@ def choose_run_masks(run_input: RunInput, against: KeeperTerms | str | None) -> 
     """
     if against is None:
         return None
-    nonce, weighting = secrets.token_hex(NONCE_BYTES), run_input.strategy.weighting
+    nonce = secrets.token_hex(NONCE_BYTES)
+    weighting = run_input.strategy.weighting
     if isinstance(against, str):
         return PeerMasks(peers=against, nonce=nonce, fewest=len(run_input.sites), weighting=weighting)
     fewest = max(run_input.fewest_masked, against.fewest)

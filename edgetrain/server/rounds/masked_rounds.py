@@ -47,7 +47,8 @@ def fetch_mask_sum(
     size = cohort.number_format.masked_bytes
     if not isinstance(run.masks, Masks) or size is None:
         return None
-    keeper, fields = mask_keeper(stores), build_keeper_request_fields(run.masks, cohort) | {"masked_bytes": size}
+    keeper = mask_keeper(stores)
+    fields = build_keeper_request_fields(run.masks, cohort) | {"masked_bytes": size}
     seeds = {receipt.client: sealed.seeds[receipt.client] for receipt in accepted}
     questions = [
         SumQuestion(**fields, seeds=seeds, first=start, count=stop - start)

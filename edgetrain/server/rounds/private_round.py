@@ -80,7 +80,8 @@ def compute_spent_privacy(
     run: RunRecord, cohort: Cohort, tiles: Iterable[TileClipCounts], secret: bytes
 ) -> SpentPrivacy | None:
     """Return the epsilon and delta spent up to this round, and the next round's clip norm; None if the run is not private."""
-    settings, privacy = run.input.privacy, cohort.privacy
+    settings = run.input.privacy
+    privacy = cohort.privacy
     if settings is None or privacy is None:
         return None
     counts = [(tile.unclipped or 0, len(tile.accepted)) for tile in tiles]

@@ -43,7 +43,8 @@ def promote_result(stores: RoundStores, promotions: Promotions, request: Promote
     Raises:
         TransientError: another version was promoted meanwhile; a retry compares with that one.
     """
-    run, version = read_run_record(stores.runs, request.run_id), request.version
+    run = read_run_record(stores.runs, request.run_id)
+    version = request.version
     key = keys.model_file(run.task, version, keys.MANIFEST_FILE)
     published = PublishedModel(run_id=run.run_id, task=run.task, version=version, manifest_key=key)
 

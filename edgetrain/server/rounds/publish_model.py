@@ -246,7 +246,8 @@ def _build_lineage(
     metrics: Iterable[str],
 ) -> dict[str, Any]:
     """Return the manifest's lineage: the run, data and program that made the version, its quality, and its privacy loss."""
-    base, privacy = run.input.base_version, last.closed.privacy
+    base = run.input.base_version
+    privacy = last.closed.privacy
     lineage = {
         "architecture": "federated",
         "run_id": run.run_id,

@@ -54,7 +54,8 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
     spec = set_thresholds(read_spec(stores, run.task, run.program_id), run.thresholds)
     from_devices = not run.input.sites
     summed = _sum_valid_tallies(stores, spec, reports, from_devices=from_devices)
-    total, left_out = summed.total, {**reports.left_out, **summed.left_out}
+    total = summed.total
+    left_out = {**reports.left_out, **summed.left_out}
     clients = _list_client_evaluations(reports)
     make_record = partial(
         ReportedRound,
@@ -71,11 +72,14 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
         return make_record(metrics={}, examples=0, why=_explain_missing_metrics(run, reports, summed, left_out))
 
     is_noisy = not from_devices and has_noise(spec, total)
-    deviation, findings, assessment = None, None, None
+    deviation = None
+    findings = None
+    assessment = None
     if not is_noisy:
         metrics = metrics_of(spec, total, constant_box=from_devices)
     elif (noisy := noisy_accuracy_of(spec, total)) is not None:
-        metrics, deviation = noisy.metrics, noisy.deviation
+        metrics = noisy.metrics
+        deviation = noisy.deviation
     else:
         metrics = {}
     min_score, doubt_score = thresholds_in(spec, total, constant_box=from_devices) or (None, None)
@@ -83,7 +87,8 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
     omissions = None if is_noisy else _read_omissions(stores, run, spec, summed, number)
     if is_final and spec.kind == "detection":
         if run.input.is_evaluation:
-            min_score, doubt_score = read_version_threshold(stores.models, run), None
+            min_score = read_version_threshold(stores.models, run)
+            doubt_score = None
         published, _ = resolve_threshold(stores.models, run, min_score, "test")
         findings = findings_at(spec, total, published, constant_box=from_devices)
     elif is_final and metrics and not is_noisy:

@@ -61,7 +61,8 @@ def _reserve_round(
     stores: RoundStores, seeds: ObjectStore, request: RoundRequest, describe: Describe | None
 ) -> ReservedRound:
     """Sample the round's clients, check the run's epsilon, charge the privacy budget, and return the round's privacy parameters."""
-    run, number = read_run_record(stores.runs, request.run_id), request.round
+    run = read_run_record(stores.runs, request.run_id)
+    number = request.round
     settings = run.input.privacy
     if settings is None:
         raise DataInvalid(f"run {run.run_id!r} is not private: expected privacy in its input")

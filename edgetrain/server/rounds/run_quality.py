@@ -78,7 +78,9 @@ class _PublishedDetector:
     """The model of an evaluated round, as it is published."""
 
     def __init__(self, stores: RoundStores, program: Program, last: EvaluatedRound) -> None:
-        self._program, self.spec, self.last = program, program.spec, last
+        self._program = program
+        self.spec = program.spec
+        self.last = last
         self._weights = read_published_weights(stores, last)
 
     def detect(self, examples: bytes, max_images: int | None = None, part: slice = ALL_ROWS) -> DetectionsAndTruth:
@@ -100,7 +102,8 @@ def _measure_in_cloud(
     """Measure the detector on the test set. Unless the run is private, also measure training images, and list the worst images."""
     chosen = model.last.min_score or (None if reported is None else reported.min_score)
     min_score, chosen_on = resolve_threshold(stores.models, run, chosen, "validation")
-    labels, part = model.spec.labels, TEST_HALF if run.divides_test_set else ALL_ROWS
+    labels = model.spec.labels
+    part = TEST_HALF if run.divides_test_set else ALL_ROWS
     detections_and_truth = model.detect(read_test_set(stores, index.test), part=part)
     clients, owners = ((), ()) if run.is_protected else (index.test_row_clients[part], index.test_row_owners[part])
     test = findings_in(*detections_and_truth, labels, min_score, clients, owners)

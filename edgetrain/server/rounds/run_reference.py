@@ -35,7 +35,8 @@ def record_reference(stores: RoundStores, program: Program | None, spec: TaskSpe
         reference = sample_reference(spec, x, None)
     else:
         last = read_record(stores.runs, keys.evaluated_round(run.run_id, number), EvaluatedRound)
-        infer, min_score = partial(infer_answers, program, read_published_weights(stores, last)), 0.0
+        infer = partial(infer_answers, program, read_published_weights(stores, last))
+        min_score = 0.0
         if spec.kind == "detection":
             reported = find_record(stores.runs, keys.reported_round(run.run_id, number), ReportedRound)
             chosen = last.min_score or (reported or last).min_score

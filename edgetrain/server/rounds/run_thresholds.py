@@ -30,7 +30,8 @@ def read_base_thresholds(models: ObjectStore, run: RunRecord) -> tuple[float | N
     if base is None or run.input.privacy is not None:
         return None, None
     manifest = read_record(models, keys.model_file(run.task, base, keys.MANIFEST_FILE), Manifest)
-    min_score, doubt_score = _find_threshold(models, run.task, base), manifest.lineage.get(DOUBT_SCORE)
+    min_score = _find_threshold(models, run.task, base)
+    doubt_score = manifest.lineage.get(DOUBT_SCORE)
     if min_score is None or not isinstance(doubt_score, float):
         return None, None
     return min_score, doubt_score

@@ -46,12 +46,14 @@ def select_clients(stores: RoundStores, request: RoundRequest, *, clock: Clock =
     privacy = None
     if given.privacy is not None:
         reserved = read_record(stores.runs, keys.round_privacy(run.run_id, request.round), ReservedRound)
-        privacy, chosen = reserved.privacy, sampling.select_by_name(index.clients, reserved.clients)
+        privacy = reserved.privacy
+        chosen = sampling.select_by_name(index.clients, reserved.clients)
     elif given.cohorts is None:
         chosen = sampling.select_uniform_sample(index.clients, given.functions, given.seed, request.round)
     else:
         chosen = sampling.select_by_name(index.clients, given.cohorts[request.round - 1])
-    now, latest_updates = clock(), last_updates(stores.runs, run, request.round - 1)
+    now = clock()
+    latest_updates = last_updates(stores.runs, run, request.round - 1)
     cohort = Cohort(
         run_id=run.run_id,
         round=request.round,

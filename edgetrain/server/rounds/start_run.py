@@ -113,7 +113,10 @@ def _build_run_record(
     stores: RoundStores, execution_arn: str, checked: CheckedRun, run_id: str, now: float
 ) -> RunRecord:
     run_input = checked.input.model_copy(update={"run_id": run_id})
-    index, spec, client, weights = checked.index, checked.spec, checked.client, checked.first_weights
+    index = checked.index
+    spec = checked.spec
+    client = checked.client
+    weights = checked.first_weights
     needs_total_examples = (
         run_input.strategy.name in ("scaffold", CUSTOM_STRATEGY) and run_input.strategy.weighting == "examples"
     )
@@ -174,7 +177,8 @@ def _list_averaged_metrics(checked: CheckedRun, *, is_simulated: bool) -> tuple[
 
 def _put_initial_model(stores: RoundStores, record: RunRecord, made: bytes | None) -> None:
     """Store the model of round 0, unless it exists. This attempt may have `made` it already."""
-    key, source = keys.global_model(record.run_id, 0), locate_first_weights(record)
+    key = keys.global_model(record.run_id, 0)
+    source = locate_first_weights(record)
     if stores.runs.find(key) is not None:
         return
     if (body := made or _make_initial_model(stores, record)) is None:

@@ -208,7 +208,9 @@ def _train_or_refuse(stores: RoundStores, work: _BatchWork, client: str) -> Clie
 
 def _train_one(stores: RoundStores, work: _BatchWork, client: str) -> ClientSteps[None]:
     """Train a client, yield, and then store its state, update and receipt. A client that already has a receipt is skipped."""
-    run, cohort, started = work.run, work.cohort, work.clock()
+    run = work.run
+    cohort = work.cohort
+    started = work.clock()
     if stores.state_table.receipt(run.run_id, cohort.round, client) is not None:
         return
     member = cohort.member(client)

@@ -34,7 +34,9 @@ class OperatorInvitation:
     def __init__(self, idp: "CognitoIdentityProviderClient", pool_id: str, address: str) -> None:
         """Raises `UsageError` if the address is invalid."""
         check_address(address)
-        self._idp, self._pool_id, self._address = idp, pool_id, address.lower()
+        self._idp = idp
+        self._pool_id = pool_id
+        self._address = address.lower()
         #: Stays true when `send` is repeated after a later request has failed.
         self.is_mailed = False
 

@@ -50,7 +50,8 @@ class PretrainedDetector:
     def from_entries(cls, entries: Mapping[str, bytes]) -> Self:
         """Read the result of `to_entries`."""
         files = dict(entries)
-        about, image = json.loads(files.pop(ABOUT)), files.pop(keys.GOLDEN_FILE)
+        about = json.loads(files.pop(ABOUT))
+        image = files.pop(keys.GOLDEN_FILE)
         golden = GoldenTest.model_validate_json(json.dumps(about["golden"]))
         return cls(lineage=about["lineage"], golden=golden, golden_image=image, load=lambda: files)
 

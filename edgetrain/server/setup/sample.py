@@ -67,9 +67,12 @@ def add_sample(data: ObjectStore, models: ObjectStore, load: Callable[[], Sample
     if is_sample_in_use(data, models):
         return False
     sample = load()
-    data_objects, model_objects = dict(sample.data), dict(sample.models)
-    program_key, dataset_key = keys.program_pointer(SAMPLE_TASK), keys.dataset_pointer(SAMPLE_TASK)
-    program_pointer, dataset_pointer = model_objects.pop(program_key), data_objects.pop(dataset_key)
+    data_objects = dict(sample.data)
+    model_objects = dict(sample.models)
+    program_key = keys.program_pointer(SAMPLE_TASK)
+    dataset_key = keys.dataset_pointer(SAMPLE_TASK)
+    program_pointer = model_objects.pop(program_key)
+    dataset_pointer = data_objects.pop(dataset_key)
     own_ids = (ProgramPointer.model_validate_json(program_pointer).program_id, sample.bare_program_id)
     current = find_record(models, program_key, ProgramPointer)
     if current is not None and current.program_id not in own_ids:

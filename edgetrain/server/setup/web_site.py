@@ -124,7 +124,10 @@ class SitePublisher:
     def __init__(
         self, site: Site, s3: "S3Client", cloudfront: "CloudFrontClient", *, clock: Callable[[], float] = time.time
     ) -> None:
-        self._site, self._s3, self._cloudfront, self._clock = site, s3, cloudfront, clock
+        self._site = site
+        self._s3 = s3
+        self._cloudfront = cloudfront
+        self._clock = clock
 
     def publish(self, bundle: Mapping[str, bytes], say: Say, *, is_custom: bool = False) -> Published:
         """Update the site to the files of a built web app, by their keys, and upload only new and changed ones.

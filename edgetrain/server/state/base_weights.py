@@ -19,9 +19,11 @@ def plan_stored_carry(models: ObjectStore, base: Manifest, program_id: str, *, o
     Raises:
         InvalidRunInput: it cannot.
     """
-    files, of_program = {file.name: file for file in base.files}, partial(keys.program_file, base.task, program_id)
+    files = {file.name: file for file in base.files}
+    of_program = partial(keys.program_file, base.task, program_id)
     old, new = (read_record(models, key, TaskSpec) for key in (files[keys.SPEC_FILE].key, of_program(keys.SPEC_FILE)))
-    fronts, program = None, files.get(keys.PROGRAM_FILE)
+    fronts = None
+    program = files.get(keys.PROGRAM_FILE)
     if old.features and new.features and program is not None and base.lineage.get("program_id") != program_id:
         fronts = (
             partial(compute_features, read_verified(models, program.key, program.sha256), old),

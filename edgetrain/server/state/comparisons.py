@@ -22,11 +22,13 @@ def read_comparison(get: Callable[[str], bytes], new: Manifest, old: Manifest) -
 
     `get` returns the bytes stored at a key.
     """
-    change, key = find_change(get, new, old), keys.version_comparison(new.task, new.version, old.version)
+    change = find_change(get, new, old)
+    key = keys.version_comparison(new.task, new.version, old.version)
     try:
         pair = parse_record(get(key), key, MeasuredPair)
     except ObjectNotFound:
         return add_threshold_change(compare_versions(new, old, change), new, old)
-    of_new, of_old = pair.metrics[new.version], pair.metrics[old.version]
+    of_new = pair.metrics[new.version]
+    of_old = pair.metrics[old.version]
     found = compare_metrics(new.version, of_new, old.version, of_old, is_same_data=True, caveats=pair.caveats)
     return add_threshold_change(found.model_copy(update={"interface_change": change}), new, old)

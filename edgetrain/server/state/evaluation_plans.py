@@ -39,17 +39,21 @@ def _choose_program(
     models: ObjectStore, base: Manifest, own: TaskSpec, program: ProgramPointer, spec: TaskSpec, *, is_remote: bool
 ) -> EvaluationPlan:
     """Return the plan without regard to thresholds. `own` is the version's spec, and `spec` that of the task's current `program`."""
-    classes, inputs, loss = match_classes(own, spec), match_inputs(own, spec), _explain_loss(own, spec)
+    classes = match_classes(own, spec)
+    inputs = match_inputs(own, spec)
+    loss = _explain_loss(own, spec)
     cuts_otherwise = find_encoding_settings(own).describe_encoding() != find_encoding_settings(spec).describe_encoding()
     if is_remote and cuts_otherwise:  # owners draw their test sets from the examples, and remember no sides
         loss = loss or f"the task takes {find_encoding_settings(spec).describe()} by now"
-    program_id, decodes_otherwise = base.lineage.get("program_id"), own.averages_boxes != spec.averages_boxes
+    program_id = base.lineage.get("program_id")
+    decodes_otherwise = own.averages_boxes != spec.averages_boxes
     if decodes_otherwise and program_id and not classes.added:
         loss = loss or "the task has another average_boxes by now"
     try:
         is_carried = loss is None and bool(plan_stored_carry(models, base, program.program_id).notes)
     except InvalidRunInput:
-        is_carried, loss = False, "its weights do not fit the task's current model"
+        is_carried = False
+        loss = "its weights do not fit the task's current model"
     doubts = () if inputs is None else inputs.inexact
     if not (loss or is_carried or doubts or decodes_otherwise):
         return EvaluationPlan(program, spec)
@@ -82,7 +86,8 @@ def _choose_program(
 
 def _explain_loss(own: TaskSpec, spec: TaskSpec) -> str | None:
     """Return what a version would lose in the task's current program, or None."""
-    classes, inputs = match_classes(own, spec), match_inputs(own, spec)
+    classes = match_classes(own, spec)
+    inputs = match_inputs(own, spec)
     if own.kind != spec.kind or (spec.kind == "regression" and classes.added):
         return "the task predicts something else by now"
     if classes.removed:

@@ -22,14 +22,16 @@ if TYPE_CHECKING:
     from mypy_boto3_lambda import LambdaClient
 
 #: The fields of the function's answers.
-UNREADABLE, MASKS = "unreadable", "masks"
+UNREADABLE = "unreadable"
+MASKS = "masks"
 
 
 class DeployedKeeper:
     """`MaskKeeper` as a Lambda function, in this account or in another one."""
 
     def __init__(self, client: "LambdaClient", function: str) -> None:
-        self._client, self._function = client, function
+        self._client = client
+        self._function = function
 
     @property
     def account(self) -> str | None:
@@ -54,7 +56,8 @@ class DeployedKeeper:
             answer = json.loads(reply["Payload"].read())
         if "FunctionError" not in reply:
             return cast("dict[str, Any]", answer)
-        kind, message = answer.get("errorType"), answer.get("errorMessage")
+        kind = answer.get("errorType")
+        message = answer.get("errorMessage")
         if kind == MasksRefused.__name__:
             raise MasksRefused(message)
         raise TransientError(f"the mask keeper failed: {kind}: {message}")

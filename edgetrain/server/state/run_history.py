@@ -55,7 +55,8 @@ def settled(
         execution = describe(row.execution_arn) or assume_execution(row, clock())
         if execution.status == "RUNNING":
             return RunState(row, "RUNNING")
-        ended, row = row.execution_arn, state_table.run(row.run_id)
+        ended = row.execution_arn
+        row = state_table.run(row.run_id)
         if row.status == "RUNNING" and row.execution_arn == ended:
             return RunState(row, execution.status, execution.error, execution.cause)
     return RunState(row, row.status, row.error, row.cause)

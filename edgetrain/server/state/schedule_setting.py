@@ -122,7 +122,9 @@ def check_attempts(
     Raises:
         PermanentError: the runs would be refused, or the budget of epsilon does not fit them.
     """
-    stores, wanted, notes = checker.stores, parse_input(given), list[str]()
+    stores = checker.stores
+    wanted = parse_input(given)
+    notes = list[str]()
     stored = {name: value for name, value in given.items() if names_clients or name != "cohort"}
     first = {**given}
     if not wanted.is_evaluation:
@@ -142,7 +144,8 @@ def check_attempts(
 
 def _check_epsilon(checked: CheckedRun, total: float | None) -> None:
     """Refuse private runs without an epsilon or without a total for it, and a total that would limit nothing."""
-    run, epsilon = checked.input, get_epsilon(checked.input)
+    run = checked.input
+    epsilon = get_epsilon(checked.input)
     if checked.site_needs is not None and checked.site_needs.example_privacy is not None:
         raise UsageError(
             "these sites have privacy budgets: give --example-epsilon for each attempt, and --total-epsilon"
@@ -160,7 +163,8 @@ def _check_epsilon(checked: CheckedRun, total: float | None) -> None:
 
 def _describe_attempts(checked: CheckedRun, find_site: places.FindSite) -> list[str]:
     """Return what is known now about the attempts' results. Raises `UsageError` if a private version must not be measured."""
-    run, spec = checked.input, checked.spec
+    run = checked.input
+    spec = checked.spec
     said = [*checked.notes, *checked.carried, *(checked.site_needs.sentences() if checked.site_needs else ())]
     if checked.site_needs is not None and checked.site_needs.noisy:
         said.append("Each attempt measures the live version with noise, which takes from the sites' own budgets.")

@@ -102,7 +102,8 @@ class ScheduleStore:
         if not schedule.has_devices or schedule.next_at is None:
             return
         at = now if schedule.current is not None else max(now, datetime.fromisoformat(schedule.next_at))
-        begins_at, ends_at = at.timestamp() - APPOINTMENT_LEAD_SECONDS, at.timestamp() + APPOINTMENT_SECONDS
+        begins_at = at.timestamp() - APPOINTMENT_LEAD_SECONDS
+        ends_at = at.timestamp() + APPOINTMENT_SECONDS
         row = Appointment(task=schedule.task, begins_at=begins_at, ends_at=ends_at)
         key = row_keys.dynamo_task_entry(schedule.task, schedule.name)
         self.rows.put(row_keys.DYNAMO_APPOINTMENTS, key, row, expires_at=ends_at)

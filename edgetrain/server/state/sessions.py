@@ -39,7 +39,9 @@ class RoleSessions:
     """Sessions of one role, cached while they are valid for long enough."""
 
     def __init__(self, sts: "STSClient", role_arn: str, *, clock: Callable[[], float] = time.time) -> None:
-        self._sts, self._role_arn, self._clock = sts, role_arn, clock
+        self._sts = sts
+        self._role_arn = role_arn
+        self._clock = clock
         self._sessions: dict[tuple[tuple[str, str], ...], RoleSession] = {}
 
     def keys(self, name: str, tags: Mapping[str, str]) -> ReadOnlyCredentials:
@@ -90,7 +92,8 @@ class _Acting:
     """A boto3 client whose calls use one session's keys. It has no paginators, because those sign later than they are created."""
 
     def __init__(self, client: Any, keys: ReadOnlyCredentials) -> None:
-        self._client, self._keys = client, keys
+        self._client = client
+        self._keys = keys
 
     def __getattr__(self, name: str) -> Any:
         if name == "get_paginator":

@@ -96,10 +96,12 @@ def resume_run(access: RunAccess, run_id: str, rounds: int | None = None) -> Sta
         raise not_found(run_id)
     if (record := find_record(access.runs, keys.run_record(run_id), RunRecord)) is not None:
         # Without fields that the record lacks: functions deployed by an earlier version would refuse them.
-        recorded, document = record.input, record.input.model_dump(mode="json", exclude_unset=True)
+        recorded = record.input
+        document = record.input.model_dump(mode="json", exclude_unset=True)
     elif (latest := find_latest_execution(access.executions, run_id)) is not None:
         # As it was typed, because the task's defaults apply to what was left out.
-        recorded, document = latest.input, json.loads(str(latest.execution.input)) | {"run_id": run_id}
+        recorded = latest.input
+        document = json.loads(str(latest.execution.input)) | {"run_id": run_id}
     else:
         raise not_found(run_id)
     row = find_row(access.state_table, run_id)
@@ -179,7 +181,8 @@ def _start(access: RunAccess, wanted: RunInput, document: str, *, after: str = "
         if (running_input := _parse_own_input(execution, name, run_id)) is not None:
             record = find_record(access.runs, keys.run_record(run_id), RunRecord)
             if record is not None:
-                running_input, wanted = record.fill_defaults(running_input), record.fill_defaults(wanted)
+                running_input = record.fill_defaults(running_input)
+                wanted = record.fill_defaults(wanted)
             check_same(f"run {run_id!r}", running_input, wanted)
             return StartedRun(run_id, execution.arn, "attached")
     raise AssertionError("counting has no end")

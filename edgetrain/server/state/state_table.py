@@ -108,7 +108,8 @@ class DynamoStateTable:
     """The state table in DynamoDB."""
 
     def __init__(self, client: "DynamoDBClient", table: str, *, sleep: Callable[[float], None] = time.sleep) -> None:
-        self._client, self._table = client, table
+        self._client = client
+        self._table = table
         self._rows = TableRows(client, table, sleep=sleep)
         self.run_index = StoredRunIndex(self._rows, self.runs)
 

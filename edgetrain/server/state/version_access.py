@@ -20,7 +20,8 @@ def is_open(manifest: Manifest, get_model: Get, get_run: Get) -> bool:
 
     An operator's decision counts first. Without one, a version is open if it was ever rolled out, or reveals no owner's data.
     """
-    task, version = manifest.task, manifest.version
+    task = manifest.task
+    version = manifest.version
     if (access := _find(get_model, keys.model_file(task, version, keys.ACCESS_FILE), VersionAccess)) is not None:
         return access.is_open
     if not reveals_owners_data(manifest, get_model, get_run):

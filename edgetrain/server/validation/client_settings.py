@@ -79,7 +79,8 @@ def _client_side_of(run_input: RunInput, spec: TaskSpec, client: ClientSettings,
     from edgetrain.federated.strategies.checked import CheckedStrategy
     from edgetrain.federated.strategies.client_sides import describe_client_side, describe_local_layers
 
-    strategy, client_side = get_strategy(wanted, code=code), None
+    strategy = get_strategy(wanted, code=code)
+    client_side = None
     if isinstance(strategy, CheckedStrategy):
         if wanted.rule != strategy.rule:
             raise StrategyInvalid(

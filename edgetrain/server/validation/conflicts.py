@@ -148,7 +148,8 @@ _NOT_WITH_LEARNERS: Final = (
 
 def _find_changed(field: str, run: Draft) -> str | None:
     """Return the dotted name of the first setting in an input's field that does not have its default, or None."""
-    value, default = getattr(run.input, field), RunInput.model_fields[field].default
+    value = getattr(run.input, field)
+    default = RunInput.model_fields[field].default
     if not isinstance(value, Contract):
         return None if value == default else field
     changed = (name for name, own in value if own != type(value).model_fields[name].default)
@@ -156,7 +157,8 @@ def _find_changed(field: str, run: Draft) -> str | None:
 
 
 def _refuse_for_learner(field: str, why: str, remedy: str, run: Draft) -> str:
-    name, learner = _find_changed(field, run) or field, run.spec and run.spec.learner and run.spec.learner.name
+    name = _find_changed(field, run) or field
+    learner = run.spec and run.spec.learner and run.spec.learner.name
     option = f" ({FLAGS[name]})" if name in FLAGS else ""
     return f"{name}{option} does not apply to the learner {learner} of task {run.input.task!r}, because {why}: {remedy}"
 

@@ -90,7 +90,8 @@ def check_input(run_input: RunInput) -> None:
 
 def check_rounds(run_input: RunInput) -> None:
     """Raise `InvalidRunInput` unless each round has its cohort, if these are given, and an execution's history has room for all."""
-    cohorts, rounds = run_input.cohorts, run_input.rounds
+    cohorts = run_input.cohorts
+    rounds = run_input.rounds
     if cohorts is not None and len(cohorts) < rounds:
         raise InvalidRunInput(f"cohorts: {len(cohorts)} are given: expected one for each of {rounds} rounds")
     for number, cohort in enumerate(cohorts or (), 1):
@@ -149,7 +150,8 @@ def _check_population(given: RunInput) -> None:
 
 def _check_robust_rule(run_input: RunInput) -> None:
     """Check that a robust rule can hold a round's updates, and tolerates its liars however many updates are missing."""
-    strategy, most = run_input.strategy, run_input.clients_per_round
+    strategy = run_input.strategy
+    most = run_input.clients_per_round
     bound = limits.MAX_COMPARED if strategy.name in DISTANCE_RULES or strategy.rule == "weigh" else limits.MAX_COMBINED
     if strategy.is_robust and most > bound:
         raise InvalidRunInput(

@@ -45,7 +45,9 @@ def check_plan(context: RunContext, given: Any) -> PlannedRun:
         check_example_epsilon(stored, check_resumable(stored, given).rounds)
     run = check_run(context, given)
     run = replace(run, notes=(*run.notes, *context.describe_sleep(run.input)))
-    wanted, privacy, examples = run.input, None, None
+    wanted = run.input
+    privacy = None
+    examples = None
     if run.origins is not None:
         imported = len(run.index.clients)
         share = share_of_run(run_id or PLANNED, wanted, imported, run.origins)

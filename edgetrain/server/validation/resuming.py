@@ -74,7 +74,8 @@ def _find_differences(
 ) -> Iterator[tuple[str, Any, Any]]:
     """Yield the dotted path, the original value and the given value of each field that differs between two nested dicts."""
     for name in dict.fromkeys([*original, *given]):  # a field that is left out is null
-        was, now = original.get(name), given.get(name)
+        was = original.get(name)
+        now = given.get(name)
         if isinstance(was, dict) and isinstance(now, dict) and was.keys() == now.keys():
             yield from _find_differences(was, now, f"{prefix}{name}.")
         elif was != now:

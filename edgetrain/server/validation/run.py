@@ -125,7 +125,8 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
     base = context.base_version(wanted)
     if (other := wanted.same_devices_as) is not None:
         check_same_devices(wanted, context.stored_run(other), context.list_measuring_devices(other))
-    defaults, notes = None, tuple[str, ...]()
+    defaults = None
+    notes = tuple[str, ...]()
     if protects_examples and not wanted.is_evaluation:
         defaults, notes = choose_dp_sgd(wanted, spec, is_linear=is_linear)
     if defaults is None:
@@ -160,7 +161,9 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
     thresholds = None
     if wanted.is_evaluation and base is not None:
         plan = context.plan_evaluation(base, program, spec, is_remote=bool(wanted.devices))
-        program, spec, measured_as = plan.program, plan.spec, plan.measured_as
+        program = plan.program
+        spec = plan.spec
+        measured_as = plan.measured_as
         thresholds = plan.thresholds
     chosen = resolve_run_thresholds(context, wanted, index, base, spec)
     thresholds = chosen.thresholds or thresholds

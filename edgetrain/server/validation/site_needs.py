@@ -204,7 +204,8 @@ def _uses(
         return ()
     client = apply_example_privacy(merged_settings(wanted, spec.client), wanted, spec)
     assert client.example_privacy is not None, "the run protects examples"  # noqa: S101
-    step, steps = client.example_privacy, client.steps or 0
+    step = client.example_privacy
+    steps = client.steps or 0
     least = steps * (wanted.rounds if wanted.target is None and wanted.budget_dollars is None else 1)
     needed = {site: compute_site_epsilon(budget, [(step, least)]) for site, budget in budgets.items()}
     short = [site for site, budget in budgets.items() if needed[site] > budget.epsilon]
@@ -222,10 +223,12 @@ def _uses(
 
 
 def _use(site: str, budget: DeclaredBudget, training: Steps, measuring: Steps) -> BudgetUse:
-    trained, measured = compute_site_epsilon(budget, training), compute_site_epsilon(budget, [*training, *measuring])
+    trained = compute_site_epsilon(budget, training)
+    measured = compute_site_epsilon(budget, [*training, *measuring])
     after, lacks = (measured, None) if measured <= budget.epsilon else (trained, "metrics")
     if trained > budget.epsilon:
-        after, lacks = budget.epsilon, "all rounds"
+        after = budget.epsilon
+        lacks = "all rounds"
     return BudgetUse(site=site, budget=budget.epsilon, before=compute_site_epsilon(budget), after=after, lacks=lacks)
 
 

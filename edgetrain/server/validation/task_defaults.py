@@ -27,7 +27,8 @@ def choose_defaults(
     cause = "the privacy budget of a site" if has_site_budgets else _find_conflict(wanted)
     remedy = ""
     if cause is None and wanted.strategy.name != "fedmuon":
-        cause, remedy = _find_drawback(wanted, defaults.fedsgd, base_run), " --strategy fedmuon selects it anyway."
+        cause = _find_drawback(wanted, defaults.fedsgd, base_run)
+        remedy = " --strategy fedmuon selects it anyway."
     if cause is None:
         fedsgd = _scale_steps(defaults.fedsgd, wanted, len(index.clients))
         if spec.label_scale is not None:  # the program's gradients are those of standardised labels

@@ -24,10 +24,12 @@ MANUAL: Final = "(docs/runs.md#large-models)"
 
 def count_measurable(cost: FrozenCost, spec: TaskSpec) -> int:
     """Return the largest test set, and validation set, for which the default functions have time in a run and in a comparison."""
-    passes, parts = int(limits.MAX_BATCH_SECONDS / cost.seconds), 1
+    passes = int(limits.MAX_BATCH_SECONDS / cost.seconds)
+    parts = 1
     left = passes
     if spec.kind == "detection":
-        left, parts = passes - limits.MEASURED_TRAINING_IMAGES, 2
+        left = passes - limits.MEASURED_TRAINING_IMAGES
+        parts = 2
     in_run = max(min(left, _count_cached(spec, FunctionMemory().server_mb)), left // UNCACHED_PASSES)
     return max(limits.MIN_COUNTED_ANSWERS, min(in_run // parts, passes // (parts + 1)))
 
@@ -98,15 +100,19 @@ def _check_clients(
     largest = _count_encoded(count_largest_client(run_input, index), spec, client)
     usual = min(largest, fmean(_count_encoded(one.num_examples, spec, client) for one in index.clients))
     busiest = max(largest, usual * ceil(run_input.functions / run_input.max_concurrency))
-    one, deadline = _estimate_seconds(cost, largest, megabytes), run_input.round_timeout_seconds
-    seconds, remedy = _estimate_seconds(cost, busiest, megabytes), "train on fewer examples (--steps, --batch-size)"
+    one = _estimate_seconds(cost, largest, megabytes)
+    deadline = run_input.round_timeout_seconds
+    seconds = _estimate_seconds(cost, busiest, megabytes)
+    remedy = "train on fewer examples (--steps, --batch-size)"
     if spec.learner is not None:
         remedy = "spread the examples over more clients"
     if one > limits.MAX_BATCH_SECONDS:
-        fault, work = f"one client needs about {one:,.0f} s, and a function has {limits.MAX_BATCH_SECONDS}", largest
+        fault = f"one client needs about {one:,.0f} s, and a function has {limits.MAX_BATCH_SECONDS}"
+        work = largest
         deadline = min(deadline, limits.MAX_BATCH_SECONDS)
     elif seconds > deadline:
-        fault, work = f"a round needs about {seconds:,.0f} s, and round_timeout_seconds is {deadline:,}", busiest
+        fault = f"a round needs about {seconds:,.0f} s, and round_timeout_seconds is {deadline:,}"
+        work = busiest
         if (longer := 60 * ceil(seconds / 60)) <= limits.MAX_ROUND_TIMEOUT_SECONDS:
             remedy = f"set it to {longer}, or {remedy}"
     else:
@@ -136,9 +142,11 @@ def _count_measured(run_input: RunInput, spec: TaskSpec, index: DataIndex, megab
     """Return how often EvaluateModel runs the frozen layers after the last round. Its disk is as large as its memory."""
     if run_input.is_evaluation:
         return index.test_examples
-    common, clients = index.test_examples + index.validation_examples, run_input.evaluation_clients
+    common = index.test_examples + index.validation_examples
+    clients = run_input.evaluation_clients
     if run_input.privacy is not None and not has_public_test(index):
-        common, clients = 0, min(len(index.client_tests), limits.MAX_EVALUATION_CLIENTS)
+        common = 0
+        clients = min(len(index.client_tests), limits.MAX_EVALUATION_CLIENTS)
     own = clients * fmean([one.num_examples for one in index.client_tests] or [0])
     if common > _count_cached(spec, megabytes):
         common *= UNCACHED_PASSES

@@ -26,7 +26,9 @@ def describe_head(outputs: Outputs, at: int, learned: Kind | None, *, wants_prob
 
     `wants_probabilities`: its loss reads the output as probabilities.
     """
-    name, shape, ending = outputs.head_names[at], outputs.shapes[at], outputs.endings[at]
+    name = outputs.head_names[at]
+    shape = outputs.shapes[at]
+    ending = outputs.endings[at]
     looks_like_classes = ending == "softmax" or (ending == "sigmoid" and shape == (1,))
     kind: HeadKind = "regression"
     if outputs.kind == "multilabel" or learned == "multilabel":
@@ -73,7 +75,8 @@ def apply_labels(heads: Sequence[Head], labels: Any, numbers: Sequence[str]) -> 
         raise TaskInvalid(
             f"labels has {', '.join(map(str, labels))}: expected some of the model's outputs: {', '.join(names)}"
         )
-    named, row = [], [*numbers]
+    named = []
+    row = [*numbers]
     for at, (head, place) in enumerate(locate_heads(heads)):
         own = labels.get(head.name, labels.get(at))
         named.append(head if own is None else _rename(head, own))

@@ -50,7 +50,8 @@ def compiled_loss(model: Any, outputs: Outputs, ending: str | None, kind: Kind |
         return None
     names = [_keras_name(loss) for loss, _ in losses.values()]
     outputs = replace(outputs, kind=kind or _kind(names, outputs, ending))
-    (first, weight), name = next(iter(losses.values())), loss_named(names[0])
+    first, weight = next(iter(losses.values()))
+    name = loss_named(names[0])
     if (ignored := _config(first).get("ignore_class")) in range(outputs.shapes[0][-1]):
         raise TaskInvalid(
             f"the model's loss has ignore_class={ignored}: expected a mask, such as that of mask_zero=True, or a class_weight of 0"
@@ -152,7 +153,8 @@ def _has_defaults(loss: Any) -> bool:
 
 def _kind(names: list[str], outputs: Outputs, ending: str | None) -> Kind:
     """Return the kind of task by the losses' names, or else by the model's last activation. Several outputs are a row of numbers."""
-    kinds, size = {LOSSES.get(loss_named(name) or "") for name in names}, outputs.shapes[0][-1]
+    kinds = {LOSSES.get(loss_named(name) or "") for name in names}
+    size = outputs.shapes[0][-1]
     if len(outputs.names) > 1:
         is_binary = kinds == {"multilabel"} and {*outputs.endings} in ({"sigmoid"}, {None})
         return "multilabel" if is_binary else "regression"

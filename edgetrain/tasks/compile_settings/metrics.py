@@ -75,7 +75,8 @@ def compiled_metrics(model: Any, outputs: Outputs, ending: str | None) -> dict[s
 
 def _translate_for_head(given: Any, outputs: Outputs, at: int) -> dict[str, WeightedSum | HeadMetric]:
     """Return the name of a metric of the head at this position, with its function or with Edgetrain's equal metric."""
-    head, alone = outputs.heads[at], outputs.select(at)
+    head = outputs.heads[at]
+    alone = outputs.select(at)
     if isinstance(given, str) and given in BY_SHAPE:
         form = "binary" if head.shape[-1] == 1 or head.kind == "multilabel" else "categorical"
         plain = "accuracy" if BY_SHAPE[given] == "accuracy" and head.kind != "regression" else None
@@ -161,8 +162,10 @@ def _has_defaults(metric: Any) -> bool:
 
 def _sample(outputs: Outputs) -> tuple[Any, Any]:
     """Return labels of unequal frequency, and logits or numbers that predict them to an unequal degree."""
-    rng, size = np.random.default_rng(SEED), outputs.shapes[0][-1]
-    noise, spread = rng.standard_normal((2, EXAMPLES, size), np.float32), np.linspace(1, -1, size, dtype=np.float32)
+    rng = np.random.default_rng(SEED)
+    size = outputs.shapes[0][-1]
+    noise = rng.standard_normal((2, EXAMPLES, size), np.float32)
+    spread = np.linspace(1, -1, size, dtype=np.float32)
     logits = (1 + spread / 2) * noise[0] - spread
     if outputs.kind == "regression":
         return np.abs(logits + noise[1]), np.abs(logits)
@@ -183,7 +186,8 @@ def _function_of(metric: Any) -> Any:
             f"the model is compiled with the metric {metric.name} ({type(metric).__name__}), which Edgetrain cannot compute with these "
             "settings or outputs: expected one of docs/tasks.md, or a function that returns a number for each example"
         )
-    function, arguments = wrapped_function(metric), wrapped_arguments(metric)
+    function = wrapped_function(metric)
+    arguments = wrapped_arguments(metric)
     name = metric_named(getattr(function, "__name__", "")) if function.__module__.startswith("keras.") else None
     if name is not None and name.endswith("categorical_accuracy"):
         return partial(_is_among_the_first, arguments.get("k", TOP if "top_k" in name else 1))

@@ -39,7 +39,8 @@ def client_settings(optimizer: Any, stated: Collection[str]) -> dict[str, Any]:
     Raises:
         TaskInvalid: clients lack the optimiser, or one of its settings.
     """
-    name, compiled = NAMES.get(type(optimizer)), f"the model is compiled with the optimizer {type(optimizer).__name__}"
+    name = NAMES.get(type(optimizer))
+    compiled = f"the model is compiled with the optimizer {type(optimizer).__name__}"
     if name is None:
         raise TaskInvalid(
             f"{compiled}, which clients do not have: expected {', '.join(kind.__name__ for kind in NAMES)}"
@@ -48,7 +49,8 @@ def client_settings(optimizer: Any, stated: Collection[str]) -> dict[str, Any]:
         raise TaskInvalid(
             f"{compiled} and exclude_from_weight_decay, which clients do not have: expected one weight_decay for all weights"
         )
-    config, usual = optimizer.get_config(), type(optimizer)().get_config()
+    config = optimizer.get_config()
+    usual = type(optimizer)().get_config()
     settings: dict[str, Any] = {"optimizer": name}
     for key, value in config.items():
         if key not in (*FIELDS, *IDLE) and value != usual[key]:

@@ -63,7 +63,8 @@ class Outputs:
 
     def truths(self, labels: Tensor) -> list[Tensor]:
         """Return a batch of labels as Keras expects them for each output."""
-        labels, classes = tf.cast(labels, tf.float32), self.shapes[0][-1]
+        labels = tf.cast(labels, tf.float32)
+        classes = self.shapes[0][-1]
         if self.heads:
             parts = zip(self.heads, self.split(labels), strict=True)
             return [_number_classes(part) if head.is_sparse else part for head, part in parts]
@@ -112,7 +113,9 @@ class WeightedSum:
     """A task's loss or metric that is made of Keras's."""
 
     def __init__(self, name: str, outputs: Outputs, terms: Sequence[Term]) -> None:
-        self.__name__, self.outputs, self._terms = name, outputs, terms
+        self.__name__ = name
+        self.outputs = outputs
+        self._terms = terms
 
     @property
     def output(self) -> int:
@@ -121,7 +124,8 @@ class WeightedSum:
 
     def __call__(self, labels: Tensor, answers: Tensor) -> Tensor:
         """Return the value of each example, or of each of its steps if the model has one output."""
-        truths, parts = self.outputs.truths(labels), self.outputs.split(answers)
+        truths = self.outputs.truths(labels)
+        parts = self.outputs.split(answers)
         for at, head in enumerate(self.outputs.heads):
             if head.kind != "regression" and (ending := self.outputs.endings[at]) is not None:
                 # Keras's cross-entropies find the logits behind its own activations. Otherwise they clip, and lose their gradient.

@@ -23,7 +23,8 @@ from edgetrain.tasks.models import find_output_activations
 
 def outputs_of(model: Any, kind: Kind = "regression") -> Outputs:
     """Return the outputs of a functional model."""
-    structure, names = declared_outputs(model), name_outputs(model)
+    structure = declared_outputs(model)
+    names = name_outputs(model)
     shapes = tuple(tuple(output.shape[1:]) for output in model.outputs)
     keys = tuple(sorted(structure)) if isinstance(structure, dict) else ()
     return Outputs(names, shapes, kind, keys, endings=find_output_activations(model) if len(names) > 1 else ())
@@ -72,7 +73,8 @@ def with_compiled(task: Task, model: Any, ending: str | None) -> Task:
     Raises:
         TaskInvalid: a setting is not supported, or the loss is for another kind of task.
     """
-    kind, outputs = type(task), outputs_of(functional(model, task.x.shape), task.kind)
+    kind = type(task)
+    outputs = outputs_of(functional(model, task.x.shape), task.kind)
     stated = {*task.client.model_fields_set, *(name for name in ("loss", "metrics") if is_stated(kind, name))}
     compiled = None if "loss" in stated else compiled_loss(model, outputs, ending, task.kind)
     if compiled is not None:
@@ -80,7 +82,8 @@ def with_compiled(task: Task, model: Any, ending: str | None) -> Task:
             raise TaskInvalid(
                 f"the model is compiled with {compiled.loss}, and the task's kind is {task.kind}: expected another kind or loss"
             )
-        task, outputs = task.changed(**loss_attributes(compiled), origins={"loss": COMPILE}), compiled.outputs
+        task = task.changed(**loss_attributes(compiled), origins={"loss": COMPILE})
+        outputs = compiled.outputs
         if outputs.heads:  # the task's data may already be imported under its `labels`, so these stay
             named = apply_labels(outputs.heads, task.labels, name_numbers(outputs.names, outputs.shapes))
             task = task.changed(output_heads=named.get("output_heads", outputs.heads))

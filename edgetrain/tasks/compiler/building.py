@@ -50,7 +50,8 @@ IN_LITERT: Final = "this model trains in LiteRT, which is slower than the engine
 #: A kernel and a bias. Behind frozen layers, their steps take so little of the time that the engine does not matter.
 LINEAR_WEIGHTS: Final = 2
 #: What is remembered about a model of a task's file.
-PROGRAM, DESCRIPTION = "program", "description"
+PROGRAM = "program"
+DESCRIPTION = "description"
 
 
 def build_program(task: Task, model: str | None = None, *, progress: Progress | None = None) -> BuiltProgram:
@@ -74,7 +75,8 @@ def _program(task: Task, name: str, progress: Progress | None, cache: Path | Non
         return _of_trainer(task, progress or _say_nothing)
     if isinstance(task.learner, Trees):
         return build_trees_program(task, task.learner)
-    asked, task = task.with_model(name), real_task(task).with_model(name)
+    asked = task.with_model(name)
+    task = real_task(task).with_model(name)
     with shown(progress, task.name) as report, ExitStack() as stack:
         if cache is None and known_file(task) is None:  # executing a file has done so already
             report(IMPORTING)
@@ -133,7 +135,8 @@ def _remember(task: Task, name: str, model: "Prepared", program: object, report:
 
 def _recall(task: Task, name: str, what: str) -> Any:
     task = task.with_model(name)
-    file, topic = known_file(task), _topic(task, name, what)
+    file = known_file(task)
+    topic = _topic(task, name, what)
     return None if file is None or topic is None else recall(file, topic)
 
 
@@ -179,7 +182,10 @@ def _converted(model: "Prepared", progress: Progress) -> BuiltProgram:
         remarks.append(remark)
         progress(remark)
 
-    spec, halves, learner, remarks = model.spec, model.halves, model.learner, list[str]()
+    spec = model.spec
+    halves = model.halves
+    learner = model.learner
+    remarks = list[str]()
     progress(Detail(f"converting {spec.task}/{spec.model} ({model.model.count_params():,} parameters)"))
     phase(CONVERTING)
     with quiet():
@@ -259,7 +265,8 @@ def load_or_build(
     Raises:
         UsageError, TaskInvalid, ExtraMissing, LayerNotSupported, ProgramInvalid: see `build_program`.
     """
-    name, cache = chosen_model(task, model), cache or default_cache()
+    name = chosen_model(task, model)
+    cache = cache or default_cache()
     if not is_built_in(task):
         built = recalled_program(task, name, cache=cache, progress=progress) or _program(task, name, progress, cache)
     elif (known := read_entry(cache / task.name / entry_key(task, name), task.name, name)) is not None:

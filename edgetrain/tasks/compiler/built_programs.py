@@ -157,7 +157,8 @@ def read_entry(entry: Path, task: str, model: str) -> BuiltProgram | None:
         files = {path.name: path.read_bytes() for path in entry.iterdir()}
         record = json.loads(files.pop(RECORD))
         architecture = files.pop(keys.ARCHITECTURE_FILE, None)
-        program_id, remarks = record["program_id"], tuple(record["remarks"])
+        program_id = record["program_id"]
+        remarks = tuple(record["remarks"])
         if program_id != program_id_of(files):
             return None
         spec = TaskSpec.model_validate_json(files[keys.SPEC_FILE])

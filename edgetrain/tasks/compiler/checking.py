@@ -70,7 +70,8 @@ def check_program(program: bytes, spec: TaskSpec, reference: Reference) -> None:
     """
     spec = spec.model_copy(update={"class_weight": None})  # hosts turn it into weights of examples
     engines = [TrainingProgram(program, spec, name) for name in dict.fromkeys(("litert", engine_of(spec)))]
-    rng, weights = np.random.default_rng(SEED), program_weights(reference.ready)
+    rng = np.random.default_rng(SEED)
+    weights = program_weights(reference.ready)
     x = random_examples(rng, reference.ready, spec, spec.program_batch)
     labels = random_labels(rng, spec, engines[0].classes)
     factors = rng.uniform(0.2, 2, (len(x), *spec.steps)).astype(np.float32) if spec.weighted else None
@@ -89,7 +90,8 @@ def check_program(program: bytes, spec: TaskSpec, reference: Reference) -> None:
 def compare(what: str, actual: Arrays, wanted: Arrays, more: Mapping[str, float] | None = None) -> None:
     """Raise `ProgramInvalid` if a value differs from Keras's by more than TOLERANCE, and the `more` that is allowed for it."""
     for name, expected in wanted.items():
-        apart, size = _norm(actual[name] - expected), _norm(expected)
+        apart = _norm(actual[name] - expected)
+        size = _norm(expected)
         if not apart <= TOLERANCE * size + FLOOR + (more or {}).get(name, 0):
             raise ProgramInvalid(
                 f"{what}: {name} differs from Keras's result by {apart:.3g}, at a magnitude of {size:.3g}"
@@ -116,7 +118,8 @@ def _agrees_on_repeats(
     Repeats change no mean, and so neither a batch's statistics nor its gradient. But a correct model that sums over its batch can
     differ here, so after a difference the caller compares a full batch.
     """
-    few, repeats = examples.first(count), np.random.default_rng(SEED).permutation(len(examples.x)) % count
+    few = examples.first(count)
+    repeats = np.random.default_rng(SEED).permutation(len(examples.x)) % count
     try:
         with _blaming(reference, None, False):
             _check_answers(engines, reference, weights, few, repeats)
@@ -130,7 +133,9 @@ def _check_answers(
     engines: list[TrainingProgram], reference: Reference, weights: Arrays, examples: _Examples, rows: Array
 ) -> None:
     """Compare the answers and metrics for these `rows` of the examples."""
-    spec, wanted, labels = engines[0].spec, reference.predict(examples.x)[rows], examples.labels[rows]
+    spec = engines[0].spec
+    wanted = reference.predict(examples.x)[rows]
+    labels = examples.labels[rows]
     for engine in engines:
         logits = engine.infer(weights, examples.x[rows])
         answers = np.asarray(keras.activations.get(reference.loss.ending)(logits))
@@ -148,7 +153,10 @@ def _check_steps(
     engines: list[TrainingProgram], reference: Reference, weights: Arrays, examples: _Examples, batches: Sequence[Array]
 ) -> None:
     """Compare Keras's step on the examples with each engine's on each of the `batches`, which are rows of the examples."""
-    spec, nudge, x, factors = engines[0].spec, np.random.default_rng(SEED), examples.x, examples.factors
+    spec = engines[0].spec
+    nudge = np.random.default_rng(SEED)
+    x = examples.x
+    factors = examples.factors
     labels, wanted = _likely_step(reference, spec, x, examples.labels, factors)
     y = {spec.y[0].name: labels} | ({} if factors is None else {SAMPLE_WEIGHT: factors})
     allowed = rounding_of(weights, wanted.falls)

@@ -65,7 +65,8 @@ def program_of(signatures: Mapping[str, Signature]) -> bytes:
     for function, graph in graphs.items():
         _append(part.graph_def, graph, prefixes[function])
     for name, signature in signatures.items():
-        described, graph = part.signature_def[name], graphs[signature.function]
+        described = part.signature_def[name]
+        graph = graphs[signature.function]
         inputs = dict(zip((argument.name for argument in signature.arguments), graph.inputs, strict=False))
         outputs = signature.chosen(graph.structured_outputs)
         for tensors, into in ((inputs, described.inputs), (outputs, described.outputs)):
@@ -133,7 +134,8 @@ def stored_frozen_program_of(definition: Any, inputs: Sequence[str], outputs: Se
 
 def _append(whole: Any, graph: Any, prefix: str) -> None:
     """Add a graph's operators to a GraphDef, with a prefix to their names. Values from outside the graph become constants."""
-    own, renamed = graph.as_graph_def(), dict[str, str]()
+    own = graph.as_graph_def()
+    renamed = dict[str, str]()
     constants = sum("/" not in node.name for node in whole.node)
     for number, (value, placeholder) in enumerate(graph.captures, constants):
         node = whole.node.add(name=f"Const_{number}" if number else "Const", op="Const")

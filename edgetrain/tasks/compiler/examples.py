@@ -26,7 +26,8 @@ def ids_of(model: Any) -> tuple[Ids, ...]:
     embeddings = _of_kind(model, layers.Embedding)
     if not embeddings:
         return ()
-    shape, seen = model.inputs[0].shape[1:], dict[int, list[npt.NDArray[Any]]]()
+    shape = model.inputs[0].shape[1:]
+    seen = dict[int, list[npt.NDArray[Any]]]()
 
     def recording(at: int, call: Callable[[Any], Any]) -> Callable[[Any], Any]:
         def replacement(inputs: Any) -> Any:
@@ -58,8 +59,10 @@ def is_masked(model: Any) -> bool:
 
 def random_examples(rng: np.random.Generator, model: Any, spec: TaskSpec, count: int) -> npt.NDArray[np.float32]:
     """Return numbers in the range that the model scales from, and whole ones where it takes ids. With a mask, examples end in padding."""
-    x, ids = _unscaled(model, rng.random((count, *spec.x.shape), np.float32)), ids_of(model)
-    rows, padding = x.reshape(count, -1), _padding_of(model)
+    x = _unscaled(model, rng.random((count, *spec.x.shape), np.float32))
+    ids = ids_of(model)
+    rows = x.reshape(count, -1)
+    padding = _padding_of(model)
     for one in sorted(ids, key=lambda one: -one.rows):
         rows[:, one.places] = rng.integers(int(padding == 0), one.rows, (count, len(one.places)))
     if not ids and (embeddings := _of_kind(model, layers.Embedding)):

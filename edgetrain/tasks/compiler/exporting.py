@@ -236,7 +236,8 @@ def _features(front: Any, spec: TaskSpec) -> Signature:
 
 def _measure(model: Any, spec: TaskSpec) -> Signature:
     """Return the signature of the task's own metrics."""
-    batch, (y,) = spec.program_batch, spec.y
+    batch = spec.program_batch
+    (y,) = spec.y
     arguments = [
         signatures.batched(y, y.name, batch),
         TensorSpec(name=signatures.LOGITS, shape=(batch, *model.output_shape[1:])),

@@ -17,7 +17,8 @@ BATCH: Final = 2
 
 def fingerprint(model: Any, spec: TaskSpec) -> str:
     """Return the SHA-256 of `spec`, all variables, and the operators and constants of the model, its loss, metrics and constraints."""
-    trained, others = model.trainable_variables, model.non_trainable_variables
+    trained = model.trainable_variables
+    others = model.non_trainable_variables
 
     def everything(x: Any, y: Any, *weights: Any) -> list[Any]:
         fixed = [tf.zeros(variable.shape, variable.dtype) for variable in others]

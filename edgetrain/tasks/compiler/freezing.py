@@ -71,7 +71,8 @@ def freeze_general(
 
     The converter treats the weights named in `computed` as if they depended on the input, and leaves their constants unchanged.
     """
-    network, weights = network or Differentiated(model, spec), program_weights(model)
+    network = network or Differentiated(model, spec)
+    weights = program_weights(model)
 
     def answer(example: Tensor) -> Tensor:
         least = tf.minimum(tf.reshape(tf.cast(example, tf.float32), [-1])[0], BELOW_ALL)
@@ -99,7 +100,8 @@ def _frozen(model_answer: Callable[[Tensor], Tensor], model: Any, spec: TaskSpec
         graph = convert_variables_to_constants_v2(concrete).graph
         program = stored_frozen_program_of(graph.as_graph_def(), [INPUT], names)
     else:
-        graph, program = concrete.graph, frozen_program_of(concrete.graph, [INPUT], names)
+        graph = concrete.graph
+        program = frozen_program_of(concrete.graph, [INPUT], names)
     return Frozen(graph, shrink_file(program, keeps_bytes=is_program_of_0_5(spec, model)))
 
 

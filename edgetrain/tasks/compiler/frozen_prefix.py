@@ -60,7 +60,8 @@ def halves_of(model: Any, *, always: bool = False) -> Halves | None:
     has_front = cut.has_frozen or (always and any(feature is not example for feature in cut.features))
     if not cut.features or not has_front or any(get_keras_mask(feature) is not None for feature in cut.features):
         return None
-    is_rounded, unrounded = bool(cut.rounded), [one.shape[1:] for one in cut.features if id(one) not in cut.rounded]
+    is_rounded = bool(cut.rounded)
+    unrounded = [one.shape[1:] for one in cut.features if id(one) not in cut.rounded]
     if is_rounded and unrounded:
         raise TaskInvalid(
             f"model {model.name!r} rounds features, but not those of shape {list(unrounded[0])}: expected `round_features` "
@@ -72,7 +73,8 @@ def halves_of(model: Any, *, always: bool = False) -> Halves | None:
     head = Model(cut.inputs[0], answer, name=model.name) if len(cut.inputs) == 1 else _over_joined(cut.inputs, answer)
     if not is_rounded and not _is_repeatable(front):
         return None
-    head.loss, head.own_metrics = model.loss, getattr(model, "own_metrics", {})
+    head.loss = model.loss
+    head.own_metrics = getattr(model, "own_metrics", {})
     setattr(head, NAMES, {id(variable): name for name, variable in weights.items()})
     return Halves(front, head, is_rounded)
 
@@ -94,7 +96,8 @@ class _Cut:
     """
 
     def __init__(self, learned: set[int], modes: Mapping[int, bool]) -> None:
-        self._learned, self._modes = learned, modes
+        self._learned = learned
+        self._modes = modes
         #: Tensors computed from the example by frozen layers, by identity.
         self._fixed: dict[int, Any] = {}
         self.features: list[Any] = []

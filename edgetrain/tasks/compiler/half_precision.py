@@ -16,7 +16,8 @@ CONVOLUTIONS: Final = (schema.BuiltinOperator.CONV_2D, schema.BuiltinOperator.DE
 WITH_KERNELS: Final = (*CONVOLUTIONS, schema.BuiltinOperator.FULLY_CONNECTED, schema.BuiltinOperator.BATCH_MATMUL)
 BROADCASTING: Final = tuple(getattr(schema.BuiltinOperator, name) for name in ("ADD", "SUB", "MUL", "DIV"))
 #: The first versions of the operator DEQUANTIZE that read float16, and int8 with a scale for each channel.
-HALF_VERSION, INT8_VERSION = 3, 5
+HALF_VERSION = 3
+INT8_VERSION = 5
 #: A kernel with fewer weights stays in float16, which older runtimes read too.
 MIN_INT8_WEIGHTS: Final = 1 << 17
 
@@ -43,7 +44,9 @@ def halve_kernels(file: bytes, operators: tuple[int, ...] = WITH_KERNELS, *, tri
     if not _has_buffer(file, _fits):
         return file
     model = schema.ModelT.InitFromPackedBuf(file, 0)
-    dequantize, buffers, version = len(model.operatorCodes), set[int](), HALF_VERSION
+    dequantize = len(model.operatorCodes)
+    buffers = set[int]()
+    version = HALF_VERSION
     for graph in model.subgraphs:
         kernels = [
             place
@@ -68,7 +71,8 @@ def _replace_uniform_constants(file: bytes) -> bytes:
     """Replace operands that repeat one number by that number. The converter gives those of a GELU the size of its input."""
     if not _has_buffer(file, _is_uniform):
         return file
-    model, buffers = schema.ModelT.InitFromPackedBuf(file, 0), set[int]()
+    model = schema.ModelT.InitFromPackedBuf(file, 0)
+    buffers = set[int]()
     for graph in model.subgraphs:
         is_needed = dict.fromkeys(graph.outputs, True)
         for operator in graph.operators:
@@ -77,7 +81,9 @@ def _replace_uniform_constants(file: bytes) -> bytes:
         for tensor in (graph.tensors[place] for place in is_needed if not is_needed[place]):
             if tensor.type == schema.TensorType.FLOAT32 and _is_uniform(data := model.buffers[tensor.buffer].data):
                 buffers.add(tensor.buffer)
-                tensor.shape, tensor.shapeSignature, tensor.buffer = [1], None, len(model.buffers)
+                tensor.shape = [1]
+                tensor.shapeSignature = None
+                tensor.buffer = len(model.buffers)
                 model.buffers.append(schema.BufferT())
                 model.buffers[-1].data = data[:4]
     return _pack(model, buffers, len(file)) if buffers else file
@@ -87,7 +93,8 @@ def _can_broadcast(model: Any, graph: Any, operator: Any, side: int) -> bool:
     """Return whether an operator's result keeps its shape if this input becomes one number."""
     if operator_of(model, operator) not in BROADCASTING:
         return False
-    other, result = graph.tensors[operator.inputs[1 - side]], graph.tensors[operator.outputs[0]]
+    other = graph.tensors[operator.inputs[1 - side]]
+    result = graph.tensors[operator.outputs[0]]
     return model.buffers[other.buffer].data is None and np.array_equal(other.shape, result.shape)
 
 
@@ -131,19 +138,29 @@ def _fits(data: Any) -> bool:
 
 def _narrow_tensor(model: Any, graph: Any, place: int, code: int, *, tries_int8: bool) -> Any:
     """Move a tensor's numbers into a new float16 or int8 tensor, and return the operator that computes it from these."""
-    tensor, narrow, buffer, operator = graph.tensors[place], schema.TensorT(), schema.BufferT(), schema.OperatorT()
+    tensor = graph.tensors[place]
+    narrow = schema.TensorT()
+    buffer = schema.BufferT()
+    operator = schema.OperatorT()
     values = np.frombuffer(model.buffers[tensor.buffer].data, "<f4")
     is_large = values.size >= MIN_INT8_WEIGHTS and len(tensor.shape) > 1
     if tries_int8 and is_large and (grid := split_into_levels(values.reshape(tensor.shape[0], -1))):
         levels, steps = grid
-        buffer.data, narrow.type = levels.reshape(-1).view(np.uint8), schema.TensorType.INT8
+        buffer.data = levels.reshape(-1).view(np.uint8)
+        narrow.type = schema.TensorType.INT8
         narrow.quantization = schema.QuantizationParametersT()
-        narrow.quantization.scale, narrow.quantization.zeroPoint = steps, np.zeros(len(steps), np.int64)
+        narrow.quantization.scale = steps
+        narrow.quantization.zeroPoint = np.zeros(len(steps), np.int64)
     else:
-        buffer.data, narrow.type = values.astype("<f2").view(np.uint8), schema.TensorType.FLOAT16
-    narrow.shape, narrow.buffer, narrow.name = tensor.shape, len(model.buffers), f"half{place}".encode()
+        buffer.data = values.astype("<f2").view(np.uint8)
+        narrow.type = schema.TensorType.FLOAT16
+    narrow.shape = tensor.shape
+    narrow.buffer = len(model.buffers)
+    narrow.name = f"half{place}".encode()
     model.buffers.append(buffer)
     tensor.buffer = 0  # by convention the empty one
-    operator.opcodeIndex, operator.inputs, operator.outputs = code, [len(graph.tensors)], [place]
+    operator.opcodeIndex = code
+    operator.inputs = [len(graph.tensors)]
+    operator.outputs = [place]
     graph.tensors.append(narrow)
     return operator

@@ -37,7 +37,8 @@ class KerasLoops:
 
 def _looping(layer: Any) -> Callable[..., Any]:
     """Return a replacement of a layer's `call`."""
-    call, traces = layer.call, dict[str, Any]()
+    call = layer.call
+    traces = dict[str, Any]()
 
     @wraps(call)
     def replacement(*args: Any, **kwargs: Any) -> Any:
@@ -56,7 +57,8 @@ def _looping(layer: Any) -> Callable[..., Any]:
 
 def _trace(layer: Any, call: Callable[..., Any], described: Any) -> Any:
     """Return a function of the tensors among a call's arguments; None if the layer only runs eagerly, adds losses or changes variables."""
-    scope, values = StatelessScope(collect_losses=True), tree.flatten(described)
+    scope = StatelessScope(collect_losses=True)
+    values = tree.flatten(described)
 
     def function(*tensors: Tensor) -> Any:
         left = iter(tensors)

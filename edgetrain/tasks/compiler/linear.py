@@ -37,7 +37,8 @@ def add_linear(task: Task, spec: TaskSpec, head: Any) -> tuple[TaskSpec, list[st
     settings = complete_settings(cast("Linear", task.learner), find_settings(spec))
     if is_relative := _gives_relative_forecast(spec, head):
         settings = RescaledLinear(**dict(settings), is_relative=True)
-    solved, remarks = add_learner(spec, settings), []
+    solved = add_learner(spec, settings)
+    remarks = []
     unused = _list_gradient_settings(task)
     if unused and GENERATED in (sys.modules[type(task).__module__].__doc__ or ""):
         remarks.append(
@@ -98,8 +99,10 @@ def _gives_relative_forecast(spec: TaskSpec, head: Any) -> bool:
 
 def _measure_rescaling(spec: TaskSpec, head: Any) -> RescaledLinear:
     """Return what the head does to its layer's output. Trying it covers activations and a user's own layers alike."""
-    rng, (features, outputs) = np.random.default_rng(0), spec.weights[0].shape
-    x, kernel = rng.normal(size=(16, *spec.seen.shape)).astype(np.float32), rng.normal(size=(features, outputs))
+    rng = np.random.default_rng(0)
+    features, outputs = spec.weights[0].shape
+    x = rng.normal(size=(16, *spec.seen.shape)).astype(np.float32)
+    kernel = rng.normal(size=(features, outputs))
 
     def call(factor: float, bias: float) -> Any:
         weights = [(factor * kernel).astype(np.float32), np.full(outputs, bias, np.float32)]

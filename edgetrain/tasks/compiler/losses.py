@@ -86,7 +86,8 @@ class KerasLoss:
         losses = self._own(labels, logits) if name == OWN else self._named(name, labels, logits)
         wanted = (logits.shape[0], *steps)
         if tuple(losses.shape[: len(wanted)]) != wanted:
-            called, unit = getattr(self.given, "__name__", name), "step" if steps else "example"
+            called = getattr(self.given, "__name__", name)
+            unit = "step" if steps else "example"
             raise TaskInvalid(
                 f"{called} returns {losses.shape} for a batch of {logits.shape[0]}: expected a number for each {unit}"
             )

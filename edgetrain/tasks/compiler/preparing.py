@@ -80,11 +80,10 @@ def prepared(task: Task, name: str) -> Iterator[Prepared]:
 
 def program_spec(task: Task, name: str, model: Any) -> tuple[TaskSpec, Halves | None]:
     """Return the `task.json` of the program for a Keras model of the task, and the model's halves if it begins with frozen layers."""
-    spec, halves = (
-        task_spec(task, name, variables.weight_specs(model), model.loss.given),
-        frozen_prefix.halves_of(model, always=task.learner is not None),
-    )
-    learner, masked = model if halves is None else halves.head, is_masked(model)
+    spec = task_spec(task, name, variables.weight_specs(model), model.loss.given)
+    halves = frozen_prefix.halves_of(model, always=task.learner is not None)
+    learner = model if halves is None else halves.head
+    masked = is_masked(model)
     found = {"features": None if halves is None else halves.features, "constants": frozen_prefix.frozen_numbers(model)}
     spec = spec.model_copy(update={**found, "masked": masked, "weighted": spec.weighted or masked})
     return exporting.with_layers_of(learner, spec), halves

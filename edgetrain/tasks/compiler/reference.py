@@ -58,7 +58,9 @@ class Reference:
         With `compiled`, the user's model learns with its own loss, otherwise with the task's.
         """
         given = ready if given is None else given
-        self.ready, self.model, self.compiled = ready, given if original is None else original, compiled
+        self.ready = ready
+        self.model = given if original is None else original
+        self.compiled = compiled
         self.is_copied = original is not None
         self.loss: KerasLoss = keras_loss_of(ready, spec)
         self._loops = KerasLoops(self.model)
@@ -96,7 +98,8 @@ class Reference:
                     variable.assign(before[name])
             y: Any = labels.astype(np.float32)
             if self.compiled is not None:
-                truths, outputs = [*map(np.asarray, self.compiled.outputs.truths(y))], declared_outputs(self.model)
+                truths = [*map(np.asarray, self.compiled.outputs.truths(y))]
+                outputs = declared_outputs(self.model)
                 if outputs is None:  # a subclass
                     outputs = self.compiled.outputs.structure
                 y = tree.pack_sequence_as(outputs, truths)
@@ -112,7 +115,8 @@ class Reference:
 
         Without `has_own_loops`, recurrent layers use the traces that they have for the whole build.
         """
-        model, losses = self.model, list[tuple[float, Array]]()
+        model = self.model
+        losses = list[tuple[float, Array]]()
         attributes = [(vars(one), dict(vars(one))) for one in layers_within(model) if isinstance(one, keras.Model)]
         values = [(variable, variable.numpy()) for variable in (*model.variables, *model.metrics_variables)]
         loss, loss_weights = compiled_with(model) if self.compiled is not None else (None, None)
@@ -147,7 +151,8 @@ class _Recorded:
     built = True
 
     def __init__(self, loss: Any, values: list[tuple[float, Array]]) -> None:
-        self._loss, self._values = loss, values
+        self._loss = loss
+        self._values = values
 
     def __call__(self, labels: Any, answers: Any, *weights: Any) -> Tensor:
         value = self._loss(labels, answers, *weights)
@@ -160,7 +165,8 @@ class _TaskLoss(keras.losses.Loss):  # type: ignore[misc]
 
     def __init__(self, loss: KerasLoss, steps: tuple[int, ...]) -> None:
         super().__init__()
-        self._loss, self._steps = loss, steps
+        self._loss = loss
+        self._steps = steps
 
     def call(self, labels: Tensor, answers: Any) -> Tensor:
         return self._loss.each(labels, join_outputs([*map(self._logits, tree.flatten(answers))]), self._steps)
@@ -188,5 +194,6 @@ def safe_convolution(
     """
     axes = len(kernel.shape) - 2
     if strides is not None and set(kernel.shape[:axes]) == {1} and (settings.get("data_format") or "C").endswith("C"):
-        x, strides = x[(slice(None), *(slice(None, None, int(step)) for step in np.broadcast_to(strides, axes)))], 1
+        x = x[(slice(None), *(slice(None, None, int(step)) for step in np.broadcast_to(strides, axes)))]
+        strides = 1
     return convolve(x, kernel, strides, *args, **settings)

@@ -49,7 +49,8 @@ def _has_dense_ends(spec: TaskSpec) -> bool:
 
 def _keeps_answers(spec: TaskSpec, head: Any) -> bool:
     """Return whether folded weights answer random examples as the unfolded ones answer their standardised form."""
-    rng, layout = np.random.default_rng(0), find_layout(spec)
+    rng = np.random.default_rng(0)
+    layout = find_layout(spec)
     estimate = rng.uniform(0.5, 2, (SCALING_ROWS, layout.size))
     scaler = Scaler(spec, Scaling(rounds=1, size=layout.size, label=spec.label_scale), estimate)
     trained = {one.name: rng.normal(size=one.shape).astype(np.float32) / one.shape[0] ** 0.5 for one in spec.weights}

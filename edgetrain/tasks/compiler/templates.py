@@ -52,7 +52,8 @@ def template_of(model: Any, spec: TaskSpec) -> Template:
     Raises:
         ProgramInvalid: the converter did not store a weight as a block of bytes; the message names it.
     """
-    rng, own = np.random.default_rng(SEED), program_weights(model)
+    rng = np.random.default_rng(SEED)
+    own = program_weights(model)
     try:
         drawn = _assign(model, _random(own, rng, spec.statistics))  # so that no two weights have the same bytes
         whole = slow_because(model, spec) is None
@@ -100,7 +101,8 @@ def _cut(program: bytes, weights: Weights) -> Template:
     """Return the program without the weights' bytes, and their positions."""
     blocks = _blocks(program)
     places = sorted((_place(name, array, blocks) for name, array in weights.items()), key=lambda place: place.offset)
-    pieces, end = [], 0
+    pieces = []
+    end = 0
     for place in places:
         pieces.append(program[end : place.offset])
         end = place.offset + weights[place.name].nbytes

@@ -20,12 +20,14 @@ OFFSET_BYTES: Final = 4
 
 def with_train(file: bytes) -> bytes:
     """Return the file with the signature `train`. It is meant for files without loops, whose bodies both subgraphs would share."""
-    old, front = schema.Model.GetRootAs(file, 0), _Front(file)
+    old = schema.Model.GetRootAs(file, 0)
+    front = _Front(file)
     defined = _all(old.SignatureDefs, old.SignatureDefsLength())
     step = next(one for one in defined if one.SignatureKey().decode() == signatures.GRADIENTS)
     train = schema.SignatureDefT.InitFromObj(step)
     graph = _subtracting(front, old, train)
-    train.signatureKey, train.subgraphIndex = signatures.TRAIN, old.SubgraphsLength()
+    train.signatureKey = signatures.TRAIN
+    train.subgraphIndex = old.SubgraphsLength()
     by_name = {one.SignatureKey().decode(): front.kept(one) for one in defined}
     by_name[signatures.TRAIN] = train.Pack(front.builder)
     code = schema.OperatorCodeT()
@@ -49,15 +51,23 @@ def _subtracting(front: "_Front", old: Any, signature: Any) -> int:
     graph = old.Subgraphs(signature.subgraphIndex)
     arguments = {one.name.decode(): one.tensorIndex for one in signature.inputs}
     results = {one.name.decode(): one for one in signature.outputs}
-    tensors, operators = list[int](), list[int]()
+    tensors = list[int]()
+    operators = list[int]()
     for place in range(len(results) - 1):  # all but the loss
-        result, weight = results[signatures.gradient(place)], arguments[signatures.weight(place)]
-        tensor, operator = schema.TensorT.InitFromObj(graph.Tensors(weight)), schema.OperatorT()
-        tensor.name, tensor.buffer = f"after{place}", 0  # by convention the empty buffer
+        result = results[signatures.gradient(place)]
+        weight = arguments[signatures.weight(place)]
+        tensor = schema.TensorT.InitFromObj(graph.Tensors(weight))
+        operator = schema.OperatorT()
+        # by convention the empty buffer
+        tensor.name = f"after{place}"
+        tensor.buffer = 0
         operator.opcodeIndex = old.OperatorCodesLength()
-        operator.builtinOptionsType, operator.builtinOptions = schema.BuiltinOptions.SubOptions, schema.SubOptionsT()
-        operator.inputs, operator.outputs = [weight, result.tensorIndex], [graph.TensorsLength() + place]
-        result.name, result.tensorIndex = signatures.weight(place), operator.outputs[0]
+        operator.builtinOptionsType = schema.BuiltinOptions.SubOptions
+        operator.builtinOptions = schema.SubOptionsT()
+        operator.inputs = [weight, result.tensorIndex]
+        operator.outputs = [graph.TensorsLength() + place]
+        result.name = signatures.weight(place)
+        result.tensorIndex = operator.outputs[0]
         tensors.append(tensor.Pack(front.builder))
         operators.append(operator.Pack(front.builder))
     fields = {

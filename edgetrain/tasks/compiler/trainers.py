@@ -23,7 +23,8 @@ def trainer_program(task: TrainerTask, seed: int) -> BuiltProgram:
     """
     whole, frozen = task.initial_weights(seed)
     given = {name: array for name, array in whole.items() if name not in frozen}
-    first, file = as_float32(given), task.code.main
+    first = as_float32(given)
+    file = task.code.main
     if not given:
         raise TaskInvalid(f"{file}: all weights are frozen: expected some to learn")
     for name, array in first.items():
@@ -68,7 +69,8 @@ def trainer_program(task: TrainerTask, seed: int) -> BuiltProgram:
 
 def _check_header(file: str, tensors: tuple[TensorSpec, ...]) -> None:
     """Raise `TaskInvalid` if no round would read an update with these tensors."""
-    size, most = len(weights.encode_header(tensors)), limits.SAFETENSORS_HEADER_BYTES - limits.UPDATE_HEADER_BYTES
+    size = len(weights.encode_header(tensors))
+    most = limits.SAFETENSORS_HEADER_BYTES - limits.UPDATE_HEADER_BYTES
     if len(tensors) > limits.MAX_TENSORS or size > most:
         raise TaskInvalid(
             f"{file}: initial_weights returns {len(tensors):,} weights that travel, whose names and shapes take {size:,} bytes: expected "

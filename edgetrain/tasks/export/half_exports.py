@@ -47,10 +47,12 @@ def export_saved_model(model: Any, folder: Path) -> None:
         return [tf.cast(stored[id(one)].value(), one.dtype) for one in variables]
 
     def serve(x: Any) -> Any:
-        trained, others = restore(model.trainable_variables), restore(model.non_trainable_variables)
+        trained = restore(model.trainable_variables)
+        others = restore(model.non_trainable_variables)
         return model.stateless_call(trained, others, x, training=False)[0]
 
-    archive, (example,) = keras.export.ExportArchive(), model.inputs
+    archive = keras.export.ExportArchive()
+    (example,) = model.inputs
     archive.add_endpoint("serve", serve, [tf.TensorSpec((None, *example.shape[1:]), example.dtype, example.name)])
     archive.write_out(str(folder), verbose=False)
 

@@ -159,7 +159,8 @@ def compare_outputs(what: str, run: Callable[[Any], Any], model: Any, spec: Task
 
     wanted = run_reference(x)
     for rows in (slice(EXAMPLES), slice(EXAMPLES, None)):
-        apart, size = np.linalg.norm(answers[rows] - wanted[rows]), np.linalg.norm(wanted[rows])
+        apart = np.linalg.norm(answers[rows] - wanted[rows])
+        size = np.linalg.norm(wanted[rows])
         if np.isfinite(size) and not apart <= TOLERANCE * size + FLOOR:
             if apart <= TOLERANCE * size + TIMES * _measure_rounding(run_reference, x[rows], wanted[rows]):
                 continue
@@ -169,6 +170,7 @@ def compare_outputs(what: str, run: Callable[[Any], Any], model: Any, spec: Task
 
 def _measure_rounding(run: Callable[[Array], Array], x: Array, answers: Array) -> float:
     """Return how far the `answers` move if the inputs change in their last digits. A deep network magnifies that on large inputs."""
-    rng, is_fraction = np.random.default_rng(SEED), x != np.rint(x)
+    rng = np.random.default_rng(SEED)
+    is_fraction = x != np.rint(x)
     nudged = (x * (1 + NUDGE * rng.standard_normal(x.shape) * is_fraction) for _ in range(TRIALS))
     return max(float(np.linalg.norm(run(one.astype(x.dtype)) - answers)) for one in nudged)

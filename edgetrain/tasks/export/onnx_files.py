@@ -83,10 +83,12 @@ def _replace_erfc(path: Path) -> None:
     """Rewrite each erfc(x) in a file as 1 - erf(x). TensorFlow's GELU uses that operator, and ONNX lacks it."""
     import onnx
 
-    model, make = onnx.load(path), onnx.helper.make_node
+    model = onnx.load(path)
+    make = onnx.helper.make_node
     nodes = model.graph.node
     for at in reversed([at for at, node in enumerate(nodes) if node.op_type == "Erfc"]):
-        x, y = nodes[at].input[0], nodes[at].output[0]
+        x = nodes[at].input[0]
+        y = nodes[at].output[0]
         nodes[at].CopyFrom(make("Sub", [f"{y}/one", f"{y}/erf"], [y]))
         nodes.insert(at, make("Erf", [x], [f"{y}/erf"]))
         nodes.insert(at, make("Constant", [], [f"{y}/one"], value_float=1.0))

@@ -40,7 +40,8 @@ def job_archive(task: Task, built: BuiltProgram) -> bytes | None:
     """
     if task.is_trainer:
         return None
-    files, file = dict[str, bytes](), file_of_task(task)
+    files = dict[str, bytes]()
+    file = file_of_task(task)
     if file is not None:
         files |= {f"{SOURCES}/{name}": content_of(body) for name, body in files_of(file).items()} | {
             ENTRY: file.name.encode()

@@ -40,7 +40,8 @@ def remember(file: Path, topic: str, value: Any) -> None:
     recording = _RECORDINGS.get(file)
     if recording is not None and (text := text_of(value)) is not None and recording.is_complete:
         record = {"facts": [*recording.facts.items()], "modules": sorted(recording.modules), "value": text}
-        body, place = json.dumps(record).encode(), _place(file, topic)
+        body = json.dumps(record).encode()
+        place = _place(file, topic)
         with suppress(OSError):  # `keep_program` reports a cache that is not writable
             place.parent.mkdir(parents=True, exist_ok=True)
             replace_file(place, b"\n".join((_checksum(body), body)), is_cache=True)

@@ -91,7 +91,8 @@ class ShortTask(Task):
             return loaded  # type: ignore[return-value]
         if isinstance(loaded[0], tuple):
             return Examples(*loaded[0], *loaded[1])
-        where, x = f"task {self.name}", np.asarray(loaded[0])
+        where = f"task {self.name}"
+        x = np.asarray(loaded[0])
         x, y = checked_examples(self, where, x, convert_task_labels(self, where, loaded[1], x))
         tested = hold_out_rows(x, y, 1 / HELD_OUT, 0)
         return Examples(x[~tested], y[~tested], x[tested], y[tested], is_drawn=True)
@@ -190,7 +191,8 @@ def _of_model(
         np.random.seed(SEED)
         model = defined if is_object else defined()
     known = functional(model, example)
-    shapes, outputs = shapes_of(known), outputs_of(known)
+    shapes = shapes_of(known)
+    outputs = outputs_of(known)
     if settings.get("kind") == "regression" and shapes.ending and isinstance(settings.get("loss"), str):
         settings = {**settings, "loss": apply_to_probabilities(settings["loss"])}
     compiled = None if "loss" in settings else compiled_loss(model, outputs, shapes.ending, settings.get("kind"))

@@ -76,7 +76,8 @@ def _module(name: str, *folders: str) -> object:
 
 def _software() -> object:
     """Return the versions of Python and of all installed packages, and the state of Edgetrain's sources."""
-    endings, folders = ("*.dist-info", "*.egg-info", "*.pth"), [Path(folder) for folder in sys.path]
+    endings = ("*.dist-info", "*.egg-info", "*.pth")
+    folders = [Path(folder) for folder in sys.path]
     packages = (str(path.absolute()) for folder in folders for ending in endings for path in folder.glob(ending))
     return sys.version, sys.prefix, _times(packages), _times(_list_sources(OURS.absolute()))
 

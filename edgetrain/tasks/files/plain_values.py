@@ -59,7 +59,8 @@ def _encoded(value: Any) -> Any:
 def _decoded(value: Any) -> Any:
     if not isinstance(value, list):
         return value
-    name, parts = value[0], [*map(_decoded, value[1:])]
+    name = value[0]
+    parts = [*map(_decoded, value[1:])]
     if name == "dict":
         return dict(parts)
     if name in CONTAINERS:

@@ -64,7 +64,8 @@ class Recording:
         self.obstacle: str | None = None
         #: The user's modules that the code has imported.
         self.modules: set[str] = set()
-        self._path, self._keras = [*sys.path], _state_of_keras()
+        self._path = [*sys.path]
+        self._keras = _state_of_keras()
         self._variables: set[str] = {LOG_LEVEL}  # those that the code has set
         self._temporary: tuple[str, ...] = ()
         self._unseeded: dict[Callable[[], Any], Any] = {}
@@ -123,7 +124,8 @@ class Recording:
 
     @contextmanager
     def _unheard(self) -> Iterator[None]:
-        before, self._busy.is_set = getattr(self._busy, "is_set", False), True
+        before = getattr(self._busy, "is_set", False)
+        self._busy.is_set = True
         try:
             yield
         finally:
@@ -283,7 +285,8 @@ class Recording:
         # Most calls come from the top level of a library, which the arguments show sooner than the caller's frame.
         if globals is not None and locals is globals and not self._is_users(str(globals.get("__file__"))):
             return load(name, globals, locals, fromlist, level)
-        caller, before = next(_frames()).f_code, len(sys.modules)
+        caller = next(_frames()).f_code
+        before = len(sys.modules)
         is_users = self._is_users(caller.co_filename)
         if not is_users and caller.co_name == "<module>":  # a library is being imported
             return load(name, globals, locals, fromlist, level)
@@ -312,7 +315,8 @@ class Recording:
         """Record the places where a module is looked for, so that a new file in one of them is noticed."""
         top = name.partition(".")[0]
         added = [folder for folder in sys.path if folder not in self._path]
-        now, sys.path[:] = sys.path[:], self._path
+        now = sys.path[:]
+        sys.path[:] = self._path
         try:
             self._add("module", top)
         finally:
@@ -356,7 +360,9 @@ class _Watched:
     def __init__(
         self, function: Callable[..., Any], report: Callable[..., None], only: Callable[..., bool] | None
     ) -> None:
-        self._function, self._report, self._only = function, report, only
+        self._function = function
+        self._report = report
+        self._only = only
 
     def __call__(self, /, *arguments: Any, **keywords: Any) -> Any:
         if self._only is None or self._only(*arguments):

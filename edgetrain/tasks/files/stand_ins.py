@@ -119,7 +119,8 @@ def _own_loss(*_: Any) -> NoReturn:
 
 
 def _executed(path: Path, note: Callable[[str], None] | None) -> Task:
-    file, had_keras = path.absolute(), has_keras()
+    file = path.absolute()
+    had_keras = has_keras()
     with shown(note, file.stem, is_continued=True), recorded(file if file.is_file() else None):
         task = task_of_file(path)
         models = tuple(models_of(task)) if has_keras() and not had_keras and _can_stand_in(task) else None
@@ -153,7 +154,8 @@ def _can_stand_in(task: Task) -> bool:
 
 
 def _stand_in(path: Path, description: Mapping[str, Any], note: Callable[[str], None] | None) -> Task:
-    file, executed = path.absolute(), list[Task]()
+    file = path.absolute()
+    executed = list[Task]()
     module = sys.modules[description["module"]] = ModuleType(description["module"])
     vars(module).update({"__file__": str(file), SOURCE_SHA256: description["sha256"]})
 

@@ -157,15 +157,18 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
     Raises:
         TaskInvalid: a function or a variable is missing or wrong.
     """
-    defined, full = vars(module), path.absolute()
+    defined = vars(module)
+    full = path.absolute()
     needed = WITH_PREDICT if callable(defined.get("predict")) else FUNCTIONS
     if missing := [name for name in needed if not callable(defined.get(name))]:
         raise TaskInvalid(
             f"{path} has no function {missing[0]}: expected {', '.join(FUNCTIONS)} or predict (docs/own_trainer.md), or a Keras `model`"
         )
     supplied = complete(module)
-    code, reads = code_of(full), _has_read(module)
-    mentions, used = Mentions.of(code.files.values()), globals_read(code.files[code.main])
+    code = code_of(full)
+    reads = _has_read(module)
+    mentions = Mentions.of(code.files.values())
+    used = globals_read(code.files[code.main])
     predicts = should_call_predict(defined, mentions, reads=reads)
     with blamed("its definition", None, [str(path)], TaskInvalid):
         _check_call(module, "initial_weights", ())
@@ -178,12 +181,14 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
             _check_call(module, "evaluate", WITH_READ if reads else FIRST)
         if predicts:
             _check_call(module, "predict", WITH_READ if reads else FIRST[:2])
-        tunable, train_metrics = read_tunable(module), read_train_metrics(module)
+        tunable = read_tunable(module)
+        train_metrics = read_train_metrics(module)
         parameters = parameters_of("train", module.train, WITH_READ if reads else FIRST, (*PARAMETERS, *tunable))
         own_defaults = _read_own_defaults(tunable, parameters, supplied.run_config)
         parameters = {name: one for name, one in parameters.items() if name not in tunable}
     settings: dict[str, Any] = {name: defined[name] for name in TAKEN if name in defined}
-    name, kind = settings.get("name", path.stem), settings.get("kind", "classification")
+    name = settings.get("name", path.stem)
+    kind = settings.get("kind", "classification")
     if kind == "detection" and (reads or not predicts):
         raise TaskInvalid(
             f"{path}: kind is 'detection': expected example_shape and a predict that returns boxes, and no read, because Edgetrain "

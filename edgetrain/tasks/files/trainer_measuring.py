@@ -46,7 +46,8 @@ def build_metric_attributes(defined: Mapping[str, Any], labels: Any, path: Path,
     Raises:
         TaskInvalid: the file has a metric that neither `evaluate` nor `predict` can provide, or lacks the labels that `predict` needs.
     """
-    evaluate, kind = defined.get("evaluate"), defined.get("kind", "classification")
+    evaluate = defined.get("evaluate")
+    kind = defined.get("kind", "classification")
     attributes: dict[str, Any] = {}
     if callable(evaluate):
         attributes["loss"] = staticmethod(evaluate)

@@ -108,7 +108,8 @@ def shapes_of(defined: Mapping[str, Any], x: TensorSpec, labels: Any, path: Path
         raise TaskInvalid(f"{path}: x has another shape than example_shape, {x.shape}: remove it")
     if "y" not in declared:
         return {}
-    (first, *others), kind = declared["y"], defined.get("kind", "classification")
+    first, *others = declared["y"]
+    kind = defined.get("kind", "classification")
     if others or first.name != "y" or min(first.shape, default=1) < 1:
         raise TaskInvalid(f'{path}: y is {defined["y"]!r}: expected y = (TensorSpec(name="y", shape=(height, width)),)')
     if kind != "classification" and isinstance(labels, Sized) and first.shape != (len(labels),):

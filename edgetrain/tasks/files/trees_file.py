@@ -17,7 +17,8 @@ from edgetrain.tasks.kinds import loss_named
 class TreesTask(ShortTask):
     """A task whose model is a forest."""
 
-    client, original = ClientSettings(), None
+    client = ClientSettings()
+    original = None
 
     def models(self) -> Mapping[str, Callable[[], Any]]:
         """Return the name of its only model, with a builder that raises `UsageError`."""

@@ -38,7 +38,8 @@ def own_examples(task: Task) -> Examples:
     file = known_file(task)
     if file is None:
         return load_examples(task)
-    expected, found = recall(file, TOPIC) if is_stand_in(task) else None, None
+    expected = recall(file, TOPIC) if is_stand_in(task) else None
+    found = None
     if expected and (examples := _without_keras(task, file)) is not None and (found := _checksum(examples)) == expected:
         return examples
     task = real_task(task)
@@ -55,7 +56,8 @@ def stated_name(path: Path) -> str | None:
     """Return the name of the task in a file with a Keras `model`, if its text leaves no doubt: a constant, or else the file's name."""
     if not path.is_file() or not KERAS.search(source := path.read_bytes()):
         return None
-    name, is_short = path.stem, False
+    name = path.stem
+    is_short = False
     for statement in tree_of(source).body:
         match statement:
             case ast.Assign(targets=[ast.Name(id="name")], value=ast.Constant(str(text))):
@@ -101,7 +103,8 @@ def _checksum(examples: Examples) -> str:
 
 def _without_keras(task: Task, file: Path) -> Examples | None:
     """Return the examples that the rest of the file gives, or None if it fails. The whole file then shows whether that is an error."""
-    sources, name = read_sources(file), type(task).__module__
+    sources = read_sources(file)
+    name = type(task).__module__
     make_importable(file.parent, sources.keys() - {""})
     variables: dict[str, Any] = {"__name__": name, "__file__": str(file)}
     statements = [part for one in tree_of(content_of(sources[""])).body for part in _parts_of(one)]

@@ -20,7 +20,10 @@ from edgetrain.tasks.pretrained.kernel_grids import round_to_grid
 from edgetrain.tasks.pretrained.pooled_features import LENGTH
 from edgetrain.tasks.pretrained.table import DINOV2
 
-PATCH, BLOCKS, WIDTH, HEADS = 14, 12, 384, 6
+PATCH = 14
+BLOCKS = 12
+WIDTH = 384
+HEADS = 6
 EPSILON: Final = 1e-6
 #: The parameter of PyTorch's bicubic interpolation.
 CUBIC: Final = -0.75
@@ -37,7 +40,8 @@ def build_network(side: int | tuple[int, int], blocks: Sequence[int], *, pooled:
             f"the blocks of dinov2 are {blocks!r}: expected different numbers from 1 to {BLOCKS}, such as (6, 12)"
         )
     height, width = np.broadcast_to(sides, 2).tolist()
-    weights, image = DINOV2.read_tensors(), Input((height, width, 3))
+    weights = DINOV2.read_tensors()
+    image = Input((height, width, 3))
     tokens = [_embed_patches(image, weights)]
     for number in range(max(blocks)):
         prefix = f"encoder.layer.{number}."
@@ -62,7 +66,8 @@ def _pool_tokens(parts: Sequence[Any], weights: Weights) -> Any:
 def _embed_patches(image: Any, weights: Weights) -> Any:
     """Return an image's tokens. The class token is an empty patch, and the positions are the bias of the projection."""
     rows, columns = (size // PATCH for size in image.shape[1:3])
-    mean, variance = [255 * one for one in PIXEL_MEAN], [(255 * one) ** 2 for one in PIXEL_DEVIATION]
+    mean = [255 * one for one in PIXEL_MEAN]
+    variance = [(255 * one) ** 2 for one in PIXEL_DEVIATION]
     x = layers.Normalization(mean=mean, variance=variance, name="pixels")(image)
     x = ops.transpose(ops.reshape(x, (-1, PATCH, columns, 3 * PATCH)), (0, 2, 1, 3))
     x = layers.ZeroPadding1D((1, 0), name="class_token")(ops.reshape(x, (-1, rows * columns, 3 * PATCH**2)))
@@ -94,7 +99,8 @@ def _add_block(x: Any, weights: Weights, name: str) -> Any:
 
     def write_tokens(inner: Any, dense: str, layer_scale: str) -> Any:
         scale = weights[f"{layer_scale}.lambda1"]
-        kernel, bias = weights[f"{dense}.weight"] * scale[:, None], weights[f"{dense}.bias"] * scale
+        kernel = weights[f"{dense}.weight"] * scale[:, None]
+        bias = weights[f"{dense}.bias"] * scale
         return _project(inner, kernel, bias, f"{name}_{dense.split('.')[-1]}")
 
     y = _normalise(x, f"{name}_norm1")

@@ -39,10 +39,12 @@ def build_network(side: int) -> Any:
 
     weights = EFFICIENTNET.read_tensors()
     image = Input((side, side, 3))
-    mean, variance = [255 * one for one in PIXEL_MEAN], [(255 * one) ** 2 for one in PIXEL_DEVIATION]
+    mean = [255 * one for one in PIXEL_MEAN]
+    variance = [(255 * one) ** 2 for one in PIXEL_DEVIATION]
     x = layers.Normalization(mean=mean, variance=variance, name="pixels")(image)
     x = _convolve(x, weights, "conv_stem", "bn1", "silu", stride=2)
-    maps, means = [], []
+    maps = []
+    means = []
     for stage, (blocks, stride) in enumerate(STAGES):
         for number in range(blocks):
             x, inner = _add_block(x, weights, f"blocks.{stage}.{number}.", 1 if number else stride)
@@ -69,12 +71,17 @@ def _add_block(start: Any, weights: Mapping[str, Float32], prefix: str, stride: 
     """Return the output of a block, and that of its depthwise convolution. The first block has no expansion."""
     from keras import layers
 
-    name, x = prefix.replace(".", "_"), start
+    name = prefix.replace(".", "_")
+    x = start
     if f"{prefix}conv_pwl.weight" in weights:
         x = _convolve(x, weights, f"{prefix}conv_pw", f"{prefix}bn1", "silu")
-        depthwise_norm, projection, projection_norm = "bn2", "conv_pwl", "bn3"
+        depthwise_norm = "bn2"
+        projection = "conv_pwl"
+        projection_norm = "bn3"
     else:
-        depthwise_norm, projection, projection_norm = "bn1", "conv_pw", "bn2"
+        depthwise_norm = "bn1"
+        projection = "conv_pw"
+        projection_norm = "bn2"
     inner = _convolve(x, weights, f"{prefix}conv_dw", prefix + depthwise_norm, "silu", stride=stride)
     gate = layers.GlobalAveragePooling2D(keepdims=True, name=f"{name}se_pool")(inner)
     gate = _convolve(gate, weights, f"{prefix}se.conv_reduce", None, "silu")
@@ -97,7 +104,8 @@ def _convolve(
     """Apply one of timm's convolutions, with the batch normalisation after it or else with its own bias."""
     from keras import layers
 
-    name, kernel = convolution.replace(".", "_"), weights[f"{convolution}.weight"]
+    name = convolution.replace(".", "_")
+    kernel = weights[f"{convolution}.weight"]
     filters, _, size, _ = kernel.shape
     if batch_norm is None:
         bias = weights[f"{convolution}.bias"]
@@ -109,9 +117,11 @@ def _convolve(
         x = layers.ZeroPadding2D(size // 2, name=f"{name}_pad")(x)
     settings = {"strides": stride, "padding": "valid" if stride > 1 else "same", "activation": activation, "name": name}
     if convolution.endswith("conv_dw"):
-        layer, axes = layers.DepthwiseConv2D(size, depthwise_initializer="zeros", **settings), (2, 3, 0, 1)
+        layer = layers.DepthwiseConv2D(size, depthwise_initializer="zeros", **settings)
+        axes = (2, 3, 0, 1)
     else:
-        layer, axes = layers.Conv2D(filters, size, kernel_initializer="zeros", **settings), (2, 3, 1, 0)
+        layer = layers.Conv2D(filters, size, kernel_initializer="zeros", **settings)
+        axes = (2, 3, 1, 0)
     output = layer(x)
     layer.set_weights([kernel.transpose(axes).astype(np.float16).astype(np.float32), bias])
     return output

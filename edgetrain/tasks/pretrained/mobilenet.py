@@ -72,9 +72,13 @@ def _scale_maps(maps: Mapping[int, Any], deviations: Mapping[int, float]) -> lis
 def _outputs(file: Any, image: Any, last: int) -> Iterator[tuple[int, Any]]:
     """Build the file's layers up to number `last`, and yield the number and the output of each."""
     (graph,) = file.subgraphs
-    tensors, constants, number = {graph.inputs[0]: image}, dict[int, Float32](), 0
+    tensors = {graph.inputs[0]: image}
+    constants = dict[int, Float32]()
+    number = 0
     for operator in graph.operators:
-        code, (first, *others), (result,) = operator_of(file, operator), operator.inputs, operator.outputs
+        code = operator_of(file, operator)
+        first, *others = operator.inputs
+        (result,) = operator.outputs
         if code == schema.BuiltinOperator.DEQUANTIZE:
             stored = graph.tensors[first]
             constants[result] = file.buffers[stored.buffer].data.view("<f2").reshape(stored.shape).astype(np.float32)

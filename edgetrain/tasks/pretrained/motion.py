@@ -16,10 +16,14 @@ MAX_DEVIATIONS: Final = 50.0
 #: Without clipping, readings beyond this many are compressed.
 LINEAR_DEVIATIONS: Final = 3.0
 #: The most samples of a Fourier transform, and its bands. A longer window also gets spectra of means of `POOL` samples.
-FRAME, BANDS, POOL = 128, 12, 8
+FRAME = 128
+BANDS = 12
+POOL = 8
 #: A channel is correlated with this many that follow it.
 NEIGHBOURS: Final = 5
-KERNELS, TAPS, MAX_MIXED_CHANNELS = 256, 9, 3
+KERNELS = 256
+TAPS = 9
+MAX_MIXED_CHANNELS = 3
 #: The share of kernels that see a channel's level, such as gravity, and the range of the other kernels' thresholds.
 WITH_LEVEL: Final = 0.25
 THRESHOLDS: Final = (0.03, 2.0)
@@ -84,7 +88,8 @@ def _compute_trends(level: Any, change: Any) -> list[Any]:
 
 def _compute_spectra(change: Any) -> list[Any]:
     """Return the logarithms of each channel's energy in some bands, averaged over overlapping frames (Welch's method)."""
-    x, spectra = layers.Reshape((*change.shape[1:], 1))(change), []
+    x = layers.Reshape((*change.shape[1:], 1))(change)
+    spectra = []
     while True:
         size = min(FRAME, x.shape[2])
         bins = np.arange(1, size // 2 + 1)
@@ -107,14 +112,17 @@ def _compute_spectra(change: Any) -> list[Any]:
 
 def _apply_kernels(x: Any) -> list[Any]:
     """Return the share of the samples at which each of some random dilated kernels exceeds its threshold, centred on 0."""
-    (_, length, channels), shares = x.shape, []
+    _, length, channels = x.shape
+    shares = []
     draws = np.random.RandomState(np.random.MT19937(0))  # unlike a Generator, the same in every version of NumPy
     taps = min(TAPS, length // 2)
     dilations = np.unique(np.geomspace(1, max(1, length // (2 * (taps - 1))), 4).round()).astype(int).tolist()
-    count, (low, high) = KERNELS // len(dilations), np.log(THRESHOLDS)
+    count = KERNELS // len(dilations)
+    low, high = np.log(THRESHOLDS)
     for dilation in dilations:
         is_used = draws.rand(channels, count).argsort(0) <= draws.randint(min(channels, MAX_MIXED_CHANNELS), size=count)
-        kernel, has_level = draws.randn(taps, channels, count), draws.rand(count) < WITH_LEVEL
+        kernel = draws.randn(taps, channels, count)
+        has_level = draws.rand(count) < WITH_LEVEL
         kernel = np.where(has_level, kernel, kernel - kernel.mean(0)) * is_used
         kernel /= np.sqrt(np.square(kernel).sum((0, 1)))
         threshold = np.where(has_level, draws.randn(count), np.exp(draws.uniform(low, high, count)))

@@ -15,7 +15,9 @@ from edgetrain.common.array_types import Float32
 from edgetrain.tasks.pretrained.table import WHISPER
 from edgetrain.tasks.sound import log_mel
 
-BLOCKS, WIDTH, HEADS = 2, 384, 6
+BLOCKS = 2
+WIDTH = 384
+HEADS = 6
 EPSILON: Final = 1e-5
 Weights = Mapping[str, Float32]
 
@@ -48,7 +50,8 @@ def build_network(samples: int, highest_hz: float) -> Any:
 
 def _attend(x: Any, weights: Weights, name: str) -> Any:
     """Apply self-attention. It is made of Dense layers, whose kernels a model's file stores as float16."""
-    steps, size = x.shape[1], WIDTH // HEADS
+    steps = x.shape[1]
+    size = WIDTH // HEADS
     query, key, value = (
         ops.transpose(ops.reshape(_project(x, weights, f"{name}.{part}_proj"), (-1, steps, HEADS, size)), axes)
         for part, axes in (("q", (0, 2, 1, 3)), ("k", (0, 2, 3, 1)), ("v", (0, 2, 1, 3)))
@@ -58,7 +61,8 @@ def _attend(x: Any, weights: Weights, name: str) -> Any:
 
 
 def _project(x: Any, weights: Weights, name: str, activation: str | None = None) -> Any:
-    units, has_bias = len(weights[f"{name}.weight"]), f"{name}.bias" in weights
+    units = len(weights[f"{name}.weight"])
+    has_bias = f"{name}.bias" in weights
     return _apply_layer(x, weights, name, layers.Dense, units=units, activation=activation, use_bias=has_bias)
 
 

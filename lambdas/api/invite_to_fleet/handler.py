@@ -9,7 +9,8 @@ from edgetrain.deployment.handlers.stores import Stores
 from edgetrain.server.api.fleet.invite_to_fleet import invite_device, invite_site
 
 stores = Stores()
-INVITATIONS, NOW = invitations(stores), partial(datetime.now, UTC)
+INVITATIONS = invitations(stores)
+NOW = partial(datetime.now, UTC)
 handler = serve_routes(
     InviteDevice=partial(invite_device, INVITATIONS, NOW),
     InviteSite=partial(invite_site, INVITATIONS, stores.data, stores.models, NOW),

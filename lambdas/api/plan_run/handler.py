@@ -17,7 +17,8 @@ from edgetrain.server.state.run_context import StoredContext
 from edgetrain.server.state.version_interfaces import find_live_change
 from edgetrain.server.validation.run import check_run
 
-STORES, FLEET = round_stores(), Stores()
+STORES = round_stores()
+FLEET = Stores()
 CONTEXT = StoredContext(STORES, STORES.memory, describe=describe_executions(), asks_keeper=False)
 PLATFORM = Platform(
     architecture=STORES.architecture,

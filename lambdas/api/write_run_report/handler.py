@@ -9,5 +9,6 @@ from edgetrain.deployment.handlers.stores import Stores
 from edgetrain.server.api.deadline import Deadline
 from edgetrain.server.api.runs.write_run_report import write_run_report
 
-stores, deadline = Stores(), Deadline(limits.DETECTION_SECONDS)
+stores = Stores()
+deadline = Deadline(limits.DETECTION_SECONDS)
 handler = serve_route(partial(write_run_report, stores, stores.watched_runs, stores.runs, deadline, time.time))

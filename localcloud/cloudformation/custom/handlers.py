@@ -90,7 +90,8 @@ class Handlers:
 
     def _run_framework(self, entry: FunctionConfiguration, event: Event) -> None:
         """Respond as the framework's function does. If that times out, Lambda repeats its event."""
-        url, function = event["ResponseURL"], entry.environment[framework.ON_EVENT]
+        url = event["ResponseURL"]
+        function = entry.environment[framework.ON_EVENT]
         for pause in (0.0, *self._retry_seconds):
             if not self._responses.is_awaited_after(url, pause):
                 return

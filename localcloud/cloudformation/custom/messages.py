@@ -60,7 +60,8 @@ def read_response(body: bytes, event: Event) -> Response:
         raise NoValidResponse("Invalid Response object: 'Status' must be SUCCESS or FAILED")
     if wrong := [name for name in COPIED if response.get(name) != event[name]]:
         raise NoValidResponse(f"Invalid Response object: {', '.join(wrong)} must be as in the request")
-    physical_id, attributes = response.get("PhysicalResourceId"), response.get("Data")
+    physical_id = response.get("PhysicalResourceId")
+    attributes = response.get("Data")
     if not isinstance(physical_id, str) or not 0 < len(physical_id.encode()) <= MAX_ID_BYTES:
         raise NoValidResponse("Invalid PhysicalResourceId")
     if not isinstance(attributes, dict | None):

@@ -24,13 +24,15 @@ def _name_api(declared: Declared, api_id: str) -> str:
 
 def _name_part(declared: Declared, part_id: str) -> str:
     """Derive the id of a part in the same way, because stacks may output it."""
-    api, part = find_api(declared.properties["ApiId"]), declared.kind.rpartition("::")[2].lower()
+    api = find_api(declared.properties["ApiId"])
+    part = declared.kind.rpartition("::")[2].lower()
     return name_part(api, part, part_id, declared.name[-PART_CHARACTERS:])
 
 
 def _part(name: str, *properties: str, cleared: dict[str, Any], **more: Any) -> ResourceType:
     """Describe a part of an API. `cleared` has the values that reset properties which a template no longer sets."""
-    operations, identifier = name.lower(), f"{name}Id"
+    operations = name.lower()
+    identifier = f"{name}Id"
     return ResourceType(
         f"AWS::ApiGatewayV2::{name}",
         Call(f"create_{operations}", ("ApiId", *properties), defaults=more.pop("defaults", {})),

@@ -52,7 +52,8 @@ class LogRetentionProvider(ServiceProvider):
             self.client.delete_log_group(logGroupName=resource.physical_id)
 
     def _retain(self, declared: Declared) -> Made:
-        name, days = declared.properties["LogGroupName"], declared.properties.get("RetentionInDays")
+        name = declared.properties["LogGroupName"]
+        days = declared.properties.get("RetentionInDays")
         if days is None:
             self.client.delete_retention_policy(logGroupName=name)
         else:

@@ -44,7 +44,8 @@ class Call:
         return self._written({**self.defaults, **chosen(wanted, *self.properties)})
 
     def bring(self, service: Service, names: Properties, resource: Resource, wanted: Properties) -> Properties:
-        now, before = chosen(wanted, *self.properties), resource.properties
+        now = chosen(wanted, *self.properties)
+        before = resource.properties
         if now == chosen(before, *self.properties):
             return {}
         if self.undo and not now:
@@ -88,7 +89,8 @@ class Items:
         return (self.name,)
 
     def bring(self, service: Service, names: Properties, resource: Resource, wanted: Properties) -> Properties:
-        new, old = self._by_key(wanted), self._by_key(resource.properties)
+        new = self._by_key(wanted)
+        old = self._by_key(resource.properties)
         for key in sorted(old.keys() - new.keys()):
             service.remove(self.remove, {**names, self.key: key})
         for key, item in new.items():
@@ -114,7 +116,8 @@ class Tags:
     def bring(self, service: Service, names: Properties, resource: Resource, wanted: Properties) -> Properties:
         if self.parameter:
             names = {self.parameter: self.arn.format(ref=resource.physical_id, **resource.attributes)}
-        new, old = flat_tags(wanted), flat_tags(resource.properties)
+        new = flat_tags(wanted)
+        old = flat_tags(resource.properties)
         if gone := sorted(old.keys() - new.keys()):
             service.ask(self.remove, {**names, "TagKeys": gone})
         if new and new != old:

@@ -126,7 +126,8 @@ class ResourceServerProvider(TypeProvider):
 
     def update(self, resource: Resource, declared: Declared) -> Made:
         server = find_pool(declared.properties["UserPoolId"]).resource_servers[resource.physical_id]
-        server.name, server.scopes = declared.properties["Name"], declared.properties.get("Scopes", [])
+        server.name = declared.properties["Name"]
+        server.scopes = declared.properties.get("Scopes", [])
         return Made(resource.physical_id)
 
     def delete(self, resource: Resource) -> None:

@@ -38,13 +38,16 @@ class RuleProvider(ServiceProvider):
         return Made(names["Name"] if bus == "default" else f"{bus}|{names['Name']}", {"Arn": arn})
 
     def update(self, resource: Resource, declared: Declared) -> Made:
-        wanted, names = declared.properties, _names(resource)
+        wanted = declared.properties
+        names = _names(resource)
         self.client.put_rule(**names, **_settings(wanted))
         self._put_targets(names, wanted)
         kept = {target["Id"] for target in wanted.get("Targets", [])}
         if gone := [target["Id"] for target in resource.properties.get("Targets", []) if target["Id"] not in kept]:
             self.client.remove_targets(Rule=names["Name"], Ids=gone, **chosen(names, "EventBusName"))
-        tags, before, arn = flat_tags(wanted), flat_tags(resource.properties), resource.attributes["Arn"]
+        tags = flat_tags(wanted)
+        before = flat_tags(resource.properties)
+        arn = resource.attributes["Arn"]
         if without := sorted(before.keys() - tags.keys()):
             self.client.untag_resource(ResourceARN=arn, TagKeys=without)
         if tags and tags != before:

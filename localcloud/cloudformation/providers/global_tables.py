@@ -31,7 +31,8 @@ class GlobalTableProvider(TypeProvider):
         return super().create(replace(declared, properties=_as_table(declared.properties)))
 
     def update(self, resource: Resource, declared: Declared) -> Made:
-        before, wanted = _as_table(resource.properties), _as_table(declared.properties)
+        before = _as_table(resource.properties)
+        wanted = _as_table(declared.properties)
         return super().update(replace(resource, properties=before), replace(declared, properties=wanted))
 
     def delete(self, resource: Resource) -> None:

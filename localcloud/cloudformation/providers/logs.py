@@ -53,7 +53,8 @@ def _checked_key(name: str, properties: Properties) -> str | None:
     if named is None:
         return None
     arn = ARN.format(name=name)
-    key, logs = find_key(named), Principal(service=f"logs.{REGION}.amazonaws.com")
+    key = find_key(named)
+    logs = Principal(service=f"logs.{REGION}.amazonaws.com")
     if key is None or not key.enabled or not opens(use_of(key, "kms:Encrypt", "logs", aws_logs_arn=arn), logs):
         raise ValueError(f"The specified KMS key does not exist or is not allowed to be used with Arn '{arn}'")
     return named

@@ -70,7 +70,8 @@ class TypeProvider:
 
     def create(self, declared: Declared) -> Made:
         """Create a resource. Delete it again if one of its properties is rejected."""
-        row, wanted = self.row, declared.properties
+        row = self.row
+        wanted = declared.properties
         self._check(wanted)
         named = row.name_parameter or row.named_by
         parameters = {**({named: declared.name} if named else {}), **row.create.parameters(wanted)}
@@ -97,7 +98,8 @@ class TypeProvider:
         Raises:
             ValueError: a property cannot be changed, or its value is not supported.
         """
-        wanted, before = declared.properties, resource.properties
+        wanted = declared.properties
+        before = resource.properties
         self._check(wanted)
         if fixed := [name for name in self.row.fixed if wanted.get(name) != before.get(name)]:
             raise ValueError(f"{', '.join(fixed)} of {self.kind} cannot be changed")
@@ -128,7 +130,8 @@ class TypeProvider:
 
     def _change(self, resource: Resource, wanted: Properties) -> Made:
         """Change all properties that differ. If one fails, restore the others."""
-        names, known = self.names(resource), dict(wanted)
+        names = self.names(resource)
+        known = dict(wanted)
         for count, change in enumerate(self.row.changes, 1):
             try:
                 known |= change.bring(self.service, names, resource, wanted)

@@ -31,7 +31,8 @@ class EndpointProvider(ServiceProvider):
         return Made(made["EndpointArn"], {"EndpointName": name})
 
     def update(self, resource: Resource, declared: Declared) -> Made:
-        name, wanted = resource.attributes["EndpointName"], declared.properties["EndpointConfigName"]
+        name = resource.attributes["EndpointName"]
+        wanted = declared.properties["EndpointConfigName"]
         if wanted != resource.properties["EndpointConfigName"]:
             self.client.update_endpoint(EndpointName=name, EndpointConfigName=wanted)
             self._await(name, wanted)

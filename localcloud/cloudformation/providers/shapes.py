@@ -85,5 +85,6 @@ def _member(members: Iterable[str], name: str) -> str:
 
     `RoleArn` is `roleArn` in some services, a tag's `Key` is `TagKey` in KMS, and DeleteAlarms takes `AlarmNames`.
     """
-    known, low = {member.lower(): member for member in members}, name.lower()
+    known = {member.lower(): member for member in members}
+    low = name.lower()
     return known.get(low) or known.get(f"tag{low}") or known.get(f"{low}s") or name

@@ -99,7 +99,8 @@ class TrainingApi:
         summaries = [job for job in summaries if all(FILTERS[name](job, value) for name, value in wanted.items())]
         order = ORDERS[asked.get("SortBy", "CreationTime")]
         summaries.sort(key=lambda job: job[order], reverse=asked.get("SortOrder", "Descending") == "Descending")
-        start, most = _start(asked.get("NextToken")), asked.get("MaxResults", PAGE)
+        start = _start(asked.get("NextToken"))
+        most = asked.get("MaxResults", PAGE)
         page = [
             job
             for job in summaries[start : start + most]

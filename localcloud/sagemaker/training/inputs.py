@@ -77,7 +77,8 @@ def _objects(channel: Channel, storage: Storage) -> Iterator[tuple[str, Place]]:
     if channel.is_manifest:
         yield from _listed(channel.place, storage)
         return
-    bucket, prefix = channel.place.bucket, channel.place.key
+    bucket = channel.place.bucket
+    prefix = channel.place.key
     count = 0
     for key in keys_below(storage, channel.place):
         count += 1

@@ -85,7 +85,8 @@ class TrainingJobs:
 
     def resume(self) -> None:
         """Resume the jobs that were running when the cloud ended. Their roles exist again."""
-        interrupted, self._interrupted = self._interrupted, []
+        interrupted = self._interrupted
+        self._interrupted = []
         for job in interrupted:
             job.change(lambda record, now: record.cut_off(now))
             self._play(job)

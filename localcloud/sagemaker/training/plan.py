@@ -128,7 +128,8 @@ def _refuse(asked: Mapping[str, Any], names: tuple[str, ...], within: str) -> No
 
 def _limits(asked: Mapping[str, Any]) -> tuple[int, int | None]:
     condition = asked.get("StoppingCondition", {})
-    running, waiting = condition.get("MaxRuntimeInSeconds", DAY_SECONDS), condition.get("MaxWaitTimeInSeconds")
+    running = condition.get("MaxRuntimeInSeconds", DAY_SECONDS)
+    waiting = condition.get("MaxWaitTimeInSeconds")
     if asked.get("EnableManagedSpotTraining"):
         if waiting is None or waiting < running:
             raise ValueError(
@@ -167,7 +168,8 @@ def _expression(defined: Mapping[str, str]) -> "re.Pattern[str]":
 
 
 def _channel(asked: Mapping[str, Any], mode_of_all: str) -> Channel:
-    name, source = asked["ChannelName"], asked["DataSource"].get("S3DataSource")
+    name = asked["ChannelName"]
+    source = asked["DataSource"].get("S3DataSource")
     mode = asked.get("InputMode") or mode_of_all
     if source is None or source["S3DataType"] not in S3_TYPES:
         raise ValueError(f"Channel {name!r}: the embedded cloud reads {' and '.join(sorted(S3_TYPES))} of S3DataSource")

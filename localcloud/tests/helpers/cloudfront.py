@@ -24,7 +24,8 @@ from localcloud.s3 import S3Api
 from localcloud.tests.helpers.fakes.services import NotKept
 from localcloud.wsgi import Reply, Request, call
 
-OPTIMIZED, DISABLED = "658327ea-f89d-4fab-a63d-7e88639e58f6", "4135ea2d-6df8-44a3-9df3-4b5a84be39ad"
+OPTIMIZED = "658327ea-f89d-4fab-a63d-7e88639e58f6"
+DISABLED = "4135ea2d-6df8-44a3-9df3-4b5a84be39ad"
 ALL_BUT_HOST = "b689b0a8-53d0-40ab-baf2-68738e2966ac"
 API_HOST = "a1b2c3.execute-api.us-east-1.amazonaws.com"
 METHODS = ["GET", "HEAD", "OPTIONS", "PUT", "PATCH", "POST", "DELETE"]
@@ -224,7 +225,8 @@ def cloud(tmp_path_factory: pytest.TempPathFactory) -> WholeCloud:
     folder = tmp_path_factory.mktemp("cloud")
     moto = MotoApplication()
     front = Front(moto, b"{}")
-    clients, clock = Loopback(front), Clock()
+    clients = Loopback(front)
+    clock = Clock()
     s3 = S3Api(moto, folder / "objects", Store(folder))
     distributions = Distributions(Cache(clock=clock))
     front.serve("s3", s3)

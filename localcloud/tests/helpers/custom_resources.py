@@ -97,9 +97,11 @@ class Bench:
         status = self.cloud.stack(event["StackId"])["StackStatus"]
         self.seen.append((event["RequestType"], event.get("PhysicalResourceId"), status))
         try:
-            returned, error = self.handle(event), None
+            returned = self.handle(event)
+            error = None
         except RuntimeError as raised:
-            returned, error = {"errorMessage": str(raised)}, "Unhandled"
+            returned = {"errorMessage": str(raised)}
+            error = "Unhandled"
         body = json.dumps(returned).encode()
         return Result(
             status_code=200, payload=body, function_error=error, executed_version="", log_tail=b"", request_id=""

@@ -104,7 +104,8 @@ class Data:
         self.files = files or Files()
         self.store = Store(folder, self.files)
         moto = MotoApplication()
-        s3, dynamodb = S3Api(moto, folder / "objects", self.store), DynamoDbApi(moto, self.store)
+        s3 = S3Api(moto, folder / "objects", self.store)
+        dynamodb = DynamoDbApi(moto, self.store)
         keeper = MotoKeeper(self.store, s3.blobs)
         authoriser = Iam(lambda token: None).authoriser
         front = LATEST.front = Front(moto, b"{}", authoriser, keeper)

@@ -31,7 +31,8 @@ def make_role(endpoint: str) -> None:
     trust = {"Effect": "Allow", "Principal": {"Service": "states.amazonaws.com"}, "Action": "sts:AssumeRole"}
     everything = {"Effect": "Allow", "Action": "*", "Resource": "*"}
     documents = [json.dumps({"Version": "2012-10-17", "Statement": statement}) for statement in (trust, everything)]
-    iam, name = make_client(endpoint, "iam"), ROLE.rpartition("/")[2]
+    iam = make_client(endpoint, "iam")
+    name = ROLE.rpartition("/")[2]
     iam.create_role(RoleName=name, AssumeRolePolicyDocument=documents[0])
     iam.put_role_policy(RoleName=name, PolicyName="Everything", PolicyDocument=documents[1])
 

@@ -38,7 +38,9 @@ class Cloud:
         moto = MotoApplication()
         front = Front(moto, b"{}")
         clients = Loopback(front)
-        self.now, self.notes, store = now, Notes(), Store(data_dir)
+        self.now = now
+        self.notes = Notes()
+        store = Store(data_dir)
         schedules = ScheduleKeeper(store, lambda: self.now)
         self.events = Events(self.notes, schedules, lambda: self.now)
         front.serve("events", EventsApi(moto, self.events, schedules))
@@ -46,7 +48,8 @@ class Cloud:
         localise = PublicHosts(endpoint="http://127.0.0.1:4566", web="http://127.0.0.1:4567").localise
         keeper = StackKeeper(store, (), NotKept())
         front.serve("cloudformation", CloudFormationApi(clients, incarnations, lambda *_: b"", localise, keeper=keeper))
-        self.client, self.formation = clients.client("events"), clients.client("cloudformation")
+        self.client = clients.client("events")
+        self.formation = clients.client("cloudformation")
 
     def later(self, **time: float) -> None:
         """Advance the clock, and check the schedules."""

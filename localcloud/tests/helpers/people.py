@@ -12,7 +12,8 @@ PEOPLE = {"ann": ["admins", "judges"], "ben": ["judges"], "eve": []}
 
 def fill(client: Callable[[str], Any]) -> dict[str, Any]:
     """Create users and keys, and return the names that `answers` needs."""
-    idp, kms = client("cognito-idp"), client("kms")
+    idp = client("cognito-idp")
+    kms = client("kms")
     settings = {"AliasAttributes": ["email"], "UsernameConfiguration": {"CaseSensitive": False}}
     idp.create_user_pool(PoolName="empty")
     pool = idp.create_user_pool(PoolName="people", **settings)["UserPool"]["Id"]
@@ -35,7 +36,10 @@ def fill(client: Callable[[str], Any]) -> dict[str, Any]:
 
 def answers(client: Callable[[str], Any], names: dict[str, Any]) -> Any:
     """Query the APIs about everything that `fill` created."""
-    idp, kms, pool, key = client("cognito-idp"), client("kms"), names["pool"], names["key"]
+    idp = client("cognito-idp")
+    kms = client("kms")
+    pool = names["pool"]
+    key = names["key"]
     (scanner,) = idp.list_user_pool_clients(UserPoolId=pool)["UserPoolClients"]
     groups = [group["GroupName"] for group in idp.list_groups(UserPoolId=pool)["Groups"]]
     people = [user["Username"] for user in idp.list_users(UserPoolId=pool)["Users"]]

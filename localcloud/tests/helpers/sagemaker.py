@@ -33,7 +33,8 @@ class FakeContainer:
     """
 
     def __init__(self, owner: "Containers", program: Program, write_log: Any) -> None:
-        self.owner, self.program = owner, program
+        self.owner = owner
+        self.program = program
         self.version = program.variables.get("VERSION", "")
         self.pid = len(owner.all) + 1
         self.last_words = "no model"

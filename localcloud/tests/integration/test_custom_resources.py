@@ -10,7 +10,8 @@ APP = Path(__file__).parents[1] / "helpers" / "seeded" / "app.py"
 
 
 def read_journal(application: Application) -> list:
-    s3, bucket = application.client("s3"), application.outputs["Seeded"]["JournalName"]
+    s3 = application.client("s3")
+    bucket = application.outputs["Seeded"]["JournalName"]
     keys = [listed["Key"] for listed in s3.list_objects_v2(Bucket=bucket)["Contents"]]
     return [json.load(s3.get_object(Bucket=bucket, Key=key)["Body"]) for key in keys]
 

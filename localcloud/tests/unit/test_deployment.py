@@ -71,7 +71,8 @@ def function(**properties):
 
 
 def test_what_does_nothing_here_is_named(tmp_path):
-    compiled, plain = tmp_path / "asset.abc", tmp_path / "asset.def"
+    compiled = tmp_path / "asset.abc"
+    plain = tmp_path / "asset.def"
     for folder, file in ((compiled, "numpy.so"), (plain, "handler.py")):
         folder.mkdir()
         (folder / file).touch()

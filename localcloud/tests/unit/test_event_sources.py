@@ -57,7 +57,9 @@ class Cloud:
         iam = Iam(lambda _token: None)
         front = Front(moto, b"{}", iam.authoriser)
         front.serve("iam", IamApi(moto))
-        self.client, self.function, self.role = Loopback(front).client, Function(), ""
+        self.client = Loopback(front).client
+        self.function = Function()
+        self.role = ""
         self.sources = EventSources(self.client, self.function, iam.authoriser, lambda _function: self.role)
         self.grant(CONSUME)
         queue = self.client("sqs").create_queue(QueueName=f"q-{uuid.uuid4().hex[:8]}")["QueueUrl"]
@@ -67,7 +69,8 @@ class Cloud:
 
     def grant(self, *statements: dict) -> None:
         """Assign a new role to the function."""
-        iam, name = self.client("iam"), f"role-{uuid.uuid4().hex[:8]}"
+        iam = self.client("iam")
+        name = f"role-{uuid.uuid4().hex[:8]}"
         created = iam.create_role(RoleName=name, AssumeRolePolicyDocument=json.dumps({"Statement": TRUST}))
         if statements:
             document = json.dumps({"Version": "2012-10-17", "Statement": statements})

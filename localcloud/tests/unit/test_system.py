@@ -34,7 +34,8 @@ def test_the_variable_selects_the_portable_mechanisms(value, portable):
 @on_linux
 def test_both_mechanisms_return_the_same_seconds_after_boot(monkeypatch):
     """Otherwise a command would take the cloud of another version, or with the other mechanisms, for a killed one."""
-    before, found = time.clock_gettime(time.CLOCK_BOOTTIME), set()
+    before = time.clock_gettime(time.CLOCK_BOOTTIME)
+    found = set()
     with subprocess.Popen(WAITS, stdin=subprocess.PIPE) as other:
         for portable in (False, True):
             monkeypatch.setattr(system, "PORTABLE", portable)
@@ -47,7 +48,8 @@ def test_both_mechanisms_return_the_same_seconds_after_boot(monkeypatch):
 def test_a_process_is_known_by_its_start_and_not_by_the_clock(monkeypatch):
     """The clock may change while a cloud runs, by minutes after the machine was suspended."""
     with subprocess.Popen(WAITS, stdin=subprocess.PIPE) as other:
-        started, booted = system.started_at(other.pid), psutil.boot_time()
+        started = system.started_at(other.pid)
+        booted = psutil.boot_time()
         assert started is not None
         monkeypatch.setattr(psutil._psplatform, "boot_time", lambda: booted + 600)
         assert system.started_at(other.pid) == started

@@ -42,7 +42,8 @@ WITH_BODY = [key for key, operation in OPERATIONS.items() if "requestBody" in op
 @contextmanager
 def open_routes() -> Iterator[dict[str, Route]]:
     """Yield all routes, with in-memory services that have the data for the golden events."""
-    people, devices = Api(), Deployment()
+    people = Api()
+    devices = Deployment()
     people.versions.publish("objects", 1, {"model.tflite": b"model", "detector.json": detector("person", "cat")})
     feedback = GOLDEN["GET /feedback/{task}/{id}"]["pathParameters"]["id"]
     people.feedback.store.add(waiting_feedback(feedback), IMAGE, media_type="image/jpeg")

@@ -381,7 +381,8 @@ def _run_rows() -> list[Row]:
 
 
 def _prediction_rows() -> list[Row]:
-    path, one = "/predictions?task=objects", sent(instances=[{"data": b64(JPEG)}])
+    path = "/predictions?task=objects"
+    one = sent(instances=[{"data": b64(JPEG)}])
     cases = {
         "no task": (400, "parameter_invalid", "/predictions", JSON, one),
         "an unknown task": (404, "task_not_found", "/predictions?task=cats", JSON, one),

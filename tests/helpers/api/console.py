@@ -63,23 +63,30 @@ class Console:
     """A deployment with these `stores`, or new ones with the task `toy`. `cloud` has its devices, and `world` plays its runs."""
 
     def __init__(self, stores: RoundStores | None = None) -> None:
-        self.cloud, self.executions = Deployment(), MemoryExecutions()
+        self.cloud = Deployment()
+        self.executions = MemoryExecutions()
         self.sites = SiteStore(TableRows(self.cloud.table, "table"))
         self.tickets = DynamoTickets(self.cloud.table, "table")
         self.stores = stores or replace(
             memory_stores(), runs=FakeVersions(), models=self.cloud.versions, sites=self.sites
         )
         self.world = Federation(self.stores)
-        self.catalogue, self.costs = Catalogue(self.stores.models), RunCosts(self.stores, self.world.clock)
+        self.catalogue = Catalogue(self.stores.models)
+        self.costs = RunCosts(self.stores, self.world.clock)
         self.changes = ChangeStore(TableRows(self.cloud.table, "table"))
-        self.signs, self.has_endpoints, self.waiting = True, True, MemoryTasks()
+        self.signs = True
+        self.has_endpoints = True
+        self.waiting = MemoryTasks()
         if stores is None:
             put_data(self.stores, clients=10)
             put_program(self.stores)
 
     def named(self) -> dict[str, Route]:
         """Return the routes by their names."""
-        cloud, stores, catalogue, endpoints = self.cloud, self.stores, self.catalogue, {"objects": ENDPOINT}
+        cloud = self.cloud
+        stores = self.stores
+        catalogue = self.catalogue
+        endpoints = {"objects": ENDPOINT}
         fleet = Fleet(cloud.devices, self.sites, cloud.versions, lambda: cloud.now)
         rollouts = cloud.rollouts if self.signs else None
         invitations = Invitations(

@@ -33,7 +33,8 @@ SPEC = TaskSpec(
     client=ClientSettings(),
 )
 EVENTS = Path(__file__).parents[2] / "events" / "routes"
-START, WAIT = 1_000_000.0, 100.0
+START = 1_000_000.0
+WAIT = 100.0
 BROWSER = "0123456789abcdef0123456789abcdef"
 
 

@@ -137,7 +137,8 @@ class Api:
         self.rounds = WatchedRounds(of.runs, of.state_table, of.tickets, self.sites, clock=lambda: self.clock)
 
     def routes(self) -> dict[str, Route]:
-        deadline, of = Deadline(self.seconds), self.federation
+        deadline = Deadline(self.seconds)
+        of = self.federation
         return {
             "POST /detections": partial(
                 deadline.call, partial(detect_objects, self.images, self.endpoints, self.measures)

@@ -21,7 +21,8 @@ SERVED = (keys.MODEL_FILE, keys.DETECTOR_FILE)
 @contextmanager
 def serve_other_detector(site: Site, task: str) -> Iterator[None]:
     """Serve a task that detects the same objects as the first one, labelled `other cat`, with smaller boxes."""
-    federation, connection = site.api.cloud.federation, site.api.cloud.connection
+    federation = site.api.cloud.federation
+    connection = site.api.cloud.connection
     first = find_model(federation, "objects", 1)
     bodies = {name: federation.models.get(keys.model_file("objects", 1, name)) for name in SERVED}
     spec = json.loads(bodies[keys.DETECTOR_FILE])
@@ -41,7 +42,8 @@ def serve_other_detector(site: Site, task: str) -> Iterator[None]:
         federation.models.put_once(entries[-1].key, body)
     manifest = first.model_copy(update={"task": task, "files": tuple(entries), "golden": None})
     federation.models.put_once(keys.model_file(task, 1, keys.MANIFEST_FILE), manifest.model_dump_json().encode())
-    s3, bucket = connection.client("s3"), site.api.outputs.models_bucket
+    s3 = connection.client("s3")
+    bucket = site.api.outputs.models_bucket
     promotions = Promotions(s3=s3, bucket=bucket)
     endpoints = SageMakerEndpoints(
         connection.client("sagemaker-runtime"), site.api.outputs.endpoints, site.api.outputs.shared_endpoint

@@ -160,7 +160,8 @@ class TestedPage(SeePage):
 
 def overlap(one: Iterable[float], other: Iterable[float]) -> float:
     """Return the intersection over union of two boxes [xmin, ymin, xmax, ymax]."""
-    (left, top, right, bottom), (left_, top_, right_, bottom_) = one, other
+    left, top, right, bottom = one
+    left_, top_, right_, bottom_ = other
     shared = max(0.0, min(right, right_) - max(left, left_)) * max(0.0, min(bottom, bottom_) - max(top, top_))
     both = (right - left) * (bottom - top) + (right_ - left_) * (bottom_ - top_) - shared
     return shared / both if both > 0 else 0.0

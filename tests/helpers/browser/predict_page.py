@@ -98,7 +98,8 @@ def serving(site, tasks):
 @pytest.fixture
 def phone(site, see, served):
     """Return a function that opens a task. `sent` has the requests that are not a GET."""
-    tab, sent = see(**SCREENS["phone"]).page, []
+    tab = see(**SCREENS["phone"]).page
+    sent = []
     tab.context.on("request", lambda request: request.method == "GET" or sent.append(request.url))
 
     def go(task):

@@ -87,9 +87,11 @@ def squares(folder):
     rng = np.random.default_rng(0)
     for part, count in (("train", 96), ("test", 6)):
         (folder / part).mkdir(parents=True)
-        images, things = [], []
+        images = []
+        things = []
         for number in range(count):
-            pixels, (left, top) = rng.integers(90, 140, (90, 120, 3), np.uint8), rng.integers(0, 60, 2).tolist()
+            pixels = rng.integers(90, 140, (90, 120, 3), np.uint8)
+            left, top = rng.integers(0, 60, 2).tolist()
             pixels[top : top + 28, left : left + 36] = [(230, 30, 30), (30, 30, 230)][number % 2]
             Image.fromarray(pixels).save(folder / part / f"{number}.png")
             images.append({"id": number, "file_name": f"{number}.png", "width": 120, "height": 90})

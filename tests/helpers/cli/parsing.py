@@ -54,7 +54,8 @@ def complaint(words: list[str], *, is_complete: bool) -> str | None:
             return None  # `edgetrain COMMAND`
         if words[0] not in command.commands:
             return f"no such command: {words[0]}"
-        command, words = command.commands[words[0]], words[1:]
+        command = command.commands[words[0]]
+        words = words[1:]
     if command is ROOT_COMMAND:
         return None
     try:

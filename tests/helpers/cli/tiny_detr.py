@@ -15,7 +15,8 @@ from tests.helpers.fakes.detr import tiny_weights
 from tests.helpers.fakes.hub import Hub
 
 WEIGHTS = save(tiny_weights())
-INPUT, CATEGORIES = DetectorInput(height=64, width=64, scale=1 / 255, offset=0), (1, 2)
+INPUT = DetectorInput(height=64, width=64, scale=1 / 255, offset=0)
+CATEGORIES = (1, 2)
 MODEL = convert(tiny_weights(), INPUT, CATEGORIES)
 
 

@@ -23,7 +23,9 @@ from tests.helpers.fakes.contributions import masked_of, offer_of, update_of
 def enrolled_device(cloud: Cloud, name: str, folder: Path) -> DeviceApi:
     """Return an enrolled device that stores its key in `folder`."""
     publisher, fleet = connect_publisher(cloud.connection)
-    url, http, disk = cloud.federation.outputs.require("api_url"), UrllibHttp(), Disk()
+    url = cloud.federation.outputs.require("api_url")
+    http = UrllibHttp()
+    disk = Disk()
     identity = join(folder, url, enrol(fleet, publisher, name, url, datetime.now(UTC)).code, http, disk)
     return DeviceApi(identity, device_key(folder, disk), http)
 

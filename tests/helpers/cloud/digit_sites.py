@@ -19,7 +19,9 @@ EXAMPLES = 200
 
 def digits(part: int = 0) -> bytes:
     """Return a file with examples that no other `part` has."""
-    data, rows, file = load_digits(), slice(part * EXAMPLES, (part + 1) * EXAMPLES), io.BytesIO()
+    data = load_digits()
+    rows = slice(part * EXAMPLES, (part + 1) * EXAMPLES)
+    file = io.BytesIO()
     np.savez(file, x=(data.images[rows, ..., None] / 16).astype(np.float32), y=data.target[rows])
     return file.getvalue()
 
@@ -43,7 +45,8 @@ def invited(
     edits: Mapping[str, str] | None = None,
 ) -> Path:
     """Invite a site, in an account or else on a server, and return its first policy, with `edits` (text -> its replacement)."""
-    sites, file = Deployment(lambda: operator, SILENT).sites, folder / name / "site.toml"
+    sites = Deployment(lambda: operator, SILENT).sites
+    file = folder / name / "site.toml"
     new_site(sites.invite(name, task=TASK, account=account, server=account is None), data, file, progress=False)
     for old, new in (edits or {}).items():
         assert old in file.read_text()

@@ -30,9 +30,11 @@ TASK = "digits"
 #: The smaller model of the task, because these tests are about rounds.
 MODEL = "mlp"
 #: Timeouts in seconds, far above the duration of any run: on this machine, and in an account, where functions have cold starts.
-PATIENCE_SECONDS, PATIENCE_ELSEWHERE = 180, 1_200
+PATIENCE_SECONDS = 180
+PATIENCE_ELSEWHERE = 1_200
 #: Seconds between polls.
-PAUSE, PAUSE_ELSEWHERE = 0.2, 2.0
+PAUSE = 0.2
+PAUSE_ELSEWHERE = 2.0
 
 
 @dataclass(frozen=True)
@@ -153,7 +155,8 @@ class Player:
 
         Yields a function that waits until a run is held. The function and the test signal each other by files in `folder`.
         """
-        arrived, released = folder / "arrived", folder / "released"
+        arrived = folder / "arrived"
+        released = folder / "released"
         fault = (
             "import pathlib, time\n"
             f"def before(event):\n    while {condition} and not pathlib.Path({str(released)!r}).exists():\n"

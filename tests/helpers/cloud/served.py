@@ -28,7 +28,8 @@ from localcloud.deployment import STAGING_BUCKET
 from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.cloud.session import say
 
-STORAGE, INFERENCE = "EdgetrainStorage", "EdgetrainInference"
+STORAGE = "EdgetrainStorage"
+INFERENCE = "EdgetrainInference"
 LABEL_PERSON = "Person"
 
 
@@ -128,7 +129,8 @@ class Load:
 @contextmanager
 def under_load(served: Served, body: bytes, callers: int = 2, **more: Any) -> Iterator[Load]:
     """Send requests from several threads during the block. An endpoint takes three at once, and a promotion needs one."""
-    load, stop = Load(), threading.Event()
+    load = Load()
+    stop = threading.Event()
 
     def call() -> None:
         while not stop.is_set():

@@ -176,10 +176,8 @@ class DeployedApi:
 @contextmanager
 def throttled_route(api: DeployedApi, route: str) -> Iterator[None]:
     """Block a route such as `POST /detections` during the block."""
-    gateway, stage = (
-        api.cloud.connection.client("apigatewayv2"),
-        {"ApiId": api.outputs.require("api_id"), "StageName": "api"},
-    )
+    gateway = api.cloud.connection.client("apigatewayv2")
+    stage = {"ApiId": api.outputs.require("api_id"), "StageName": "api"}
     standing = gateway.get_stage(**stage)["RouteSettings"]
     closed = {**standing.get(route, {}), "ThrottlingBurstLimit": 0, "ThrottlingRateLimit": 0.0}
     gateway.update_stage(**stage, RouteSettings={**standing, route: closed})
@@ -192,7 +190,8 @@ def throttled_route(api: DeployedApi, route: str) -> Iterator[None]:
 @contextmanager
 def throttled_function(api: DeployedApi, name: str) -> Iterator[None]:
     """Block invocations of a function such as `DetectObjects` during the block."""
-    functions, name = api.cloud.connection.client("lambda"), api.cloud.function_name(name)
+    functions = api.cloud.connection.client("lambda")
+    name = api.cloud.function_name(name)
     functions.put_function_concurrency(FunctionName=name, ReservedConcurrentExecutions=0)
     try:
         yield

@@ -21,8 +21,10 @@ from edgetrain.sdk.cloud.clouds import endpoint_of_environment, find_connection
 from edgetrain.sdk.cloud.connection import Connection
 
 TARGET_VARIABLE = "EDGETRAIN_TEST_TARGET"
-SITE_PROFILE_VARIABLE, SITE_REGION_VARIABLE = "EDGETRAIN_TEST_SITE_PROFILE", "EDGETRAIN_TEST_SITE_REGION"
-EMBEDDED, AWS = "embedded", "aws"
+SITE_PROFILE_VARIABLE = "EDGETRAIN_TEST_SITE_PROFILE"
+SITE_REGION_VARIABLE = "EDGETRAIN_TEST_SITE_REGION"
+EMBEDDED = "embedded"
+AWS = "aws"
 #: Maximum number of clients that a test may import there.
 MAX_CLIENTS = 50
 
@@ -97,9 +99,11 @@ class Allowance:
         try:
             given = RunInput.model_validate(run_input)
         except ValidationError:
-            rounds, clients = 0, 0
+            rounds = 0
+            clients = 0
         else:
-            rounds, clients = given.rounds, min(given.clients_per_round, self.clients)
+            rounds = given.rounds
+            clients = min(given.clients_per_round, self.clients)
         self.executions -= 1
         self.rounds -= rounds
         self.trainings -= rounds * clients

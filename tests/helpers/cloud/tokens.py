@@ -92,7 +92,8 @@ def administrator(api):
 
 def signed_in(api):
     """Return a user's tokens from Cognito's API, for a client that the authorizer accepts."""
-    idp, pool = api.cloud.connection.client("cognito-idp"), api.outputs.require("user_pool_id")
+    idp = api.cloud.connection.client("cognito-idp")
+    pool = api.outputs.require("user_pool_id")
     password = "Long-enough-1234"
     with suppress(idp.exceptions.UsernameExistsException):
         idp.admin_create_user(UserPoolId=pool, Username="by-password", MessageAction="SUPPRESS")

@@ -131,11 +131,14 @@ def _list_neighbouring_fours(text: bytes) -> list[list[float]]:
     Numbers that lie further apart belong to different things, such as a date and a length in headers, and equal some box by chance.
     """
     text = ESCAPED_SPACE.sub(b" ", text)
-    fours, row, end = [], [], 0
+    fours = []
+    row = []
+    end = 0
     for number in NUMBER.finditer(text):
         if len(WORD.findall(text, end, number.start())) > MAX_WORDS_BETWEEN:
             row = []
-        row, end = [*row[-3:], float(number[0])], number.end()
+        row = [*row[-3:], float(number[0])]
+        end = number.end()
         if len(row) == 4:
             fours.append(row)
     return fours

@@ -29,7 +29,8 @@ COMMAND_LINE = "from edgetrain.cli import main; sys.exit(main())"
 
 def closure(name: str) -> set[str]:
     """Return the distributions that installing `name` without extras adds to a device."""
-    found, waiting = set(), [name]
+    found = set()
+    waiting = [name]
     while waiting:
         current = canonicalize_name(waiting.pop())
         if current in found:

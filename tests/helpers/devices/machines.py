@@ -87,7 +87,8 @@ class Client:
 
     def start(self, terms: Terms | None = None, **options: Any) -> Trainer:
         """Start with a policy's `terms`, or with the command's `options`."""
-        terms, folder = terms or terms_of_options("toy", **options), self.folder / "device"
+        terms = terms or terms_of_options("toy", **options)
+        folder = self.folder / "device"
         data = DataFolder(self.folder / "data", self.said.append, terms.rules.read)
         return Trainer(self.api, data, terms, self._load, folder=folder, clock=lambda: self.now, sleep=self._sleep)
 

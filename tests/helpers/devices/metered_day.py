@@ -18,7 +18,10 @@ ROWS = 50
 
 
 def main(folder):
-    skipped, real_time, real_monotonic, real_wait = [0.0], time.time, time.monotonic, threading.Event.wait
+    skipped = [0.0]
+    real_time = time.time
+    real_monotonic = time.monotonic
+    real_wait = threading.Event.wait
     time.time = lambda: real_time() + skipped[0]  # before the imports, which keep these functions
     time.monotonic = lambda: real_monotonic() + skipped[0]
 
@@ -38,13 +41,13 @@ def main(folder):
     from tests.helpers.fakes.predictors import spec_for, use_matrices
 
     use_matrices(pytest.MonkeyPatch())
-    cloud, rng, used = Deployment(now=time.time()), np.random.default_rng(0), Counter()
+    cloud = Deployment(now=time.time())
+    rng = np.random.default_rng(0)
+    used = Counter()
     join(folder, API, cloud.code(), cloud, Disk())
     columns = Columns(*(Number(f"sensor_{at}", mean=5.0123, deviation=1.123) for at in range(20)))
-    spec, model = (
-        spec_for((20,), ("worn", "fine"), table_columns=columns.to_json()),
-        json.dumps([[0, 0.01]] * 20).encode(),
-    )
+    spec = spec_for((20,), ("worn", "fine"), table_columns=columns.to_json())
+    model = json.dumps([[0, 0.01]] * 20).encode()
     files = {
         keys.SPEC_FILE: spec.model_dump_json().encode(),
         keys.MODEL_FILE: model,
@@ -54,11 +57,14 @@ def main(folder):
     reading, writing = os.pipe()
     os.dup2(reading, 0)
     os.write(writing, f"{','.join(columns.names)}\n".encode())
-    answered, put_item, fed = threading.Semaphore(0), cloud.table.put_item, [-1]
+    answered = threading.Semaphore(0)
+    put_item = cloud.table.put_item
+    fed = [-1]
 
     def meter_write(**asked):
         item = asked["Item"]
-        partition, units = item["PK"]["S"].partition("#")[0], math.ceil(len(item["body"]["S"]) / 1024)
+        partition = item["PK"]["S"].partition("#")[0]
+        units = math.ceil(len(item["body"]["S"]) / 1024)
         used["parts"] += partition == "COUNTS"
         used["writes"] += units * {"COUNTS": 2, "WATCHES": 1, "SOURCES": 1}.get(partition, 0)  # a part is deleted, too
         put_item(**asked)
@@ -92,8 +98,11 @@ def main(folder):
         cloud.now = time.time()
         return False
 
-    cloud.table.put_item, threading.Event.wait = meter_write, skip_pause
-    http.UrllibHttp, console.emit_line, os.fsync = lambda: cloud, lambda _: answered.release(), lambda _: None
+    cloud.table.put_item = meter_write
+    threading.Event.wait = skip_pause
+    http.UrllibHttp = lambda: cloud
+    console.emit_line = lambda _: answered.release()
+    os.fsync = lambda _: None
     sys.argv = [
         "edgetrain",
         "device",

@@ -38,8 +38,10 @@ def write_examples(folder: Path, count: int, seed: int = 0, *, cause: str = "age
 
 @cache
 def make_files(version: int) -> dict[str, bytes]:
-    program, x = StandaloneProgram(SPEC), draw_rows(300, 100 + version)
-    first, y = program.learner.make_initial_model(), {"y": (x[:, 0] > 0.5).astype(np.int32)}
+    program = StandaloneProgram(SPEC)
+    x = draw_rows(300, 100 + version)
+    first = program.learner.make_initial_model()
+    y = {"y": (x[:, 0] > 0.5).astype(np.int32)}
     shared = train_alone(program, first, x, y, SPEC.client, 12, seed=0, client="all")[0]
     return {
         keys.SPEC_FILE: SPEC.model_dump_json().encode(),

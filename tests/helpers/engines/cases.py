@@ -56,7 +56,9 @@ def set_weights(engine, weights):
 def check(engine, case: Case) -> None:
     """Compare inference, loss, gradients, statistics and a step. All batches use one engine: none may affect the next."""
     for title, batch in case.batches.items():
-        x, y, where = batch["x"], labels_of(batch), f"{case.spec.title}, {title}, {engine.name}"
+        x = batch["x"]
+        y = labels_of(batch)
+        where = f"{case.spec.title}, {title}, {engine.name}"
         answers = engine.infer(list(case.weights.values()), x).reshape(batch["answers"].shape)
         np.testing.assert_allclose(answers, batch["answers"], rtol=1e-4, atol=1e-5, err_msg=where)
         set_weights(engine, case.weights)
@@ -64,7 +66,8 @@ def check(engine, case: Case) -> None:
         assert is_the_loss(engine.loss(x, y, np.random.default_rng(SEED))), f"{where}: loss alone"
         assert is_the_loss(engine.gradients(x, y, RATE, np.random.default_rng(SEED))), f"{where}: loss"
         for i, name in enumerate(case.weights):
-            found, what = engine.gradient(i).copy(), f"{where}: gradient of {name}"
+            found = engine.gradient(i).copy()
+            what = f"{where}: gradient of {name}"
             np.testing.assert_allclose(found, batch[name], rtol=2e-4, atol=2e-6, err_msg=what)
             _compare(found, batch[name], what)
         assert is_the_loss(engine.step(batch_of(x, y), RATE, np.random.default_rng(SEED))), f"{where}: loss of a step"

@@ -27,7 +27,8 @@ def counts_of(done: subprocess.CompletedProcess) -> dict[str, int]:
 
 
 def main(path: str, first: str, end: str, *folders: str) -> None:
-    library, stored = Library(Path(path)), [cases.Case.load(Path(folder)) for folder in folders]
+    library = Library(Path(path))
+    stored = [cases.Case.load(Path(folder)) for folder in folders]
     for case in stored:
         other = NativeEngine(library, case.spec)
         with magnified():

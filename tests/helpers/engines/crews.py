@@ -45,7 +45,8 @@ def in_child(check) -> None:
 
 
 def main(folder: str) -> None:
-    library, case = load_library(), Case.load(Path(folder))
+    library = load_library()
+    case = Case.load(Path(folder))
     # Products of these weights are subnormal, and must be zeros in every thread.
     tiny = replace(case, weights={name: weight * np.float32(1e-20) for name, weight in case.weights.items()})
 
@@ -53,7 +54,8 @@ def main(folder: str) -> None:
         with magnified():
             return [bytes_of(results(NativeEngine(library, case.spec, threads=count), one)) for one in (case, tiny)]
 
-    others, wanted = threads(), computed(1)
+    others = threads()
+    wanted = computed(1)
     assert threads() == others, "one thread needs no other"
 
     def helpers_work():

@@ -60,7 +60,8 @@ def setting(name: str, rng: Random, source: Image):
 
 def _weights(step, rng: Random, source: Image):
     """Return shapes of weights that probably fit a step."""
-    units, channels = rng.choice(EXTENTS), source.channels
+    units = rng.choice(EXTENTS)
+    channels = source.channels
     window = rng.choice(([3, 3], [5, 5], [rng.randint(1, 4), rng.randint(1, 7)], [rng.randint(1, 4)]))
     kind = step.get("cell", {}).get("kind", "simple")
     sums = GATES[kind] * units
@@ -79,7 +80,11 @@ def _weights(step, rng: Random, source: Image):
 def grown(rng: Random):
     """Return a `task.json` with random steps. All of their results are joined, and most such plans are valid."""
     x = [rng.choice(EXTENTS) for _ in range(rng.choice((1, 2, 3, 3, 3)))]
-    steps, weights, images, statistics, noise = [], [], [image_of(tuple(x))], [], 0
+    steps = []
+    weights = []
+    images = [image_of(tuple(x))]
+    statistics = []
+    noise = 0
 
     def add(step, shapes=()):
         nonlocal noise
@@ -95,7 +100,8 @@ def grown(rng: Random):
 
     for _ in range(rng.randint(1, 10)):
         operator = rng.choice([*KINDS, "convolution", "convolution", "attention", "batch_normalization"])
-        kind, last = KINDS[operator], len(images) - 1
+        kind = KINDS[operator]
+        last = len(images) - 1
         count = 1 if operator == "recurrent" else rng.randint(kind.sources[0], min(kind.sources[1], 3))
         step = {"operator": operator, "sources": [rng.choice((last, rng.randint(0, last))) for _ in range(count)]}
         source = images[step["sources"][0] if count else last]
@@ -109,7 +115,8 @@ def grown(rng: Random):
                 step["sources"].append(len(images) - 1)
         shapes = _weights(step, rng, source)
         if operator == "recurrent":  # its series, its mask and its factors, which may depend on weights
-            steps_in, gates = source.height * source.width, (1, GATES[step["cell"]["kind"]])
+            steps_in = source.height * source.width
+            gates = (1, GATES[step["cell"]["kind"]])
             add({"operator": "reshape", "sources": step["sources"], "shape": [1, steps_in, source.channels]})
             step["sources"] = [series := len(images) - 1]
             add(
@@ -135,12 +142,16 @@ def grown(rng: Random):
     if not weights or rng.random() < 0.5:
         units = rng.choice(EXTENTS)
         add({"operator": "pointwise", "sources": [len(images) - 1]}, [[images[-1].channels, units]])
-    loss, batch = rng.choice((*LOSSES, LOSSES[0])), rng.choice((1, 2, 3, 5, 9))
-    kind, y = "regression", list(images[-1])
+    loss = rng.choice((*LOSSES, LOSSES[0]))
+    batch = rng.choice((1, 2, 3, 5, 9))
+    kind = "regression"
+    y = list(images[-1])
     if loss == LOSSES[0]:
-        kind, y = "classification", y[:2]
+        kind = "classification"
+        y = y[:2]
     elif loss in OF_DETECTORS:
-        kind, y = "detection", [rng.randint(1, 4), 6]
+        kind = "detection"
+        y = [rng.randint(1, 4), 6]
     return {
         "task": "fuzzed",
         "title": "",
@@ -169,7 +180,8 @@ def _lists(value):
 
 def mutate(task, rng: Random) -> None:
     """Change a setting of the task, a step's operator or setting, or an element of any list."""
-    what, step = rng.random(), rng.choice(task["plan"] or [{}])
+    what = rng.random()
+    step = rng.choice(task["plan"] or [{}])
     if what < 0.25:
         options = {
             "program_batch": (1, 2, 7, 65, *EXTREMES),
@@ -189,7 +201,8 @@ def mutate(task, rng: Random) -> None:
         step[name] = setting(name, rng, Image(*rng.choices(EXTENTS, k=3)))
     else:
         values = rng.choice([*_lists([task[name] for name in ("x", "y", "weights", "plan")])][1:])
-        place, how = rng.randrange(len(values) or 1), rng.random()
+        place = rng.randrange(len(values) or 1)
+        how = rng.random()
         if not values or (how < 0.6 and isinstance(values[place], int)):
             values[place : place + 1] = [rng.choice(EXTREMES if rng.random() < 0.3 else (0, *EXTENTS))]
         elif how < 0.75:
@@ -210,7 +223,8 @@ def _numbers(shape, rng, most=1.0):
 
 def run(engine, spec: TaskSpec, seed: int) -> None:
     """Use each function of an engine, and each mode of its steps."""
-    rng, batch = np.random.default_rng(seed), spec.program_batch
+    rng = np.random.default_rng(seed)
+    batch = spec.program_batch
     weights = {str(i): np.array(_numbers(one.shape, rng) - np.float32(0.5)) for i, one in enumerate(spec.weights)}
     x = _numbers((batch + 1, *spec.seen.shape), rng)
     y = {spec.y[0].name: _numbers((batch + 1, *spec.y[0].shape), rng, rng.choice([1, 1, 40]))}

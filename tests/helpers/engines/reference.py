@@ -24,7 +24,8 @@ SHORT = 4
 
 def built(name: str, entry: Entry):
     """Return a model and its `task.json`. Biases, scales and statistics begin as zeros or ones, which would hide errors."""
-    model, rng = exporting.seeded(entry.build, 5), np.random.default_rng(6)
+    model = exporting.seeded(entry.build, 5)
+    rng = np.random.default_rng(6)
     for variable in variables.program_variables(model).values():
         if np.ptp(values := variable.numpy()) == 0:
             variable.assign(values + rng.uniform(-0.2, 0.2, values.shape))
@@ -87,7 +88,8 @@ def case(name: str) -> Case:
             for key, values in computed(model, spec, *examples(name, count, np.random.default_rng(3), images)).items()
         }
 
-    weights, batches = variables.program_weights(model), {title: {} for title in titles}
+    weights = variables.program_weights(model)
+    batches = {title: {} for title in titles}
     inputs = [spec.model_dump_json().encode(), *(values.tobytes() for values in weights.values())]
     for path, values in references.cached(name, inputs, compute).items():
         title, _, key = path.partition("|")
@@ -103,7 +105,8 @@ def _in_float64(x, kernel, *args, convolution=tf.nn.convolution, **settings):
 @patch.object(tf.nn, "convolution", _in_float64)
 def computed(model, spec, x, y):
     """Return a batch of a `Case`. The model does not change."""
-    own, before = variables.program_variables(model), variables.program_weights(model)
+    own = variables.program_variables(model)
+    before = variables.program_weights(model)
     answers = np.asarray(model(x, training=False))
     with _drawing(spec, len(x)), tf.GradientTape() as tape:
         losses = keras_loss_of(model, spec).each(tf.constant(y["y"]), model(x, training=True), spec.steps)

@@ -39,7 +39,9 @@ class InNumPy(LiteRTEngine):
     """The steps that LiteRT's engine takes in NumPy, with the stored gradients of an engine in C. It needs no exported program."""
 
     def __init__(self, native, spec):
-        self._spec, self._rule, self.gradients = spec, Rule(), native.gradients
+        self._spec = spec
+        self._rule = Rule()
+        self.gradients = native.gradients
         self._pairs = [(partial(native.weight, i), partial(native.gradient, i)) for i in range(len(spec.weights))]
 
     def _each(self, parts, rate_of, draws):
@@ -62,7 +64,9 @@ class ByExample:
     """Random numbers for an engine that calls its program for one example after the other: each gets those of its place in a batch."""
 
     def __init__(self, spec, draws):
-        self._spec, self._draws, self._calls = spec, draws, 0
+        self._spec = spec
+        self._draws = draws
+        self._calls = 0
 
     def random(self, *, dtype, out):
         batch = self._spec.program_batch
@@ -75,23 +79,27 @@ class ByExample:
 
 
 def rule_of(spec, weights, name):
-    given, rng = dict(RULES[name]), np.random.default_rng(2)
+    given = dict(RULES[name])
+    rng = np.random.default_rng(2)
     near = [weight + rng.uniform(-0.1, 0.1, weight.shape).astype(np.float32) for weight in weights.values()]
     anchor = [np.array(values) for values in near]
     learned = [i for i, tensor in enumerate(spec.weights) if tensor.name not in spec.statistics]
     constants = {i: anchor[i] for i in learned[::2]} if given.pop("corrected", False) else {}
     settings = ClientSettings(**given)
-    optimizer, decay = optimizer_of((anchor[i].shape for i in learned), settings), settings.of_optimizer["weight_decay"]
+    optimizer = optimizer_of((anchor[i].shape for i in learned), settings)
+    decay = settings.of_optimizer["weight_decay"]
     return Rule(learned, optimizer, decay, settings.proximal_mu, settings.clip_norm, anchor, constants)
 
 
 def trained(engine, case: Case, rule: str, sizes, clip_norm=None):
     """Return the losses and the weights after a step for each batch size. With `clip_norm` the steps are those of DP-SGD."""
-    examples, losses = case.batches[f"{case.spec.program_batch} random"], []
+    examples = case.batches[f"{case.spec.program_batch} random"]
+    losses = []
     set_weights(engine, case.weights)
     with engine.following(rule_of(case.spec, case.weights, rule)):
         for number, size in enumerate(sizes):
-            rows, draws = (number + np.arange(size)) % len(examples["x"]), np.random.default_rng(number)
+            rows = (number + np.arange(size)) % len(examples["x"])
+            draws = np.random.default_rng(number)
             batch = batch_of(examples["x"][rows], {name: y[rows] for name, y in labels_of(examples).items()})
             if clip_norm is None:
                 losses.append(engine.step(batch, RATE, draws))

@@ -20,8 +20,10 @@ def magnified(factor: int = FINEST):
 def results(engine, case: Case) -> dict[str, np.ndarray]:
     """Return the results of inference, of each mode of a step, and of DP-SGD, on full and short batches and on one of several parts."""
     batch = case.spec.program_batch
-    examples, rng = case.batches[f"{batch} random"], np.random.default_rng(0)
-    x, y = examples["x"], labels_of(examples)
+    examples = case.batches[f"{batch} random"]
+    rng = np.random.default_rng(0)
+    x = examples["x"]
+    y = labels_of(examples)
     found = {"answers": engine.infer(list(case.weights.values()), x)}
     set_weights(engine, case.weights)
     found["losses"] = np.array([engine.loss(x, y, rng), engine.gradients(x, y, 1.0, rng)])

@@ -12,7 +12,8 @@ from edgetrain.contracts.plans import PlannedActivation
 from tests.helpers.models.layer_table import TRAINED
 from tests.helpers.models.networks import CLASSES, NETWORKS, conv, row
 
-IDS, OBJECTS = 11, 3
+IDS = 11
+OBJECTS = 3
 
 
 @dataclass(frozen=True)
@@ -29,7 +30,8 @@ class Own(layers.Layer):
 
     def __init__(self, function, *shapes, parts=(), **settings):
         super().__init__()
-        self.function, self.parts = function, list(parts)
+        self.function = function
+        self.parts = list(parts)
         self.w = [self.add_weight(shape, name=f"w{i}", **settings) for i, shape in enumerate(shapes)]
 
     def call(self, x):
@@ -156,7 +158,8 @@ def batch_normalizations() -> Any:
 
 
 def other_normalizations() -> Any:
-    group, layer = layers.GroupNormalization, layers.LayerNormalization
+    group = layers.GroupNormalization
+    layer = layers.LayerNormalization
     return fan(
         (3, 4, 5),
         18,
@@ -188,7 +191,8 @@ def dropouts() -> Any:
 def attentions() -> Any:
     def ends(x: Any) -> list[Any]:
         attention = layers.MultiHeadAttention
-        a, b = layers.Dense(6)(x), layers.Conv1D(5, 3)(x)
+        a = layers.Dense(6)(x)
+        b = layers.Conv1D(5, 3)(x)
         return [
             attention(2, 3, dropout=0.3)(a, a, use_causal_mask=True),
             attention(3, 2, value_dim=17, dropout=0.2, output_shape=(2, 2))(a, b),
@@ -220,7 +224,8 @@ class Encoder(layers.Layer):
     def __init__(self):
         super().__init__()
         self.supports_masking = True
-        self.attention, self.norm = layers.MultiHeadAttention(2, 2), layers.LayerNormalization()
+        self.attention = layers.MultiHeadAttention(2, 2)
+        self.norm = layers.LayerNormalization()
 
     def call(self, x, mask=None):
         pairs = None if mask is None else ops.cast(mask[:, None, :], "int32")
@@ -231,7 +236,8 @@ def masks() -> Any:
     """Return attention for ids with padding anywhere, also before a causal query's first key. The last id is never padding."""
 
     def ends(ids: Any) -> list[Any]:
-        attention, mean = layers.MultiHeadAttention, layers.GlobalAveragePooling1D
+        attention = layers.MultiHeadAttention
+        mean = layers.GlobalAveragePooling1D
         padded = ids * np.float32([0, *[1] * 17, 0]) + np.float32([0] * 18 + [3])
         x, y = (layers.Embedding(IDS, 5, mask_zero=True)(padded) for _ in range(2))
         z = layers.Add()([x, attention(2, 3)(x, x, use_causal_mask=True)])
@@ -250,7 +256,8 @@ def masks() -> Any:
 
 def cells() -> Any:
     """Return each cell with its settings. 17 units are not a multiple of any processor's vector length."""
-    l1, l2 = regularizers.L1(0.02), regularizers.L2(0.03)
+    l1 = regularizers.L1(0.02)
+    l2 = regularizers.L2(0.03)
     return fan(
         (4, 2),
         3,
@@ -265,7 +272,8 @@ def cells() -> Any:
 
 def both_directions() -> Any:
     def ends(x: Any) -> list[Any]:
-        both, a = layers.Bidirectional, layers.Dense(3)(x)
+        both = layers.Bidirectional
+        a = layers.Dense(3)(x)
         backwards = layers.SimpleRNN(2, return_sequences=True, go_backwards=True)
         return [
             both(layers.GRU(2, return_sequences=True))(x),
@@ -313,7 +321,8 @@ def dropped_cells() -> Any:
 
 def broadcasts() -> Any:
     def ends(x: Any) -> list[Any]:
-        a, b = conv(17, 1, activation=None)(x), conv(17, 2, activation="tanh")(x)
+        a = conv(17, 1, activation=None)(x)
+        b = conv(17, 2, activation="tanh")(x)
         gates = through(a, layers.GlobalAveragePooling2D(), layers.Dense(3, "relu"), layers.Dense(17, "sigmoid"))
         return [
             layers.Multiply()([a, gates]),
@@ -353,7 +362,9 @@ class Block(Model):
 
     def __init__(self):
         super().__init__()
-        self.dense, self.norm, self.dropout = layers.Dense(5), layers.BatchNormalization(), layers.Dropout(0.3)
+        self.dense = layers.Dense(5)
+        self.norm = layers.BatchNormalization()
+        self.dropout = layers.Dropout(0.3)
 
     def call(self, x, training=None):
         return x + self.dropout(self.norm(ops.tanh(self.dense(x)), training=training))
@@ -374,13 +385,16 @@ def own_layers() -> Any:
 
 def nested() -> Any:
     """Return models in a model: with several inputs and outputs, named inputs, inputs of another rank, or no `Input`."""
-    first, second = Input((5,)), Input((3,))
+    first = Input((5,))
+    second = Input((3,))
     joined = layers.Dense(3)(layers.Dropout(0.3)(first, training=False))
     pair = Model([first, second], [joined * second, layers.Dense(2)(second)])
     named = {"z": Input((3,), name="z"), "a": Input((3,), name="a")}
     by_name = Model(named, layers.Dense(2)(named["z"] - 2 * named["a"]))
     listed = Model([named["z"], named["a"]], named["z"] - 3 * named["a"])
-    column, line = Input((3, 1)), Input((3,))  # Keras adds or removes the last axis of what they get
+    # Keras adds or removes the last axis of what they get
+    column = Input((3, 1))
+    line = Input((3,))
     of_columns, of_rows = (Model(x, x - ops.mean(x, -1, keepdims=True) / 2) for x in (column, line))
     inner = Sequential([layers.Dense(4, "tanh"), Sequential([layers.Dropout(0.2), layers.Dense(3)])])
 
@@ -393,7 +407,9 @@ def nested() -> Any:
 
 
 def penalised() -> Any:
-    l1, l2, both = regularizers.L1(0.02), regularizers.L2(0.03), regularizers.L1L2(0.01, 0.02)
+    l1 = regularizers.L1(0.02)
+    l2 = regularizers.L2(0.03)
+    both = regularizers.L1L2(0.01, 0.02)
     return fan(
         (4, 4, 2),
         3,

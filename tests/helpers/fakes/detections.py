@@ -14,7 +14,8 @@ class FakeApi:
     """Returns prepared responses in order, and records requests."""
 
     def __init__(self, *replies):
-        self.replies, self.asked = list(replies), []
+        self.replies = list(replies)
+        self.asked = []
 
     def __call__(self, method, url, headers, body):
         self.asked.append((method, url, dict(headers), body))

@@ -3,11 +3,17 @@
 import numpy as np
 
 BACKBONE = "model.backbone.conv_encoder.model"
-BLOCKS, WIDTH, HEADS, LAYERS, QUERIES, LOGITS = (2, 1, 2, 1), 32, 8, 2, 6, 7
+BLOCKS = (2, 1, 2, 1)
+WIDTH = 32
+HEADS = 8
+LAYERS = 2
+QUERIES = 6
+LOGITS = 7
 
 
 def tiny_weights() -> dict[str, np.ndarray]:
-    random, weights = np.random.default_rng(0), {}
+    random = np.random.default_rng(0)
+    weights = {}
 
     def layer(name: str, *shape: int, bias: bool = True) -> None:
         weights[f"{name}.weight"] = random.standard_normal(shape) / np.sqrt(np.prod(shape[1:]))
@@ -77,7 +83,8 @@ def _features(w, rgb):
     x = _windows(_relu(convolve(x, f"{BACKBONE}.conv1", f"{BACKBONE}.bn1", 2)), 3, 2, -np.inf).max(axis=(3, 4))
     for stage, blocks in enumerate(BLOCKS, 1):
         for block in range(blocks):
-            name, stride = f"{BACKBONE}.layer{stage}.{block}", 2 if (stage > 1 and block == 0) else 1
+            name = f"{BACKBONE}.layer{stage}.{block}"
+            stride = 2 if (stage > 1 and block == 0) else 1
             y = _relu(convolve(x, f"{name}.conv1", f"{name}.bn1"))
             y = convolve(_relu(convolve(y, f"{name}.conv2", f"{name}.bn2", stride)), f"{name}.conv3", f"{name}.bn3")
             x = _relu(y + (x if block else convolve(x, f"{name}.downsample.0", f"{name}.downsample.1", stride)))
@@ -118,7 +125,8 @@ def reference(w: dict[str, np.ndarray], rgb: np.ndarray) -> tuple[np.ndarray, np
     memory = linear(features.reshape(channels, -1).T, "model.input_projection")
     for name in (f"model.encoder.layers.{number}" for number in range(LAYERS)):
         memory = forward(attend(memory, f"{name}.self_attn", memory + places, memory + places, memory), name)
-    queries, x = w["model.query_position_embeddings.weight"], np.zeros((QUERIES, WIDTH))
+    queries = w["model.query_position_embeddings.weight"]
+    x = np.zeros((QUERIES, WIDTH))
     for name in (f"model.decoder.layers.{number}" for number in range(LAYERS)):
         x = attend(x, f"{name}.self_attn", x + queries, x + queries, x)
         x = forward(attend(x, f"{name}.encoder_attn", x + queries, memory + places, memory), name)

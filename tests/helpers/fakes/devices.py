@@ -84,7 +84,8 @@ class MemoryTable:
         partition[item["SK"]["S"]] = item
 
     def delete_item(self, **asked: Any) -> None:
-        partition, key = self.rows.get(asked["Key"]["PK"]["S"], {}), asked["Key"]["SK"]["S"]
+        partition = self.rows.get(asked["Key"]["PK"]["S"], {})
+        key = asked["Key"]["SK"]["S"]
         known = asked.get("ExpressionAttributeValues", {}).get(":standing")
         if known is not None and partition.get(key, {}).get("body") != known:
             raise ClientError({"Error": {"Code": "ConditionalCheckFailedException"}}, "DeleteItem")
@@ -99,7 +100,8 @@ class MemoryTable:
 
     def query(self, **asked: Any) -> dict[str, Any]:
         values = {name: value["S"] for name, value in asked["ExpressionAttributeValues"].items()}
-        found, prefix = self.rows.get(values[":pk"], {}), values.get(":sk", "")
+        found = self.rows.get(values[":pk"], {})
+        prefix = values.get(":sk", "")
         after = asked.get("ExclusiveStartKey", {}).get("SK", {}).get("S", "")
         assert not after or after.startswith(prefix), "DynamoDB refuses a start outside of the condition"
         after = values.get(":after", after)
@@ -137,7 +139,8 @@ class FakeFinder:
     found: tuple[Detection, ...] = (FOUND,)
 
     spec = None
-    form, detector = None, SimpleNamespace(min_score=0.3, spec=DetectorSpec.model_validate_json(detector("thing")))
+    form = None
+    detector = SimpleNamespace(min_score=0.3, spec=DetectorSpec.model_validate_json(detector("thing")))
     interface = describe_interface(detector.spec)
 
     def predict(self, images: Any, min_score: float | None = None, **_: Any) -> Answers:
@@ -169,11 +172,14 @@ class Deployment:
     instead: dict[str, bytes] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
-        self.table, self.versions, self.feedback = MemoryTable(), FakeVersions(), FakeFeedback()
+        self.table = MemoryTable()
+        self.versions = FakeVersions()
+        self.feedback = FakeFeedback()
         self.devices = DynamoDevices(TableRows(self.table, "table"))
         self.publisher = Publisher(FakeKms(), "publisher")
         self.rollouts = Rollouts(self.devices, self.versions, self.publisher, self.clock)
-        self.measures, catalogue = Measures(), Catalogue(self.versions)
+        self.measures = Measures()
+        catalogue = Catalogue(self.versions)
         self._authorise = serve_authoriser(
             partial(authorise_device, self.devices, self.publisher.key_id, lambda: self.now)
         )

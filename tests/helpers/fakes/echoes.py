@@ -42,7 +42,8 @@ def detections():
     Objects have high scores and nearly the right size, among wrong detections with lower scores.
     """
     spec = task_spec(get_task("detection").with_labels(("cat", "dog", "absent")), "model", ())
-    rng, cells = np.random.default_rng(0), 8
+    rng = np.random.default_rng(0)
+    cells = 8
     x = rng.normal(0, 0.15, (200, cells, cells, 3 + 4)).astype(np.float32)
     x[..., :3] = rng.normal(-8, 2.5, (200, cells, cells, 3))
     y = np.zeros((200, *spec.y[0].shape), np.float32)

@@ -170,7 +170,8 @@ class PlayedRun:
     ) -> None:
         """Simulate a complete round. Its last `refused` clients are rejected. Without `accuracy`, clients will report its metrics."""
         self.cohort(number, clients)
-        accepted, bad = names(clients)[: clients - refused], names(clients)[clients - refused :]
+        accepted = names(clients)[: clients - refused]
+        bad = names(clients)[clients - refused :]
         closed = ClosedRound(
             round=number,
             base=self.model(number - 1),

@@ -26,7 +26,8 @@ class FakeTable:
             holds = standing is None
         else:
             assert ConditionExpression == "#status = :pending"
-            (name,), (value,) = asked["ExpressionAttributeNames"].values(), asked["ExpressionAttributeValues"].values()
+            (name,) = asked["ExpressionAttributeNames"].values()
+            (value,) = asked["ExpressionAttributeValues"].values()
             holds = standing is not None and standing[name] == value
         if not holds:
             raise ClientError({"Error": {"Code": "ConditionalCheckFailedException"}}, "PutItem")

@@ -34,7 +34,8 @@ class Machine:
 
     def run(self, script: str, *words: str) -> Done:
         """Run a copy of a script, which finds only this machine's programs."""
-        programs, log = self.folder / "bin", self.folder / "calls"
+        programs = self.folder / "bin"
+        log = self.folder / "calls"
         programs.mkdir()
         log.touch()
         for name in REAL:

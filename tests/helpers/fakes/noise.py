@@ -61,7 +61,8 @@ def draw_examples(rng: np.random.Generator, count: int) -> list[Example]:
 def write_examples(kind: str, folder: Path, examples: list[Example], clients: int, **options) -> dict:
     """Write the examples, named by their positions, and return the arguments of an import. Data in memory take no options."""
     folder.mkdir()
-    x, y = np.float32([one.numbers for one in examples]), np.array([one.label for one in examples])
+    x = np.float32([one.numbers for one in examples])
+    y = np.array([one.label for one in examples])
     table = pd.DataFrame(x).add_prefix("sensor_").assign(label=np.array(LABELS)[y])
     parts = {f"owner-{at}": slice(at, None, clients) for at in range(clients)}
     if kind == "arrays":
@@ -96,7 +97,8 @@ def _write_boxes(kind: str, folder: Path, examples: list[Example]) -> None:
     coco = {"images": [], "annotations": [], "categories": [{"id": at, "name": one} for at, one in enumerate(LABELS)]}
     for at, one in enumerate(examples):
         one.save_image(folder / f"{at}.jpg")
-        low, high = one.side // 4, 3 * one.side // 4
+        low = one.side // 4
+        high = 3 * one.side // 4
         corners = f"<xmin>{low}</xmin><ymin>{low}</ymin><xmax>{high}</xmax><ymax>{high}</ymax>"
         files["yolo"][f"{at}.txt"] = f"{one.label} 0.5 0.5 0.5 0.5\n"
         files["voc"][f"{at}.xml"] = voc(thing(LABELS[one.label], corners), size=(one.side, one.side))

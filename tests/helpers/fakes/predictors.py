@@ -19,7 +19,8 @@ class MatrixModel:
 
     def __init__(self, model, threads=1, *, in_place=False, delegate=None):
         self.matrix = np.array(json.loads(model.read_bytes() if isinstance(model, Path) else model), np.float32)
-        self.shape, self.outputs = (len(self.matrix),), {"logits": 0}
+        self.shape = (len(self.matrix),)
+        self.outputs = {"logits": 0}
 
     def output(self, preferred=None):
         return "logits"

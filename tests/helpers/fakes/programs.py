@@ -57,7 +57,8 @@ class ToyProgram:
         if self.fault is not None:
             self.fault(self.calls - 1)
         weights = {name: value.copy() for name, value in base.items()}
-        target, loss = np.eye(2, dtype=np.float32)[y["label"]], 0.0
+        target = np.eye(2, dtype=np.float32)[y["label"]]
+        loss = 0.0
         for _ in range(settings.epochs):
             p = self._softmax(self.infer(weights, x))
             loss = float(-np.mean(np.log(p[np.arange(len(x)), y["label"]])))

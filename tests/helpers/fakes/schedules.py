@@ -85,15 +85,18 @@ class Scheduled:
         self.now = datetime(2026, 3, 2, 3, tzinfo=UTC)
         self.table = MemoryTable()
         self.rows = TableRows(self.table, "table")
-        self.devices, self.sites, self.schedules = (
-            DynamoDevices(self.rows),
-            SiteStore(self.rows),
-            ScheduleStore(self.rows),
-        )
+        self.devices = DynamoDevices(self.rows)
+        self.sites = SiteStore(self.rows)
+        self.schedules = ScheduleStore(self.rows)
         self.stores = stores = replace(memory_stores(), sites=self.sites, devices=self.devices)
-        self.data, self.runs, self.models = stores.data, stores.runs, stores.models
-        self.state_table, self.tickets, self.monitoring = stores.state_table, stores.tickets, self.devices.monitoring
-        self.executions, self.promotions = MemoryExecutions(), MemoryExecutions()
+        self.data = stores.data
+        self.runs = stores.runs
+        self.models = stores.models
+        self.state_table = stores.state_table
+        self.tickets = stores.tickets
+        self.monitoring = self.devices.monitoring
+        self.executions = MemoryExecutions()
+        self.promotions = MemoryExecutions()
         self.rollouts = Rollouts(self.devices, self.models, Publisher(FakeKms(), "key"), lambda: self.now)
         self.edge = EdgeServices(self, self.promotions, self.rollouts.roll_out)
         self.versions: list[Manifest] = []
@@ -123,7 +126,8 @@ class Scheduled:
     def publish(
         self, model: str = keys.MODEL_FILE, metrics: dict[str, float] | None = None, **lineage: Any
     ) -> Manifest:
-        version, files = len(self.versions) + 1, []
+        version = len(self.versions) + 1
+        files = []
         program = {
             name: self.models.get(keys.program_file("toy", "p1", name)) for name in (keys.WEIGHTS_FILE, keys.SPEC_FILE)
         }

@@ -11,7 +11,9 @@ from edgetrain import keys
 from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
 from edgetrain.models.detection.centres import detector_of
 
-SIDE, SQUARE, CELLS = 64, 16, 16
+SIDE = 64
+SQUARE = 16
+CELLS = 16
 LABELS = ("red", "green")
 
 
@@ -31,7 +33,8 @@ def build_model():
     """Return the network. A cell's logit grows with the share of its surroundings that has the class's colour."""
     from keras import Input, Model, layers
 
-    image, answer = Input((SIDE, SIDE, 3)), layers.Conv2D(6, SQUARE, strides=SIDE // CELLS, padding="same")
+    image = Input((SIDE, SIDE, 3))
+    answer = layers.Conv2D(6, SQUARE, strides=SIDE // CELLS, padding="same")
     model = Model(image, answer(layers.Rescaling(1 / 255)(image)))
     kernel = np.zeros((SQUARE, SQUARE, 3, 6), np.float32)
     kernel[..., :2] = np.eye(3, 2) * 16 / SQUARE**2
@@ -57,7 +60,8 @@ def files(**preprocessing) -> dict[str, bytes]:
 def make_image(number: int) -> tuple[np.ndarray, int, int, int]:
     """Return an image with one square, and the square's class, left and top."""
     rng = np.random.default_rng(number)
-    rgb, (left, top) = rng.integers(0, 30, (SIDE, SIDE, 3), np.uint8), rng.integers(0, SIDE - SQUARE, 2).tolist()
+    rgb = rng.integers(0, 30, (SIDE, SIDE, 3), np.uint8)
+    left, top = rng.integers(0, SIDE - SQUARE, 2).tolist()
     rgb[top : top + SQUARE, left : left + SQUARE, number % 2] = 255
     return rgb, number % 2, left, top
 
@@ -65,7 +69,8 @@ def make_image(number: int) -> tuple[np.ndarray, int, int, int]:
 def write_images(folder: Path, numbers: range, annotations: Path | None = None) -> Path:
     """Write images into a folder, with a COCO file if one is named."""
     folder.mkdir(parents=True)
-    images, boxes = [], []
+    images = []
+    boxes = []
     for number in numbers:
         rgb, label, left, top = make_image(number)
         Image.fromarray(rgb).save(folder / f"{number}.png")

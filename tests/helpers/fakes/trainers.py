@@ -45,7 +45,8 @@ def export(weights, folder):
     from tests.helpers.fakes.trainers import write_detector
     write_detector(folder, rows(weights))
 """
-X, Y = np.random.default_rng(0).random((30, 3)), np.arange(30) % 2
+X = np.random.default_rng(0).random((30, 3))
+Y = np.arange(30) % 2
 
 
 def simulated(folder: Path, source: str, **options) -> edgetrain.Result:
@@ -66,7 +67,9 @@ def write_graph(
     folder: Path, sides: Sequence, steps: Sequence, output: str = "logits", kind: int = onnx.TensorProto.FLOAT
 ) -> Path:
     """Write a `model.onnx` with external data. A step is an operator's name, or a tuple of it, a constant or None, and attributes."""
-    nodes, constants, last = [], [], "x"
+    nodes = []
+    constants = []
+    last = "x"
     for at, step in enumerate(steps):
         operator, constant, attributes = (*step, {})[:3] if isinstance(step, tuple) else (step, None, {})
         inputs = [last] if constant is None else [last, f"constant{at}"][:: -1 if operator == "Gather" else 1]
@@ -92,7 +95,8 @@ def write_dogs(folder: Path, layout: str, missed: int) -> Path:
     corner = thing(corners="<xmin>1</xmin><ymin>1</ymin><xmax>30</xmax><ymax>30</ymax>")
     files: dict[str, str | None] = {"classes.txt": "cat\ndog\n"} if layout == "yolo" else {}
     for number in range(40):
-        split, has_two = "test" if number < 10 else "train", number < missed
+        split = "test" if number < 10 else "train"
+        has_two = number < missed
         if layout == "yolo":
             files |= {f"{split}/images/{number}.jpg": None, f"{split}/labels/{number}.txt": YOLO}
         else:

@@ -17,7 +17,8 @@ from edgetrain.federated.sums.aggregation import TileSum, Update, UpdateRules, s
 Weighting = Literal["examples", "uniform"]
 
 #: The bounds of a delta and of a client's weight.
-B, W = 8.0, 2**20
+B = 8.0
+W = 2**20
 
 
 @dataclass
@@ -60,7 +61,9 @@ def specs_of(*sizes: int) -> tuple[TensorSpec, ...]:
 
 def encode(values: Sequence[float], specs: Sequence[TensorSpec], metadata: dict[str, str] | None = None) -> bytes:
     """Return a file with `values`, divided into the tensors of `specs`."""
-    flat, tensors, first = np.array(values, np.float32), {}, 0
+    flat = np.array(values, np.float32)
+    tensors = {}
+    first = 0
     for spec in specs:
         tensors[spec.name] = flat[first : first + spec.size].reshape(spec.shape)
         first += spec.size

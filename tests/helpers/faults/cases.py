@@ -67,7 +67,8 @@ def all_cases(seen: Seen, seen_handed: Seen, seen_failing: Seen) -> list[Case]:
 
 def sample(cases: Sequence[Case], seed: int, groups: Sequence[str] = GROUPS, rows_of_each: int = 2) -> list[Case]:
     """Return faults from two rows of every group, without slow ones. The choice depends on the seed only."""
-    chance, chosen = random.Random(seed), []
+    chance = random.Random(seed)
+    chosen = []
     for group in groups:
         rows: dict[str, list[Case]] = {}
         for case in cases:

@@ -61,7 +61,8 @@ class FaultyExecutor(Executor):
         super().__init__(*given, **{**settings, "running_at_once": RUNNING_AT_ONCE})
 
     def invoke(self, function: str, payload: bytes, **how: Any) -> Result:
-        state, armed = state_of(function), self.injector.armed(payload)
+        state = state_of(function)
+        armed = self.injector.armed(payload)
         if armed is None or not state:
             return super().invoke(function, payload, **how)
         where = where_of(state, json.loads(payload))

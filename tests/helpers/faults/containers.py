@@ -25,7 +25,8 @@ from tests.helpers.faults.trainings import SERVED, TASK, Photographs
 
 HAND_OUT = Path(__file__).with_name("hand_out.py")
 #: A job's output when it begins to save its trained model, and when it continues from a checkpoint.
-TRAINED, GOES_ON = "kept epoch=", "continuing after epoch "
+TRAINED = "kept epoch="
+GOES_ON = "continuing after epoch "
 #: Minimum learning rate for a useful model.
 LEARNS = 1e-5
 
@@ -39,13 +40,16 @@ class Containers:
     """
 
     def __init__(self, folder: Path, injector: Injector, has_checkpoint: Callable[[str], bool]) -> None:
-        self._folder, self._injector, self._has_checkpoint = folder, injector, has_checkpoint
+        self._folder = folder
+        self._injector = injector
+        self._has_checkpoint = has_checkpoint
         #: Killed jobs, and their faults.
         self._killed: dict[str, tuple[Armed, Fault]] = {}
 
     def start_job(self, program: Program, write_log: WriteLog, when_ended: Callable[[], None]) -> ImageProcess:
         """Start a job's program, or one that copies an earlier result."""
-        name, base = program.variables["TRAINING_JOB_NAME"], Path(program.variables[BASE_VARIABLE])
+        name = program.variables["TRAINING_JOB_NAME"]
+        base = Path(program.variables[BASE_VARIABLE])
         given = _known(base / "input" / "config" / "hyperparameters.json")
         is_bad = float(given["learning_rate"]) < LEARNS
         left = self._folder / ("detector" if given["task"] in SERVED else "bad" if is_bad else "good")
@@ -117,7 +121,8 @@ def _keep(model: Path, left: Path, then: Callable[[], None]) -> None:
 def _leave_bad(folder: Path, good: Path) -> None:
     """Write the result of a useless training: a good model without its weights."""
     shutil.copytree(good, folder)
-    frozen, listed = folder / keys.MODEL_FILE, folder / keys.MANIFEST_FILE
+    frozen = folder / keys.MODEL_FILE
+    listed = folder / keys.MANIFEST_FILE
     body = frozen.read_bytes()
     for array in weights.decode((good / keys.WEIGHTS_FILE).read_bytes()).values():
         body = body.replace(array.T.tobytes(), bytes(array.nbytes))

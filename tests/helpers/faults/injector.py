@@ -69,7 +69,8 @@ class Injector:
     """A WSGI application around the cloud's, which the executor also consults for each invocation."""
 
     def __init__(self, application: Application, operation: Callable[[Request], Operation]) -> None:
-        self._application, self._operation = application, operation
+        self._application = application
+        self._operation = operation
         self._runs: dict[str, Armed] = {}
         self._under_way: dict[str, Invocation] = {}
         self._lock = threading.Lock()

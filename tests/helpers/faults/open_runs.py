@@ -36,7 +36,8 @@ class OpenRuns(Runs):
 
     def __init__(self, connection: Connection, injector: Injector) -> None:
         super().__init__(connection)
-        self._connection, self._injector = connection, injector
+        self._connection = connection
+        self._injector = injector
 
     def start(self, play_id: str, name: str, changes: Mapping[str, Any]) -> str:
         self._injector.open_run = play_id
@@ -49,9 +50,11 @@ class OpenRuns(Runs):
     def device(self, folder: Path) -> Iterator[None]:
         """Run a device with its own examples, which takes part in every open round."""
         publisher, store = connect_publisher(self._connection)
-        url, http = self.federation.outputs.require("api_url"), UrllibHttp()
+        url = self.federation.outputs.require("api_url")
+        http = UrllibHttp()
         join(folder, url, enrol(store, publisher, "attic", url, datetime.now(UTC)).code, http, Disk())
-        digits, data = load_digits(), folder / "examples"
+        digits = load_digits()
+        data = folder / "examples"
         data.mkdir()
         np.savez(data / "some.npz", x=digits.images[:EXAMPLES, :, :, None] / 16, y=digits.target[:EXAMPLES])
         over = threading.Event()

@@ -50,7 +50,9 @@ class Player(Generic[Left]):
     """Runs cases in one cloud, at most `at_once` concurrently."""
 
     def __init__(self, cloud: FaultyCloud, playing: Playing[Left], at_once: int) -> None:
-        self._cloud, self._playing, self.at_once = cloud, playing, at_once
+        self._cloud = cloud
+        self._playing = playing
+        self.at_once = at_once
 
     def undisturbed(self, play_id: str, **changes: Any) -> tuple[Left, Armed]:
         """Run without faults, and return the result and the observed operations."""
@@ -70,7 +72,8 @@ class Player(Generic[Left]):
             with self._playing.place(case.changes) as changes:
                 how, result = self._play(play_id, case, changes, expected)
         except Exception as error:  # an unexpected exception also counts as broken
-            how, result = BROKEN, f"{type(error).__name__}: {error}"
+            how = BROKEN
+            result = f"{type(error).__name__}: {error}"
         return Verdict(case, how, result)
 
     def _look(self, play_id: str, faults: Sequence[Fault], changes: Mapping[str, Any]) -> tuple[Armed, Execution]:
@@ -82,16 +85,19 @@ class Player(Generic[Left]):
         playing = self._playing
         armed = self._cloud.injector.arm(play_id, (*case.before, *case.faults), lambda: playing.stop(play_id))
         ended = playing.wait(playing.start(play_id, play_id, changes))
-        how, result = SAME, ""
+        how = SAME
+        result = ""
         self._cloud.injector.disarm(play_id)
         late = [fault for fault in case.faults if fault.kind is Kind.AGAIN_AT_END]
         missing = [fault for fault in case.faults if fault not in late and not armed.happened[fault]]
         missing = [fault for fault in missing if not _was_spared(fault, armed)]
         require(not missing, f"did not happen: {missing}")
         if ended.status == "FAILED":
-            how, result = FAILED, playing.visible_failure(play_id, ended)
+            how = FAILED
+            result = playing.visible_failure(play_id, ended)
         elif ended.status == "SUCCEEDED" and (why := playing.rejection(play_id, expected)):
-            how, result = REJECTED, why
+            how = REJECTED
+            result = why
         require(not case.fails or how != SAME or ended.status == "ABORTED", f"it did not fail: {ended}")
         now = play_id
         if how != SAME or ended.status == "ABORTED":

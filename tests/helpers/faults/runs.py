@@ -22,7 +22,10 @@ from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task
 from tests.helpers.faults.playing import Playing, is_typed, require, sha256
 
-TASK, MODEL, CLIENTS, ROUNDS = "digits", "mlp", 3, 2
+TASK = "digits"
+MODEL = "mlp"
+CLIENTS = 3
+ROUNDS = 2
 #: All clients are needed. There are two batches, two tiles, and a strategy with a state.
 RUN_INPUT: Mapping[str, Any] = {
     "task": TASK,
@@ -74,7 +77,8 @@ class Runs(Playing[Bytes]):
         """Return the recomputed hashes of all models and strategy states."""
         runs = self.federation.runs
         models = {"00000": sha256(runs.get(keys.global_model(play_id, 0)))}
-        accepted, refused = {}, {}
+        accepted = {}
+        refused = {}
         for number in range(1, ROUNDS + 1):
             closed = read_record(runs, keys.closed_round(play_id, number), ClosedRound)
             for pointer in (closed.next, *closed.state):

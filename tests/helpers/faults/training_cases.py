@@ -21,10 +21,13 @@ from tests.helpers.faults.cases import (
 from tests.helpers.faults.faults import TRAIN_MODEL, Fault, Kind, Where
 from tests.helpers.faults.players import Case
 
-JOBS, REJECTING = "jobs and endpoints", "models that are rejected"
+JOBS = "jobs and endpoints"
+REJECTING = "models that are rejected"
 GROUPS = (KILLED, AWAY, REPEATED, STOPPED, S3, DYNAMODB, SAGEMAKER, JOBS, LASTING, FAILING, REJECTING)
 #: Variants: a task on the shared endpoint, one with its own, a model that is too bad, a failing job.
-PLAIN, SERVED, WORSE = "", "served", "worse"
+PLAIN = ""
+SERVED = "served"
+WORSE = "worse"
 #: Functions that call the task's endpoint.
 PROMOTING = ("PromoteModel",)
 #: A learning rate too low to learn anything.
@@ -39,7 +42,8 @@ MENDED = frozenset(
         *(Kind.RESET, Kind.LOST_ANSWER),
     }
 )
-REJECT_MODEL, FAIL_TRAINING = Where("RejectModel"), Where("FailTraining")
+REJECT_MODEL = Where("RejectModel")
+FAIL_TRAINING = Where("FailTraining")
 
 
 def training_cases(seen: Seen, seen_served: Seen, seen_worse: Seen, seen_failing: Seen) -> list[Case]:

@@ -28,7 +28,8 @@ from edgetrain.tasks.builtin.objects import INPUT
 from edgetrain.tasks.partition import Split
 from tests.helpers.faults.playing import Playing, is_typed, require, sha256
 
-TASK, MODEL = Digits.name, "mlp"
+TASK = Digits.name
+MODEL = "mlp"
 #: Tasks with an endpoint.
 SERVED = ("objects", "detection")
 SCENES = 20
@@ -75,7 +76,8 @@ class Trainings(Playing[Published]):
     """
 
     def __init__(self, connection: Connection, places: Sequence[str]) -> None:
-        self._trainings, self._federation = connect_trainings(connection), connect(connection)
+        self._trainings = connect_trainings(connection)
+        self._federation = connect(connection)
         self._endpoints = SageMakerEndpoints(connection.client("sagemaker-runtime"), self._federation.outputs.endpoints)
         super().__init__(self._trainings.executions)
         self.places = places

@@ -13,7 +13,9 @@ from edgetrain.tasks.pretrained.table import list_networks
 from edgetrain.tasks.registry import get_task
 
 #: These are no values of `--model`: the generated network for tables, and the two ways to write a task.
-NETWORK, KERAS, TRAINER = "network", "keras", "trainer"
+NETWORK = "network"
+KERAS = "keras"
+TRAINER = "trainer"
 _WITHOUT_BACKBONES = {"tables": [NETWORK, Trees.name], "arrays": [KERAS, TRAINER], "logs": [*DESCRIPTIONS]}
 #: Each kind of input with its models. Forecasts and detectors are further uses of logs and images.
 MODELS = {

@@ -20,8 +20,10 @@ CLIENTS = ("north", "south")
 EXAMPLES = 80
 SAMPLE_EXAMPLES = 50
 NEW_EXAMPLES = 12
-SIDE, SQUARE = 64, 24
-RATE, WINDOW = 16, 16
+SIDE = 64
+SQUARE = 24
+RATE = 16
+WINDOW = 16
 HOURS_OF_WINDOW = 24
 
 
@@ -95,13 +97,15 @@ def write_sounds(folder, rng, count, target):
 def write_boxes(folder, rng, count, target):
     """Write images with one bright square each, in YOLO's format. An answer has the corners."""
     (folder / "classes.txt").write_text(OBJECT)
-    answers, size = [], SQUARE / SIDE
+    answers = []
+    size = SQUARE / SIDE
     for number in range(count):
         pixels = rng.integers(0, 8, (SIDE, SIDE, 3), np.uint8)
         left, top = rng.integers(0, SIDE - SQUARE, 2)
         pixels[top : top + SQUARE, left : left + SQUARE] = 255
         Image.fromarray(pixels).save(folder / f"{number:03}.png")
-        x, y = left / SIDE, top / SIDE
+        x = left / SIDE
+        y = top / SIDE
         (folder / f"{number:03}.txt").write_text(f"0 {x + size / 2} {y + size / 2} {size} {size}")
         answers.append((x, y, x + size, y + size))
     return np.array(answers)

@@ -33,7 +33,9 @@ class Trials:
     """
 
     def __init__(self, api: DeployedApi, operator: edgetrain.Deployment, devices: list[Path]) -> None:
-        self._api, self._operator, self._devices = api, operator, devices
+        self._api = api
+        self._operator = operator
+        self._devices = devices
         self._folder = Path.cwd()
         self._caller = api.new_client("edgetrain/predict")
         self._write_once = cache(write_data)
@@ -89,7 +91,8 @@ class Trials:
     @contextmanager
     def _prepare_run(self, cell: Cell) -> Iterator[tuple[list, list[owners.Worker]]]:
         """Yield the options of the cell's run, and the owners that wait for it."""
-        task, data = self._prepare_task(cell), self._prepare_data(cell)
+        task = self._prepare_task(cell)
+        data = self._prepare_data(cell)
         # With the task's name in place of its file, a run takes the program that the cloud has.
         options = ["--task", task if cell.place == "simulation" else task.stem, *list_cell_options(cell)]
         workers = []

@@ -10,7 +10,10 @@ from edgetrain.models.detection.centres import OBJECT_SIZE
 from edgetrain.tasks.compiler import exporting, variables
 from tests.helpers.models.networks import Exported, conv
 
-BATCH, MOST, CLASSES, CELLS = 4, 3, 3, 4
+BATCH = 4
+MOST = 3
+CLASSES = 3
+CELLS = 4
 RATE = 0.3
 NOBODY = (-1, 0, 0, 0, 0, 0)
 #: Scenes that together cover all cases of a target.
@@ -33,7 +36,9 @@ def objects_of(*names: str) -> np.ndarray:
 
 def plain_targets(rows, cells=CELLS, least_spread=0):
     """Return heat map, boxes by cell, and cells in a crowd for one image, with explicit loops."""
-    heat, boxes, crowded = np.zeros((cells, cells, CLASSES)), {}, np.zeros((cells, cells))
+    heat = np.zeros((cells, cells, CLASSES))
+    boxes = {}
+    crowded = np.zeros((cells, cells))
     y, x = np.mgrid[:cells, :cells]
     for label, xmin, ymin, xmax, ymax, crowd in np.asarray(rows, np.float64):
         if label < 0:
@@ -42,7 +47,8 @@ def plain_targets(rows, cells=CELLS, least_spread=0):
             inside = (x + 0.5 > xmin * cells) & (x + 0.5 < xmax * cells)
             crowded[inside & (y + 0.5 > ymin * cells) & (y + 0.5 < ymax * cells)] = 1
             continue
-        height, width = ymax - ymin, xmax - xmin
+        height = ymax - ymin
+        width = xmax - xmin
         middle = (ymin + ymax) / 2 * cells, (xmin + xmax) / 2 * cells
         cell = tuple(min(int(coordinate), cells - 1) for coordinate in middle)
         spread = np.maximum(0.54 / 6 * np.array([height, width]) * cells, least_spread)

@@ -7,7 +7,9 @@ from keras import Input, Model, Sequential, activations, constraints, layers
 from edgetrain.tasks.compiler.differentiating.normalizing import DEEP
 
 CLASSES = 4
-IMAGE, SERIES, VECTOR = (8, 9, 3), (6, 5), (7,)
+IMAGE = (8, 9, 3)
+SERIES = (6, 5)
+VECTOR = (7,)
 #: For recurrent layers: a first step, one between others, and a last one.
 STEPS = (3, 5)
 #: The range of values in images.
@@ -40,7 +42,8 @@ def with_attention() -> Any:
 
 
 def used_twice() -> Any:
-    x, layer = Input(VECTOR), layers.Dense(VECTOR[0], activation="tanh")
+    x = Input(VECTOR)
+    layer = layers.Dense(VECTOR[0], activation="tanh")
     return Model(x, layers.Dense(CLASSES)(layer(layer(x))))
 
 
@@ -67,7 +70,8 @@ def partly_frozen() -> Any:
 def joined() -> Any:
     """Return two branches that are combined in every possible way."""
     x = Input(SERIES)
-    a, b = layers.Dense(4)(x), layers.Dense(4, activation="tanh")(x)
+    a = layers.Dense(4)(x)
+    b = layers.Dense(4, activation="tanh")(x)
     ways = (layers.Average, layers.Maximum, layers.Minimum, layers.Subtract, layers.Attention, layers.AdditiveAttention)
     ends = [way()([a, b]) for way in ways]
     ends += [layers.Dot(2)([a, b]), layers.GroupQueryAttention(3, 4, 2)(a, b)]

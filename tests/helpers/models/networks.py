@@ -58,7 +58,8 @@ def branches() -> Any:
 
 def vectors_that_meet() -> Any:
     x = layers.Input((7,))
-    a, b = layers.Dense(7, activation="relu")(x), layers.Dense(7)(x)
+    a = layers.Dense(7, activation="relu")(x)
+    b = layers.Dense(7)(x)
     joined = layers.Add()([layers.Add()([a, b]), a, x])
     return Model(x, layers.Dense(CLASSES)(joined))
 

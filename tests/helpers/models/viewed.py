@@ -6,7 +6,9 @@ from edgetrain.tasks.builtin.photographs import PhotographDetection
 
 
 class Tiny(PhotographDetection):
-    name, labels, x = "tiny", ("spot",), TensorSpec(name="x", shape=(32, 32, 3))
+    name = "tiny"
+    labels = ("spot",)
+    x = TensorSpec(name="x", shape=(32, 32, 3))
 
     def models(self):
         from keras import Sequential, layers
@@ -17,6 +19,7 @@ class Tiny(PhotographDetection):
 
 def spied(monkeypatch, owner, name):
     """Return the arguments of a method's calls from now on."""
-    calls, method = [], getattr(owner, name)
+    calls = []
+    method = getattr(owner, name)
     monkeypatch.setattr(owner, name, lambda *arguments: calls.append(arguments) or method(*arguments))
     return calls

@@ -40,7 +40,8 @@ def numbers(name: str, count: int) -> np.ndarray:
 
 def exact(folder: Path) -> Results:
     """Yield sums, masks, noise, random numbers and trees, which must have the same bits everywhere."""
-    library, spec = load_library(), _spec(folder)
+    library = load_library()
+    spec = _spec(folder)
     assert library is not None, "the engine in C does not load"
     for name, add in (("NumPy", add_scaled), ("C", fastest_sums())):
         total = np.zeros(COUNT, np.int64)
@@ -74,10 +75,12 @@ def exact(folder: Path) -> Results:
 
 def steps(folder: Path) -> Results:
     """Yield the change of all weights in one training step of each engine. It may differ by rounding."""
-    spec, before = _spec(folder), weights.decode((folder / keys.WEIGHTS_FILE).read_bytes())
+    spec = _spec(folder)
+    before = weights.decode((folder / keys.WEIGHTS_FILE).read_bytes())
     count = spec.program_batch
     pixels = np.frombuffer(hashlib.shake_128(b"pixels").digest(count * spec.x.size), np.uint8)
-    x, y = (pixels / np.float32(256)).reshape(count, *spec.x.shape), {"y": np.arange(count) % len(spec.labels)}
+    x = (pixels / np.float32(256)).reshape(count, *spec.x.shape)
+    y = {"y": np.arange(count) % len(spec.labels)}
     settings = ClientSettings(steps=1, batch_size=count, shuffle=False, learning_rate=1.0)
     for engine in ENGINES:
         program = TrainingProgram((folder / keys.PROGRAM_FILE).read_bytes(), spec, engine)

@@ -22,7 +22,8 @@ from tests.helpers.platforms.programs import needed
 
 #: A generous timeout, because the machine may be busy.
 PATIENCE_SECONDS = 180
-WIDTH, HEIGHT = 1280, 1100
+WIDTH = 1280
+HEIGHT = 1100
 #: Marionette's name of a command -> its path in WebDriver. All of them are POST requests.
 PATHS = {
     "Navigate": "url",

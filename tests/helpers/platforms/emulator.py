@@ -16,7 +16,8 @@ from tests.helpers.platforms.programs import needed
 from tests.helpers.project import ROOT
 
 #: Debian 12 and its Python, as in Raspberry Pi OS.
-RELEASE, PYTHON = "bookworm", "3.11"
+RELEASE = "bookworm"
+PYTHON = "3.11"
 #: Between the attempts to download its packages.
 DOWNLOAD_PAUSES_SECONDS = (2, 15, 45)
 #: That of a Raspberry Pi 4. qemu's default has every extension, which would hide illegal instructions.
@@ -71,7 +72,8 @@ def _system(root: Path) -> Path:
     if not root.exists():
         root.parent.mkdir(exist_ok=True)
         with tempfile.TemporaryDirectory(dir=root.parent) as scratch:
-            downloads, unpacked = Path(scratch, "downloads"), Path(scratch, "root")
+            downloads = Path(scratch, "downloads")
+            unpacked = Path(scratch, "root")
             _download(downloads)
             for package in downloads.rglob("*.deb"):
                 _run(needed("dpkg-deb"), "--extract", package, unpacked)

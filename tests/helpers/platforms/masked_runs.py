@@ -22,7 +22,8 @@ def open_masked_round(player: Player, run_id: str) -> str:
 
 def check_masked_round(player: Player, run: str, run_id: str, kind: str) -> None:
     """Check that the client's update counts, and that its mask has cancelled. Any other mask would leave random weights."""
-    ended, runs = player.wait(run), player.federation.runs
+    ended = player.wait(run)
+    runs = player.federation.runs
     assert (ended.status, ended.cause) == ("SUCCEEDED", None)
     accepted = read_record(runs, keys.sealed_round(run_id, 1), SealedRound).accepted
     assert sorted(receipt.kind for receipt in accepted) == [kind, "lambda", "lambda"]

@@ -27,7 +27,8 @@ class Page:
 
 
 def parse(body: str) -> Page:
-    page, stack = Page(), []
+    page = Page()
+    stack = []
 
     class Reader(HTMLParser):
         def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:

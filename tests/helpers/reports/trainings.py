@@ -31,7 +31,9 @@ from edgetrain.server.state.central.jobs import JobUsage
 from edgetrain.storage.base import ObjectStore
 from tests.helpers.fakes.stores import memory_stores
 
-ID, TASK, LABELS = "detection-1", "detection", ("cat", "dog", "owl")
+ID = "detection-1"
+TASK = "detection"
+LABELS = ("cat", "dog", "owl")
 SHA = "a" * 64
 SCORES = {"ap50": 0.81, "ap": 0.52}
 HISTORY = tuple(

@@ -231,7 +231,8 @@ def put_version(stores: RoundStores) -> None:
     """Publish the program's initial weights as version 1."""
     files = []
     for name in (keys.WEIGHTS_FILE, keys.SPEC_FILE):
-        body, key = stores.models.get(keys.program_file("toy", "p1", name)), keys.model_file("toy", 1, name)
+        body = stores.models.get(keys.program_file("toy", "p1", name))
+        key = keys.model_file("toy", 1, name)
         stores.models.put_once(key, body)
         files.append(FileEntry(name=name, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body)))
     manifest = Manifest(task="toy", version=1, created_at="now", files=tuple(files), metrics={}, lineage={})
@@ -255,12 +256,15 @@ def put_data(stores: RoundStores, clients: int, source: dict | None = None, test
 
     members = []
     for i in range(clients):
-        name, count = f"client-{i:02d}", 3 + i
-        body, key = examples(count), keys.client_data("toy", "d1", name)
+        name = f"client-{i:02d}"
+        count = 3 + i
+        body = examples(count)
+        key = keys.client_data("toy", "d1", name)
         stores.data.put(key, body)
         sha256 = hashlib.sha256(body).hexdigest()
         members.append(ClientData(client=name, key=key, num_examples=count, sha256=sha256))
-    test, key = examples(test_examples), keys.test_data("toy", "d1")
+    test = examples(test_examples)
+    key = keys.test_data("toy", "d1")
     stores.data.put(key, test)
     index = DataIndex(
         task="toy",

@@ -32,7 +32,9 @@ def as_if_frozen(patch) -> None:
     patch.setattr(live_comparison, "measure", scoring(0.8))
 
 
-TEST, VALIDATION, TRAINING = slice(20), slice(20, 35), slice(35, 60)
+TEST = slice(20)
+VALIDATION = slice(20, 35)
+TRAINING = slice(35, 60)
 
 
 def as_detector(world: Federation, run: RunRecord) -> None:

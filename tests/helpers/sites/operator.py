@@ -135,12 +135,12 @@ class Operator(Federation):
     lost: set[str] = field(default_factory=set)
 
     def connect(self, rows: TableRows) -> None:
-        self.devices, self.publisher, self.rows = (
-            DynamoDevices(rows),
-            Publisher(FakeKms(), "publisher"),
-            SiteStore(rows),
-        )
-        stores, devices, sites = self.stores, self.devices, self.rows
+        self.devices = DynamoDevices(rows)
+        self.publisher = Publisher(FakeKms(), "publisher")
+        self.rows = SiteStore(rows)
+        stores = self.stores
+        devices = self.devices
+        sites = self.rows
         rounds = Rounds(stores.tickets, self.waiting, stores.models, stores.runs, now=self.clock)
         self._authorise = serve_authoriser(partial(authorise_device, devices, self.publisher.key_id, self.clock))
         routes = {

@@ -25,7 +25,8 @@ def join_with_trainer(
     operator: edgetrain.Deployment, cloud: Path, name: str, task: str, **settings: str
 ) -> edgetrain.Site:
     """Let a site with the data in `name`/data approve a trainer's file and join. `settings` replace those of its new policy."""
-    policy, invitation = Path(name, "site.toml"), operator.sites.invite(name, task=task, server=True)
+    policy = Path(name, "site.toml")
+    invitation = operator.sites.invite(name, task=task, server=True)
     edgetrain.new_site(invitation, Path(name, "data").absolute(), policy, epsilon=False, data_dir=cloud, progress=False)
     changed = {name: f"{name} = {value}" for name, value in settings.items()} | {
         "min_steps": 'min_steps = 1\norder = "trainer"'
@@ -47,7 +48,8 @@ def join_sites(operator: edgetrain.Deployment, cloud_dir: Path, task: str, train
         else:
             place.mkdir()
             shutil.copy(own, place)
-        invitation, policy = operator.sites.invite(own.stem, task=task, server=True), place.parent / "site.toml"
+        invitation = operator.sites.invite(own.stem, task=task, server=True)
+        policy = place.parent / "site.toml"
         edgetrain.new_site(invitation, place.absolute(), policy, data_dir=cloud_dir, progress=False)
         policy.write_text(
             as_simulated(policy.read_text()).replace("\nmin_steps", f"\ntrainers = {trainers}\nmin_steps")

@@ -53,7 +53,8 @@ def stand_ins(folder: Path, mark: str) -> LayerArchives:
 
 def stand_in_artifacts(folder: Path) -> ServingArtifacts:
     """Replace the images' build contexts and the first model by small folders and a file."""
-    model, images = folder / "model.tar.gz", [folder / "image", folder / "training-image"]
+    model = folder / "model.tar.gz"
+    images = [folder / "image", folder / "training-image"]
     for image in images:
         (image / DOCKERFILE).parent.mkdir(parents=True)
         (image / DOCKERFILE).write_text("FROM scratch\n")
@@ -78,7 +79,8 @@ def synthesise(target: Target, folder: Path, **context: str) -> Assembly:
         patch.delenv(SETUP_VARIABLE, raising=False)
         patch.delenv(COCO_VARIABLE, raising=False)
         settings = replace(ApplicationSettings.of(app), target=target)
-    artifacts, files = stand_in_artifacts(folder / "serving"), stand_in_setup(folder / "setup", settings.setup.parts)
+    artifacts = stand_in_artifacts(folder / "serving")
+    files = stand_in_setup(folder / "setup", settings.setup.parts)
     add_stacks(app, settings, archives=archives, artifacts=artifacts, setup_files=files)
     app.synth()
     return Assembly(folder / "out")
@@ -86,7 +88,8 @@ def synthesise(target: Target, folder: Path, **context: str) -> Assembly:
 
 def stand_in_site(patch: pytest.MonkeyPatch, folder: Path) -> None:
     """Let the construct `Site` use stand-ins for its layers and its image."""
-    archives, image = stand_ins(folder / "layers", ""), stand_in_artifacts(folder / "images").image
+    archives = stand_ins(folder / "layers", "")
+    image = stand_in_artifacts(folder / "images").image
     patch.setattr("edgetrain.deployment.constructs.sites.construct.build_layers", lambda *_: archives)
     patch.setattr("edgetrain.deployment.constructs.sites.construct.site_context", lambda *_: image)
 

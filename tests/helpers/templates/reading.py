@@ -11,12 +11,17 @@ from typing import Any
 from tests.helpers.project import ROOT
 
 SNAPSHOTS = ROOT / "tests" / "infrastructure" / "snapshots"
-STORAGE, FEDERATED = "EdgetrainStorage", "EdgetrainFederated"
-IDENTITY, INFERENCE, EDGE = "EdgetrainIdentity", "EdgetrainInference", "EdgetrainEdge"
-CENTRAL, OBSERVABILITY = "EdgetrainCentral", "EdgetrainObservability"
+STORAGE = "EdgetrainStorage"
+FEDERATED = "EdgetrainFederated"
+IDENTITY = "EdgetrainIdentity"
+INFERENCE = "EdgetrainInference"
+EDGE = "EdgetrainEdge"
+CENTRAL = "EdgetrainCentral"
+OBSERVABILITY = "EdgetrainObservability"
 STACKS = (STORAGE, IDENTITY, FEDERATED, INFERENCE, CENTRAL, EDGE, OBSERVABILITY)
 #: Stacks of data owners: one that trains in its function, and one that trains in jobs.
-SITE, SITE_WITH_JOBS = "EdgetrainSite", "EdgetrainSiteWithJobs"
+SITE = "EdgetrainSite"
+SITE_WITH_JOBS = "EdgetrainSiteWithJobs"
 SITES = (SITE, SITE_WITH_JOBS)
 #: CDK's logical ids end with eight hexadecimal digits, its exports name them and end with eight more.
 EXPORT = re.compile(

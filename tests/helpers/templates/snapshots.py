@@ -36,7 +36,8 @@ def snapshot(assembly: Assembly, stack: str) -> str:
 def write() -> None:
     """Synthesise all stacks, and replace the snapshots."""
     with tempfile.TemporaryDirectory() as name:
-        application, sites = synthesise(aws_target("x86_64"), Path(name, "aws")), synthesise_sites(Path(name, "sites"))
+        application = synthesise(aws_target("x86_64"), Path(name, "aws"))
+        sites = synthesise_sites(Path(name, "sites"))
         texts = {stack: snapshot(sites if stack in SITES else application, stack) for stack in (*STACKS, *SITES)}
     for file in SNAPSHOTS.glob("*.json"):
         if file.stem not in texts:

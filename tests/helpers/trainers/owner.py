@@ -31,8 +31,10 @@ class Owner:
     worker: Worker | None = None
 
     def offer(self, file: Path) -> None:
-        built, cloud = built_from(file), self.client.cloud
-        self.code, named = built.spec.trainer.code, contents_of(built.spec.trainer)
+        built = built_from(file)
+        cloud = self.client.cloud
+        self.code = built.spec.trainer.code
+        named = contents_of(built.spec.trainer)
         self.files = {name: cloud.file(b"".join(built.delivery.pieces(one.sha256))) for name, one in named.items()}
         program, spec = (cloud.file(built.files[name]) for name in (keys.TRAINER_FILE, keys.SPEC_FILE))
         self.terms = {"program": program, "spec": spec, "trainer": self.code, "files": tuple(self.files.values())}
@@ -40,7 +42,8 @@ class Owner:
 
     def turn(self, number: int, **changes) -> float | None:
         """Return what the counted update adds to the bias."""
-        cloud, before = self.client.cloud, len(self.client.cloud.counted)
+        cloud = self.client.cloud
+        before = len(self.client.cloud.counted)
         ticket = cloud.open_round(number, **self.terms | changes)
         self._as_site() if self.is_site else self._as_device(ticket)
         return None if len(cloud.counted) == before else round(float(weights.decode(cloud.counted[-1])["bias"][0]), 3)
@@ -57,8 +60,14 @@ class Owner:
 
     def _as_site(self) -> None:
         toy = {"data": "data", "programs": [self.program], "trainers": [self.code], "min_examples": 5}
-        policy, folder = policy_of({"name": "porch", "tasks": {"toy": toy}}, "policy"), self.client.folder
-        store, api, clock = FolderStore(folder / "site"), OnServer(self.client), lambda: 1.8e9 + self.days * DAY
+        policy = policy_of({"name": "porch", "tasks": {"toy": toy}}, "policy")
+        folder = self.client.folder
+        store = FolderStore(folder / "site")
+        api = OnServer(self.client)
+
+        def clock():
+            return 1.8e9 + self.days * DAY
+
         courier = Courier(store, self.client.cloud, clock)
         courier._call = lambda _, call: call(api)
         self.last = self.worker or Worker(store, in_folders(folder), clock, load=load_program)

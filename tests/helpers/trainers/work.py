@@ -30,7 +30,8 @@ class Work:
 
     def __post_init__(self) -> None:
         self.built = built_reader(self.client.folder, SCALED + self.more)
-        self.code, self.client._load = self.built.spec.trainer.code, load_program
+        self.code = self.built.spec.trainer.code
+        self.client._load = load_program
         self.files = [self.built.files[name] for name in ("trainer.tar.gz", "task.json", "weights.safetensors")]
         self.program = program_hash(*(hashlib.sha256(body).hexdigest() for body in self.files[:2]))
         self.data = numbers_in(self.client.folder / "data", range(60))
@@ -43,7 +44,8 @@ class Work:
         """Return a device or a site with these further lines in its policy."""
         trainers = f'trainers = ["{self.code}"]\n' if allows else ""
         text = f'[tasks.toy]\ndata = "data"\nprograms = ["{self.program}"]\nmin_examples = 30\n{trainers}{rules}'
-        owner, file = kind(self.client, place="."), self.client.folder / "site.toml"
+        owner = kind(self.client, place=".")
+        file = self.client.folder / "site.toml"
         owner.file = lambda beginning="": (file.write_text(beginning + text), file)[1]
         return owner
 

@@ -67,7 +67,8 @@ class Deployer:
         """Copy this checkout, with its environment, packages and cached layers."""
         self.folder.mkdir()
         for name in COPIED:
-            source, copied = ROOT / name, self.folder / name
+            source = ROOT / name
+            copied = self.folder / name
             if source.is_dir():
                 shutil.copytree(source, copied, ignore=shutil.ignore_patterns("__pycache__"))
             else:

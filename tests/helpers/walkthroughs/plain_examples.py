@@ -29,14 +29,17 @@ from edgetrain.sdk.deployment import Deployment
 from edgetrain.sdk.sites.owner import new_site, open_site
 from tests.helpers.cloud.session import Cloud, deployed_cloud, say
 
-EDGETRAIN, ACCOUNT, SEED = (sys.executable, "-m", "edgetrain"), "131334345757", 1
+EDGETRAIN = (sys.executable, "-m", "edgetrain")
+ACCOUNT = "131334345757"
+SEED = 1
 
 
 def averaged(net, clients: list, rounds: int, step) -> None:
     """Train `net` by FedAvg. `step(data)` trains it on one client's data."""
     learned = [one for one in net.parameters() if one.requires_grad]
     for _ in range(rounds):
-        start, mean = torch.nn.utils.parameters_to_vector(learned).detach(), 0.0
+        start = torch.nn.utils.parameters_to_vector(learned).detach()
+        mean = 0.0
         for data in clients:
             torch.nn.utils.vector_to_parameters(start.clone(), learned)
             step(data)
@@ -49,7 +52,8 @@ def splits_of(example: dict, data: Path) -> list[list]:
 
 
 def lora_text(example: dict, data: Path, rounds: int, downloaded: Path) -> dict:
-    (clients, tests), net = splits_of(example, data), example["network"]()
+    clients, tests = splits_of(example, data)
+    net = example["network"]()
 
     def step(passages: list) -> None:
         optimizer = torch.optim.AdamW([one for one in net.parameters() if one.requires_grad], lr=0.003)
@@ -70,7 +74,8 @@ def lora_text(example: dict, data: Path, rounds: int, downloaded: Path) -> dict:
 
 
 def unet(example: dict, data: Path, rounds: int, downloaded: Path) -> dict:
-    (clients, tests), net = splits_of(example, data), example["UNet"]()
+    clients, tests = splits_of(example, data)
+    net = example["UNet"]()
 
     def step(images) -> None:
         optimizer = torch.optim.Adam(net.parameters(), lr=0.005)
@@ -96,7 +101,8 @@ def unet(example: dict, data: Path, rounds: int, downloaded: Path) -> dict:
 @contextmanager
 def two_sites(cloud: Cloud, file: Path, data: Path, place: Path) -> Iterator[list[str]]:
     """Yield the names of a site with jobs, which has the first client's files, and of a server with the second's."""
-    operator, (first, second) = Deployment(lambda: cloud.connection, SILENT), sorted(data.iterdir())
+    operator = Deployment(lambda: cloud.connection, SILENT)
+    first, second = sorted(data.iterdir())
     name = file.stem.replace("_", "-")
     account = f"{ACCOUNT[:-2]}{len(name):02}"
     s3 = start_account(cloud.data_dir, account, region="us-east-1").client("s3")
@@ -108,7 +114,8 @@ def two_sites(cloud: Cloud, file: Path, data: Path, place: Path) -> Iterator[lis
         f"{name}-b": (None, second, ""),
     }
     for site_name, (owner, where, settings) in sites.items():
-        policy, invitation = place / site_name / "site.toml", {"task": file, "account": owner, "server": not owner}
+        policy = place / site_name / "site.toml"
+        invitation = {"task": file, "account": owner, "server": not owner}
         new_site(operator.sites.invite(site_name, **invitation), where, policy, progress=False)
         policy.write_text(settings + policy.read_text().replace("# trainers", 'order = "seed"\ntrainers'))
         site = open_site(policy, data_dir=cloud.data_dir, progress=False)

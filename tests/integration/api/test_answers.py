@@ -59,7 +59,8 @@ def test_a_png_is_an_image_too(api):
 
 def test_boxes_refer_to_the_upright_image(api):
     upright = Image.open(io.BytesIO(photograph("coffee")))
-    turned, exif = io.BytesIO(), Image.Exif()
+    turned = io.BytesIO()
+    exif = Image.Exif()
     exif[EXIF_ORIENTATION] = ROTATED
     upright.transpose(Image.Transpose.ROTATE_90).save(turned, "JPEG", quality=95, exif=exif)
     label, seen = best(api, api.request("POST", "/detections", json=as_json(turned.getvalue())))

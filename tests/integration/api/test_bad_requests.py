@@ -27,7 +27,8 @@ class Sent:
                 connection.putheader(name, value)
             connection.endheaders(row.body)
             reply = connection.getresponse()
-            self.status, self.headers = reply.status, reply.headers
+            self.status = reply.status
+            self.headers = reply.headers
             self.text = reply.read().decode()
         finally:
             connection.close()

@@ -20,12 +20,15 @@ NAMED = TRAINER + 'name = "served-toy"\n'
 @pytest.fixture
 def kernels(api, tmp_path):
     """Publish two versions of a trainer that has no `export`, and return the weights of each."""
-    weights, staged = simulated(tmp_path, NAMED).weights, FakeVersions()
-    folder, kernels = tmp_path / "run/models/models/served-toy/000001", {1: weights["kernel"], 2: -weights["kernel"]}
+    weights = simulated(tmp_path, NAMED).weights
+    staged = FakeVersions()
+    folder = tmp_path / "run/models/models/served-toy/000001"
+    kernels = {1: weights["kernel"], 2: -weights["kernel"]}
     files = {name: (folder / name).read_bytes() for name in (keys.SPEC_FILE, keys.TRAINER_FILE)}
     for version, kernel in kernels.items():
         staged.publish("served-toy", version, files | {keys.WEIGHTS_FILE: encode({**weights, "kernel": kernel})})
-    models, s3 = api.cloud.federation.models, api.cloud.connection.client("s3")
+    models = api.cloud.federation.models
+    s3 = api.cloud.connection.client("s3")
     for key in staged.keys(""):
         models.put_once(key, staged.get(key))
     yield kernels
@@ -34,7 +37,8 @@ def kernels(api, tmp_path):
 
 
 def test_a_trainers_versions_are_served_once_their_export_is_attached(api, kernels, tmp_path):
-    operator, file = Deployment(lambda: api.cloud.connection, SILENT), tmp_path / "toy.py"
+    operator = Deployment(lambda: api.cloud.connection, SILENT)
+    file = tmp_path / "toy.py"
     admin = {"Authorization": f"Bearer {api.token_of(api.new_client('edgetrain/admin'))}"}
 
     def ask(method, path, body=None):

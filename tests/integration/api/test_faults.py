@@ -34,7 +34,8 @@ def detect(api):
 
 def stored(api):
     """Return the stored images by key."""
-    s3, bucket = api.cloud.connection.client("s3"), api.outputs.data_bucket
+    s3 = api.cloud.connection.client("s3")
+    bucket = api.outputs.data_bucket
     pages = s3.get_paginator("list_objects_v2").paginate(Bucket=bucket, Prefix="incoming/")
     keys = [entry["Key"] for page in pages for entry in page.get("Contents", [])]
     return {key: s3.get_object(Bucket=bucket, Key=key)["Body"].read() for key in keys}
@@ -75,7 +76,8 @@ def test_the_endpoint_dies(api, detect):
 
 def test_the_endpoint_hangs(api, detect):
     """The client receives the error before API Gateway's timeout of 30 seconds."""
-    before, hanging = stored(api), serving(api)
+    before = stored(api)
+    hanging = serving(api)
     for connection in hanging:
         connection.suspend()
     try:
@@ -108,7 +110,8 @@ def test_the_function_is_throttled(api, detect):
 
 def test_feedback_cannot_be_kept(api, authorization):
     """Nothing is stored partially, and a repeated request is stored once."""
-    image, store = photograph("coffee"), connect_feedback(api.cloud.connection)
+    image = photograph("coffee")
+    store = connect_feedback(api.cloud.connection)
     correction = {"file": base64.b64encode(image).decode(), "task": "objects", "version": "1", "objects": []}
 
     def send():
@@ -134,7 +137,8 @@ def test_a_device_comes_again_later(api, tmp_path, function):
 @contextmanager
 def denied(api, keys):
     """Deny writes below these keys in the bucket's policy."""
-    s3, bucket = api.cloud.connection.client("s3"), api.outputs.data_bucket
+    s3 = api.cloud.connection.client("s3")
+    bucket = api.outputs.data_bucket
     standing = json.loads(s3.get_bucket_policy(Bucket=bucket)["Policy"])
     refusal = {
         "Effect": "Deny",

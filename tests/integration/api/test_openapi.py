@@ -58,7 +58,8 @@ def waiting_runs(api):
     """Let the runs that a test starts wait before their first round, and stop them afterwards. Otherwise they train beside other tests."""
     with throttled_function(api, "SelectClients"):
         yield
-        states, machine = api.cloud.connection.client("stepfunctions"), api.outputs.state_machine_arn
+        states = api.cloud.connection.client("stepfunctions")
+        machine = api.outputs.state_machine_arn
         for execution in states.list_executions(stateMachineArn=machine, statusFilter="RUNNING")["executions"]:
             states.stop_execution(executionArn=execution["executionArn"])
 

@@ -160,7 +160,8 @@ def list_stored(connection, since):
 
 def test_a_persons_values_are_only_where_the_manual_says_also_after_an_erasure(api, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    connection, since = api.cloud.connection, datetime.now(UTC)
+    connection = api.cloud.connection
+    since = datetime.now(UTC)
     deployment = Deployment(lambda: connection, SILENT)
     train_all(deployment, tmp_path)
 

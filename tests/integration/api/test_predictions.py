@@ -20,7 +20,9 @@ from tests.helpers.fakes.predictors import spec_for
 
 pytestmark = pytest.mark.essential
 
-TABLE, DETECTOR, WAITING = "api-table", "api-detector", "api-waiting"
+TABLE = "api-table"
+DETECTOR = "api-detector"
+WAITING = "api-waiting"
 CSV = "Größe;Line\r\n81,5;Süd\r\n-3;Nord\r\n"
 ANSWERS = [{"values": {"size": 163, "north": 0, "south": 2}}, {"values": {"size": -6, "north": 2, "south": 0}}]
 
@@ -42,7 +44,9 @@ def table_files():
 @pytest.fixture(scope="module")
 def served(api):
     """Serve a table's model and a detector on the shared endpoint, and publish a task that is not promoted."""
-    staged, table, detector = FakeVersions(), table_files(), dict(pretrained_files())
+    staged = FakeVersions()
+    table = table_files()
+    detector = dict(pretrained_files())
     described = json.loads(detector[keys.DETECTOR_FILE]) | {"task": DETECTOR}
     detector[keys.DETECTOR_FILE] = json.dumps(described).encode()
     staged.publish(WAITING, 1, table)
@@ -50,7 +54,9 @@ def served(api):
         digest = hashlib.sha256(staged.publish(task, 1, files).model_dump_json().encode()).hexdigest()
         pointer = ServedPointer(task=task, version=1, manifest_sha256=digest, promoted_at="2026-01-01T00:00:00Z")
         staged.put(keys.served_pointer(task), pointer.model_dump_json().encode())
-    s3, bucket, stored = api.cloud.connection.client("s3"), api.outputs.models_bucket, [*staged.keys("")]
+    s3 = api.cloud.connection.client("s3")
+    bucket = api.outputs.models_bucket
+    stored = [*staged.keys("")]
     for key in stored:
         s3.put_object(Bucket=bucket, Key=key, Body=staged.get(key))
     yield {"Authorization": f"Bearer {api.token_of(api.new_client('edgetrain/predict'))}"}
@@ -93,7 +99,8 @@ def test_only_a_promoted_version_answers(api, served):
 
 
 def test_a_detector_answers_alike_on_every_way(api, served):
-    image, as_jpeg = photograph("chelsea"), {**api.authorization, "Content-Type": "image/jpeg"}
+    image = photograph("chelsea")
+    as_jpeg = {**api.authorization, "Content-Type": "image/jpeg"}
     own, shared = (
         predict(api.url, served, f"task={task}&max_detections=1", image, "image/jpeg").json()
         for task in ("objects", DETECTOR)
@@ -110,7 +117,8 @@ def test_a_detector_answers_alike_on_every_way(api, served):
 
 
 def test_no_log_has_an_input_although_its_sender_sees_it_in_the_error(api, served):
-    secret, since = "confidential", int(time.time() * 1000)
+    secret = "confidential"
+    since = int(time.time() * 1000)
     ask = partial(predict, api.url, served, f"task={TABLE}")
     rows = [{"Größe": 1, "Line": secret}, {"Größe": secret, "Line": "Süd"}]
     assert secret in ask(json.dumps({"instances": rows[:1]})).json()["notes"][0]

@@ -22,7 +22,8 @@ from tests.helpers.cloud.served import processes
 from tests.helpers.cloud.session import Cloud
 from training_jobs.checkpoints import KEPT_CHECKPOINTS
 
-TASK, MODEL = "digits", "mlp"
+TASK = "digits"
+MODEL = "mlp"
 #: A learning rate too low to learn anything within an epoch.
 HARDLY = {"epochs": 1, "learning_rate": 1e-6}
 
@@ -122,7 +123,8 @@ def pause_jobs(data_dir: Path, seconds: float) -> None:
 def test_a_training_that_reaches_its_time_limit_publishes_its_best_epoch(cloud, trainings):
     """The shortest limit is a minute. After its first epochs, the job is suspended for most of it, which saves processor time."""
     endless = {"epochs": 10_000, "patience": 0, "batch_size": 8, "max_seconds": 60, "margin": 1.0}
-    started, printed = start_training(trainings, {"task": TASK, "model": MODEL, **endless}), []
+    started = start_training(trainings, {"task": TASK, "model": MODEL, **endless})
+    printed = []
 
     def wait(seconds: float) -> None:
         if printed and (parse_epoch(printed[-1]) or 0) > KEPT_CHECKPOINTS + 1:

@@ -155,7 +155,8 @@ def test_an_image_is_sent_by_a_machine_user_and_drawn(shell, tmp_path):
     """This covers the token, the API, the endpoint, and the first detector, which `up` has registered."""
     assert valid(shell.json("models", "verify", "objects"), "verify")["intact"]
     shell.run("users", "add", "scanner", "--scopes", "detect")
-    drawn, photograph = tmp_path / "boxes.jpg", tmp_path / "coffee.jpg"
+    drawn = tmp_path / "boxes.jpg"
+    photograph = tmp_path / "coffee.jpg"
     photograph.write_bytes(photographs.photograph("coffee"))
     words = ("detect", str(photograph), "--user", "scanner", "--out", str(drawn))
     result = valid(shell.json(*words), "detections")

@@ -48,7 +48,8 @@ def test_a_command_gets_its_callers_surroundings_if_need_be_from_a_new_interpret
 @pytest.mark.parametrize(("sent", "code"), [(signal.SIGINT, 1), (signal.SIGKILL, -signal.SIGKILL)])
 def test_a_signal_reaches_the_fork(sent, code, tmp_path):
     (tmp_path / "task.py").write_text(WAITING)
-    command, streams = [*forked_edgetrain(), "tasks", "show", "task.py"], {"stderr": subprocess.STDOUT}
+    command = [*forked_edgetrain(), "tasks", "show", "task.py"]
+    streams = {"stderr": subprocess.STDOUT}
     with subprocess.Popen(command, cwd=tmp_path, stdout=subprocess.PIPE, text=True, **streams) as client:
         fork = psutil.Process(int(next(line for line in client.stdout if line.strip().isdecimal())))
         assert fork.pid != client.pid

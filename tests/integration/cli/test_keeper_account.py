@@ -9,7 +9,9 @@ from edgetrain.sdk.cloud.accounts import connect_account, fetch_account_id
 from edgetrain.sdk.cloud.connection import Connection
 from tests.helpers.cloud.shell import Shell, family, left_over
 
-FIRST, KEEPER, THIRD = "123456789012", "222233334444", "555566667777"
+FIRST = "123456789012"
+KEEPER = "222233334444"
+THIRD = "555566667777"
 STACK = "EdgetrainMaskKeeper"
 
 
@@ -32,7 +34,8 @@ def answered_rounds(keeper: Connection) -> int:
 
 
 def test_a_masked_run_with_the_keeper_in_its_own_account(own_shell: Shell) -> None:
-    shell, up = own_shell, ("up", "--detach", "--port", "0", "--no-web")
+    shell = own_shell
+    up = ("up", "--detach", "--port", "0", "--no-web")
     started = shell.json(*up, "--keeper-account", KEEPER, "--account", THIRD)
     assert STACK not in started["stacks"]
     assert [(one["account"], one["running"]) for one in started["accounts"]] == [(KEEPER, True), (THIRD, True)]

@@ -58,7 +58,8 @@ def connection(empty_cloud):
 
 def deployed(connection, prefix):
     """Deploy two stacks with resources, and return physical names by logical id."""
-    formation, names = connection.client("cloudformation"), {}
+    formation = connection.client("cloudformation")
+    names = {}
     for stack, resources in (
         ("EdgetrainStorage", STORAGE),
         ("EdgetrainIdentity", PEOPLE),
@@ -149,7 +150,8 @@ def test_a_refused_deletion_is_reported_by_every_call(connection, monkeypatch, n
     def refuse(*_):
         raise ClientError({"Error": {"Code": "AccessDeniedException"}}, "ScheduleKeyDeletion")
 
-    names, kind = deployed(connection, name), "AWS::KMS::Key"
+    names = deployed(connection, name)
+    kind = "AWS::KMS::Key"
     with monkeypatch.context() as patched:
         patched.setitem(retained.REMOVERS, kind, replace(retained.REMOVERS[kind], remove=refuse))
         for _ in ("with stacks", "without"):
@@ -160,7 +162,8 @@ def test_a_refused_deletion_is_reported_by_every_call(connection, monkeypatch, n
 
 
 def test_a_retained_resource_that_another_stack_has_now_stays(connection, name):
-    formation, logs = connection.client("cloudformation"), connection.client("logs")
+    formation = connection.client("cloudformation")
+    logs = connection.client("logs")
     group = {"Type": "AWS::Logs::LogGroup", "Properties": {"LogGroupName": name}, **STAYS}
     template = json.dumps({"Resources": {"Logs": group}})
     formation.create_stack(StackName=f"{name}EdgetrainStorage", TemplateBody=template)
@@ -173,7 +176,8 @@ def test_a_retained_resource_that_another_stack_has_now_stays(connection, name):
 
 
 def test_a_stack_that_was_rolled_back_lists_deleted_resources_and_is_removed(connection, name):
-    formation, stack = connection.client("cloudformation"), f"{name}EdgetrainFederated"
+    formation = connection.client("cloudformation")
+    stack = f"{name}EdgetrainFederated"
     invalid = {"RoleArn": ROLE, "DefinitionString": "{}"}
     broken = {"Type": "AWS::StepFunctions::StateMachine", "Properties": invalid, "DependsOn": list(FEDERATED)}
     formation.create_stack(StackName=stack, TemplateBody=json.dumps({"Resources": {**FEDERATED, "Broken": broken}}))
@@ -186,7 +190,8 @@ def test_a_stack_that_was_rolled_back_lists_deleted_resources_and_is_removed(con
 
 
 def test_the_configurations_of_promotions_go_with_their_endpoint(connection, name):
-    sagemaker, arn = connection.client("sagemaker"), f"arn:aws:sagemaker:us-east-1:123456789012:endpoint/{name}"
+    sagemaker = connection.client("sagemaker")
+    arn = f"arn:aws:sagemaker:us-east-1:123456789012:endpoint/{name}"
     sagemaker.create_model(ModelName=name, ExecutionRoleArn=ROLE, PrimaryContainer={"Image": "image"})
     variant = {
         "VariantName": "one",

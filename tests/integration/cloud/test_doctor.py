@@ -67,7 +67,8 @@ def problems(document) -> dict[str, str]:
 
 def read_everything(cloud: Cloud) -> dict:
     """Return the table, the buckets and the users; without the record of changes, and the rows that say that an index is complete."""
-    s3, sign_in = cloud.connection.client("s3"), connect_sign_in(cloud.connection)
+    s3 = cloud.connection.client("s3")
+    sign_in = connect_sign_in(cloud.connection)
     rows = cloud.connection.client("dynamodb").scan(TableName=cloud.federation.outputs.ledger_table)["Items"]
     buckets = [s3.list_object_versions(Bucket=bucket["Name"]) for bucket in s3.list_buckets()["Buckets"]]
     return {
@@ -91,7 +92,8 @@ def leaving_nothing(cloud: Cloud) -> Iterator[dict]:
 
 
 def start_command(cloud: Cloud) -> subprocess.Popen:
-    command, settings = [sys.executable, "-m", "edgetrain", "doctor", "--deployed"], cloud.connection.environment()
+    command = [sys.executable, "-m", "edgetrain", "doctor", "--deployed"]
+    settings = cloud.connection.environment()
     return subprocess.Popen(
         command, env=os.environ | settings, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
     )

@@ -49,7 +49,8 @@ def through_the_page(outputs: dict[str, str], browser: requests.Session, name: s
     """Return tokens, obtained by authorization code and PKCE."""
     verifier = secrets.token_urlsafe(48)
     challenge = base64.urlsafe_b64encode(hashlib.sha256(verifier.encode()).digest()).rstrip(b"=").decode()
-    callback, state = f"{outputs['WebUrl']}/", secrets.token_urlsafe()
+    callback = f"{outputs['WebUrl']}/"
+    state = secrets.token_urlsafe()
     page = browser.get(
         f"{outputs['SignInUrl']}/oauth2/authorize",
         params={

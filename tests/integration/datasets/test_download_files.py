@@ -25,7 +25,8 @@ def origin(tmp_path, monkeypatch):
 
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self):
-            name, first = self.path[1:], int(self.headers.get("Range", "0").strip("bytes=-"))
+            name = self.path[1:]
+            first = int(self.headers.get("Range", "0").strip("bytes=-"))
             state.asked.append((name, first))
             if not (state.files / name).exists():
                 self.send_error(404)
@@ -74,7 +75,8 @@ def test_only_a_damaged_file_is_downloaded_again(origin):
 
 @pytest.mark.parametrize("has_ranges", [True, False])
 def test_an_interrupted_download_continues(origin, has_ranges):
-    origin.cut, origin.has_ranges = THIRD, has_ranges
+    origin.cut = THIRD
+    origin.has_ranges = has_ranges
     with pytest.raises(DatasetUnavailable, match="the connection ended after 1,000 of"):
         load()
     origin.cut = None
@@ -86,7 +88,8 @@ def test_another_range_is_refused_and_the_next_download_starts_again(origin):
     origin.cut = THIRD
     with pytest.raises(DatasetUnavailable, match="the connection ended"):
         load()
-    origin.cut, origin.shift = None, -8
+    origin.cut = None
+    origin.shift = -8
     with pytest.raises(DatasetUnavailable, match="asked for bytes from 1000, and got bytes 992-"):
         load()
     load()

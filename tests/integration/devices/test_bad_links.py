@@ -33,7 +33,8 @@ def operator(tmp_path: Path):
 
 
 def test_a_killed_device_continues_its_transfers(operator: edgetrain.Deployment, tmp_path: Path):
-    shell, url = Shell(tmp_path / "cloud", tmp_path), operator.outputs()["ApiUrl"]
+    shell = Shell(tmp_path / "cloud", tmp_path)
+    url = operator.outputs()["ApiUrl"]
     (tmp_path / "large.py").write_text(TRAINER.format(numbers=MEGABYTES * 25_000, step=STEP))
     (tmp_path / "data").mkdir()
     np.savez(tmp_path / "data" / "rows.npz", x=np.random.default_rng(0).random((50, 4)), y=np.arange(50) % 2)

@@ -27,7 +27,8 @@ class Camera(BaseHTTPRequestHandler):
     """`/ALGORITHM` wants digest authentication (RFC 7616), `/ENCODING` basic authentication, and `/to/URL` redirects."""
 
     def do_GET(self):
-        given, way = self.headers.get("Authorization", ""), self.path[1:]
+        given = self.headers.get("Authorization", "")
+        way = self.path[1:]
         self.server.seen.append(given)
         if way.startswith("to/"):
             return self.answer(302, {"Location": way[3:] or self.path})
@@ -61,7 +62,9 @@ class Camera(BaseHTTPRequestHandler):
 @pytest.fixture
 def camera():
     with ThreadingHTTPServer(("127.0.0.1", 0), Camera) as server:
-        server.password, server.seen, server.host = "secret", [], f"127.0.0.1:{server.server_port}"
+        server.password = "secret"
+        server.seen = []
+        server.host = f"127.0.0.1:{server.server_port}"
         thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.01})
         thread.start()
         yield server
@@ -103,11 +106,9 @@ def test_a_redirect_takes_the_password_to_no_other_host(camera):
 
 
 def test_a_cameras_own_certificate(tmp_path, monkeypatch):
-    key, name, now = (
-        ec.generate_private_key(ec.SECP256R1()),
-        x509.Name.from_rfc4514_string("CN=camera"),
-        datetime.now(UTC),
-    )
+    key = ec.generate_private_key(ec.SECP256R1())
+    name = x509.Name.from_rfc4514_string("CN=camera")
+    now = datetime.now(UTC)
     builder = x509.CertificateBuilder(name, name, key.public_key(), 1, now - timedelta(1), now + timedelta(1))
     address = x509.SubjectAlternativeName([x509.IPAddress(ip_address("127.0.0.1"))])
     certificate = builder.add_extension(address, critical=False).sign(key, hashes.SHA256())
@@ -117,7 +118,9 @@ def test_a_cameras_own_certificate(tmp_path, monkeypatch):
     )
     (context := ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)).load_cert_chain(file)
     with ThreadingHTTPServer(("127.0.0.1", 0), Camera) as server:
-        server.password, server.seen, server.socket = "secret", [], context.wrap_socket(server.socket, server_side=True)
+        server.password = "secret"
+        server.seen = []
+        server.socket = context.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.01}, daemon=True).start()
         url = f"https://cam:secret@127.0.0.1:{server.server_port}/utf-8"
         with pytest.raises(ApiUnavailable, match=r"no certificate .* that this machine trusts: set SSL_CERT_FILE"):

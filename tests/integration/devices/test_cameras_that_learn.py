@@ -91,7 +91,9 @@ def bccd() -> Case:
 def test_devices_learn_and_detect_and_the_cloud_has_no_image_and_no_box(
     cloud: Cloud, tmp_path: Path, make_case
 ) -> None:
-    case, operator, began = make_case(), Deployment(lambda: cloud.connection, SILENT), datetime.now(UTC)
+    case = make_case()
+    operator = Deployment(lambda: cloud.connection, SILENT)
+    began = datetime.now(UTC)
     own, unseen = ([one for one in case.images if bool(one.held_out) is held] for held in (False, True))
     (file := tmp_path / f"{case.task}.py").write_text(case.code)
     operator.build(file, tmp_path / "program", classes=case.labels)
@@ -120,7 +122,8 @@ def test_devices_learn_and_detect_and_the_cloud_has_no_image_and_no_box(
         subprocess.run([*EDGETRAIN, "verify", run.run_id, "--data-dir", cloud.data_dir], check=True)
 
         operator.models.rollout(case.task, done.model.version)
-        traces, found = Traces(case.images, case.side), {}
+        traces = Traces(case.images, case.side)
+        found = {}
         for number, camera in enumerate(cameras):
             lines = detect(camera, case.task, unseen[number::DEVICES], "--keep", camera.folder / "doubtful")
             assert {line["version"] for line in lines} == {done.model.version}
@@ -156,7 +159,9 @@ def detect(camera: Camera, task: str, images: Sequence[AnnotatedImage], *options
 def planted(cloud: Cloud, image: AnnotatedImage, side: int) -> Iterator[None]:
     """During the block, a bucket has an image's compressed pixels, a table one of its boxes, and a log its file."""
     s3, dynamodb, logs = (cloud.connection.client(name) for name in ("s3", "dynamodb", "logs"))
-    arrays, box, name = io.BytesIO(), image.boxes[0], "planted"
+    arrays = io.BytesIO()
+    box = image.boxes[0]
+    name = "planted"
     np.savez_compressed(arrays, x=resize(read_image(image.read()).rgb, side, side).astype(np.uint8))
     with ExitStack() as removing:
         s3.create_bucket(Bucket=name)

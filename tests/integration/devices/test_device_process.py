@@ -126,7 +126,8 @@ def machine(api: DeployedApi, tmp_path: Path) -> Machine:
 
 @pytest.mark.essential
 def test_a_devices_life(api: DeployedApi, machine: Machine) -> None:
-    connection, outputs = api.cloud.connection, api.outputs
+    connection = api.cloud.connection
+    outputs = api.outputs
     dynamodb = connection.client("dynamodb")
     fleet = DynamoDevices(TableRows(dynamodb, outputs.ledger_table))
     feedback = FeedbackStore(dynamodb, outputs.ledger_table, api.cloud.federation.data)  # type: ignore[arg-type]

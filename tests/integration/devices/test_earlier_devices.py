@@ -40,7 +40,8 @@ def test_it_trains_but_is_left_out_of_metrics_and_roll_outs_by_name(api, tmp_pat
     unpack_release(tmp_path / "release")
     Path("boilers.py").write_text(TASK)
     operator = Deployment(lambda: api.cloud.connection, SILENT)
-    current, earlier = Camera(tmp_path / "boilers-new"), EarlierDevice(tmp_path / "boilers-old")
+    current = Camera(tmp_path / "boilers-new")
+    earlier = EarlierDevice(tmp_path / "boilers-old")
     with ExitStack() as stack:
         for seed, device in enumerate((current, earlier)):
             device.images.mkdir(parents=True)

@@ -30,7 +30,8 @@ def make_tables(seed: int, count: int) -> dict[str, pd.DataFrame]:
 def test_the_interval_has_the_score_on_untouched_rows_before_and_after_the_advice(api, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     operator = Deployment(lambda: api.cloud.connection, SILENT)
-    tables, untouched = make_tables(1, 400), pd.concat(make_tables(2, 2000).values())
+    tables = make_tables(1, 400)
+    untouched = pd.concat(make_tables(2, 2000).values())
     leaks = (tables["fans-south"].state == "leak").sum()
     edgetrain.new_task("fans", sample=tables["fans-north"][:100], label_column="state")
 

@@ -62,7 +62,8 @@ def import_pumps(task, options=""):
 
 
 def test_trees_through_roll_outs_more_examples_a_kill_and_a_rollback(operator, enrol):
-    task, device = "own-trees", enrol("own-pump")
+    task = "own-trees"
+    device = enrol("own-pump")
     import_pumps(task, "--model trees")
     operate(f"federate --task {task} --rounds 12")
     operator.models.rollout(task, 1)
@@ -121,7 +122,8 @@ def test_a_network_from_a_run_or_a_central_training(operator, enrol, training):
 
 
 def test_a_new_meter_solves_the_layer_of_a_forecast_again(operator, enrol):
-    task, (old, new) = "own-forecast", map(enrol, ("old-meter", "new-meter"))
+    task = "own-forecast"
+    old, new = map(enrol, ("old-meter", "new-meter"))
     operate(f"tasks new {task} --ahead 1h --window 1d --rate 1/h --bounds kwh=0:10")
     make_meter(300, 0).to_csv(old.images / "log.csv", index=False)
     with old.training(task, "--every", "1"):

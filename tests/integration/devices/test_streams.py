@@ -25,10 +25,12 @@ def model():
 
 
 def test_a_device_learns_from_its_log_follows_a_pipe_and_learns_what_it_kept(cloud, tmp_path, request):
-    operator, device = Deployment(lambda: cloud.connection, SILENT), Camera(tmp_path / "tilt-logger")
+    operator = Deployment(lambda: cloud.connection, SILENT)
+    device = Camera(tmp_path / "tilt-logger")
     (task := tmp_path / "tilt.py").write_text(TASK)
     (data := device.images).mkdir(parents=True)
-    rows, kept = np.arange(1000), tmp_path / "kept"
+    rows = np.arange(1000)
+    kept = tmp_path / "kept"
     log = pd.DataFrame({"time": rows / 10, "ax": np.linspace(-1, 1, len(rows)).round(4)})
     log.assign(state=np.where(log.ax > 0, "high", "low")).to_csv(data / "day.csv", index=False)
     device.enrol(operator)

@@ -81,7 +81,8 @@ def test_arm64_learns_like_x86_64_and_this_machine_recomputes_the_sums_of_both(
         cloud = replace(cloud, federation=connect(cloud.connection))
     other = played(Player.with_program(cloud), "other")
     expected = [this_architecture()] * 2 if cloud.federation.is_local else ["x86_64", "arm64"]
-    runs, seconds = [], []
+    runs = []
+    seconds = []
     for player, run_id, architecture in zip((usual, other), ("usual", "other"), expected, strict=True):
         federation = player.federation
         rounds = read_facts(federation, run_id).rounds

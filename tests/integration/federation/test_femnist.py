@@ -89,7 +89,8 @@ def test_writers_train_and_the_model_is_published(player: Player, imported: Impo
 def test_a_killed_import_continues_where_it_was(player: Player, imported: ImportDocument) -> None:
     """Interrupted data does not become current, and stored objects are not uploaded again."""
     data = player.federation.data
-    current, before = data.get(keys.dataset_pointer(TASK)), {*data.keys(f"datasets/{TASK}/"), keys.known_sides(TASK)}
+    current = data.get(keys.dataset_pointer(TASK))
+    before = {*data.keys(f"datasets/{TASK}/"), keys.known_sides(TASK)}
     words = ("data", "import", "--task", TASK, "--model", MODEL, "--generate-writers", "40", "--seed", "5", "--json")
     shell = Shell(player.cloud.data_dir)
     command = [sys.executable, "-c", KILLED_AFTER_TEN_OBJECTS, *words]

@@ -9,7 +9,8 @@ from edgetrain import keys
 from edgetrain.models.inference.self_test import load_tested
 
 RNG = np.random.default_rng(0)
-NUMBERS, IDS = RNG.normal(size=(60, 4)).astype(np.float32), RNG.integers(0, 5, (60, 4))
+NUMBERS = RNG.normal(size=(60, 4)).astype(np.float32)
+IDS = RNG.integers(0, 5, (60, 4))
 KINDS = {
     "one sigmoid": (
         NUMBERS,

@@ -16,7 +16,8 @@ from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.cloud.player import PATIENCE_SECONDS, Player
 from tests.helpers.cloud.session import deployed_cloud
 
-QUOTA, CLIENTS = 10, 14
+QUOTA = 10
+CLIENTS = 14
 ALL_AT_ONCE = {"rounds": 1, "clients_per_round": CLIENTS, "max_concurrency": CLIENTS}
 #: Functions train, and then keep their share of the quota until the round's deadline.
 LINGERING = """
@@ -54,7 +55,8 @@ def test_the_defaults_work_in_a_new_account(player: Player) -> None:
 
 def test_a_throttled_tick_is_left_to_its_rule(player: Player) -> None:
     connection = player.cloud.connection
-    functions, name = connection.client("lambda"), read_outputs(connection)["RunSchedulesFunction"]
+    functions = connection.client("lambda")
+    name = read_outputs(connection)["RunSchedulesFunction"]
     functions.put_function_concurrency(FunctionName=name, ReservedConcurrentExecutions=0)
     try:
         with pytest.raises(functions.exceptions.TooManyRequestsException) as raw:
@@ -101,7 +103,8 @@ def test_clients_that_are_throttled_until_the_deadline_are_named(player: Player)
 
 def test_runs_wait_for_inactive_functions(player: Player) -> None:
     """One function of each kind: the first, those in both maps, and the one that records a failure."""
-    functions, arns = player.cloud.connection.client("lambda"), []
+    functions = player.cloud.connection.client("lambda")
+    arns = []
     for state in ("StartRun", "TrainClient", "AggregateTile", "FailRun"):
         network = {"SubnetIds": ["subnet-1"], "SecurityGroupIds": ["sg-1"]}
         name = player.cloud.function_name(state)

@@ -15,7 +15,8 @@ RNG = np.random.default_rng(0)
 ROWS = pd.DataFrame({"size": RNG.normal(50, 10, 400), "soil": RNG.choice(["clay", "loam", "sand"], 400)})
 ROWS["label"] = np.where((ROWS["size"] > 50) | (ROWS["soil"] == "loam"), "good", "poor")
 ROWS.loc[::17, "size"] = np.nan
-TRAIN, TEST = ROWS[:300], ROWS[300:]
+TRAIN = ROWS[:300]
+TEST = ROWS[300:]
 GIVEN = {"rounds": 4, "seed": 7}
 
 
@@ -41,12 +42,14 @@ def test_trees_do_not_depend_on_clients_masks_or_interruptions(player, tmp_path,
     assert plain.run.model.sha256 == masked.run.model.sha256 == simulated.run.model.sha256
     assert np.array_equal(masked.predict(TEST).values, simulated.predict(TEST).values)
     assert "trees, 4 rounds of 4" in masked.report
-    runs, run_id = player.federation.runs, masked.run.run_id
+    runs = player.federation.runs
+    run_id = masked.run.run_id
     sent = sum(runs.find(update.key).size for one in masked.run.rounds for update in one.updates)
     assert planned.update_bytes == pytest.approx(sent, rel=0.1)
     assert [one.recomputed for one in deployment.verify(run_id).rounds] == [True] * 4
 
-    changed, key = MemoryStore(), keys.global_model(run_id, 2)
+    changed = MemoryStore()
+    key = keys.global_model(run_id, 2)
     changed.put(key, runs.get(key)[:-4] + b"fake")
 
     class Tampered:

@@ -29,7 +29,8 @@ def test_a_simulation_makes_the_same_models_and_measures_the_same(player: Player
     import_task(player.federation, Normalised(), DATA, progress=lambda _: None)
     ended = player.play(task="normalised", run_id="kept", **GIVEN)
     assert (ended.status, ended.error) == ("SUCCEEDED", None)
-    deployed, simulated = player.document("kept"), simulate(Normalised(), data=DATA, processes=1, **GIVEN).run
+    deployed = player.document("kept")
+    simulated = simulate(Normalised(), data=DATA, processes=1, **GIVEN).run
     assert deployed.model.sha256 == simulated.model.sha256 != deployed.rounds[-1].next_global_sha256
     for one, other in zip(deployed.rounds, simulated.rounds, strict=True):
         assert one.next_global_sha256 == other.next_global_sha256

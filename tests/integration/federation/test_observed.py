@@ -12,7 +12,8 @@ from edgetrain.sdk.runs.documents import RunDocument
 from tests.helpers.cloud.player import PATIENCE_SECONDS, Player
 
 NAMESPACE = "EdgetrainFederated"
-ROUNDS, COHORT = 2, 4
+ROUNDS = 2
+COHORT = 4
 
 
 @pytest.fixture(scope="module")

@@ -156,7 +156,8 @@ def test_a_run_is_verified_from_its_objects(player: Player, undisturbed: RunDocu
 
 def test_a_users_own_strategy_closes_the_rounds(player: Player, tmp_path: Path) -> None:
     player.data(clients=6, seed=1)
-    file, given = tmp_path / "halves.py", {"task": TASK, "rounds": 2, "clients_per_round": 3, "strategy": {}}
+    file = tmp_path / "halves.py"
+    given = {"task": TASK, "rounds": 2, "clients_per_round": 3, "strategy": {}}
     file.write_text(CUSTOM_STRATEGY)
     upload_strategy(player.federation.models, file, given)
     assert player.play(run_id="own", **given).status == "SUCCEEDED"
@@ -184,8 +185,10 @@ def test_clients_keep_their_state_when_a_run_is_stopped_and_resumed(player: Play
 @pytest.mark.account("Proof: a turned bit is named")
 def test_a_bit_that_was_turned_is_named(player: Player, undisturbed: RunDocument) -> None:
     """Only a user who may delete objects can do this, because the bucket prevents overwriting."""
-    store, key = player.federation.runs, keys.global_model("yogi", 2)
-    s3, where = player.cloud.connection.client("s3"), {"Bucket": player.federation.outputs.runs_bucket, "Key": key}
+    store = player.federation.runs
+    key = keys.global_model("yogi", 2)
+    s3 = player.cloud.connection.client("s3")
+    where = {"Bucket": player.federation.outputs.runs_bucket, "Key": key}
     body = store.get(key)
     turned = bytearray(body)
     turned[len(body) // 2] ^= 1

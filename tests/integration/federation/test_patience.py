@@ -9,7 +9,9 @@ from edgetrain.common.reporter import SILENT
 from edgetrain.errors import EdgetrainError
 from edgetrain.sdk.deployment import Deployment
 
-INPUTS, RATE, PATIENCE = 30, 1.0, 3
+INPUTS = 30
+RATE = 1.0
+PATIENCE = 3
 RNG = np.random.default_rng(3)
 # So few examples for so many inputs overfit soon.
 X = RNG.normal(size=(260, INPUTS)).astype(np.float32)
@@ -33,7 +35,9 @@ def build():
 def descend_with_patience(validation_x, validation_y):
     """Return the last round, the best round and its weights, by gradient descent on all clients' examples."""
     x, validation_x = (np.hstack([one, np.ones((len(one), 1))]) for one in (X[:60], validation_x))
-    weights, models, losses = np.zeros(INPUTS + 1), [], []
+    weights = np.zeros(INPUTS + 1)
+    models = []
+    losses = []
     while not losses or len(losses) - 1 - np.argmin(losses) < PATIENCE:
         weights = weights - RATE * x.T @ (1 / (1 + np.exp(-x @ weights)) - Y[:60]) / 60
         models.append(weights)

@@ -25,19 +25,22 @@ SECRET = bytes(range(32))
 @pytest.mark.essential
 def test_a_private_run_is_played_proven_and_counted(player: Player, monkeypatch: pytest.MonkeyPatch) -> None:
     import_task(player.federation, get_task(TASK), DATA, model=MODEL, progress=lambda _: None)
-    seeds, key = open_seeds(player.cloud.connection), keys.noise_seed("private")
+    seeds = open_seeds(player.cloud.connection)
+    key = keys.noise_seed("private")
     seeds.put_once(key, SECRET)  # the run finds it, and uses it
     ended = player.play(run_id="private", **GIVEN)
     assert (ended.status, ended.error) == ("SUCCEEDED", None)
 
     # The same secret gives a simulation the same clients, the same noise and the same bytes.
     monkeypatch.setattr(secrets, "token_bytes", lambda count=32: SECRET[:count])
-    deployed, simulated = player.document("private"), simulate(TASK, model=MODEL, data=DATA, processes=1, **GIVEN).run
+    deployed = player.document("private")
+    simulated = simulate(TASK, model=MODEL, data=DATA, processes=1, **GIVEN).run
     assert [played.next_global_sha256 for played in deployed.rounds] == [
         played.next_global_sha256 for played in simulated.rounds
     ]
 
-    runs, models = player.federation.runs, player.federation.models
+    runs = player.federation.runs
+    models = player.federation.models
     with pytest.raises(ClientError, match="AccessDenied"):
         runs.get(key)
     assert all(verdict.recomputed for verdict in verify_run(runs, models, "private", seeds=seeds).rounds)

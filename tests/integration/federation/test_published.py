@@ -81,7 +81,8 @@ def test_a_detector_can_be_served(player: Player, tmp_path: Path) -> None:
 
 def test_a_run_promotes_its_result_unless_it_is_worse(player: Player, tmp_path: Path) -> None:
     player.data(clients=3, seed=1)
-    models, pointer = player.federation.models, keys.served_pointer("digits")
+    models = player.federation.models
+    pointer = keys.served_pointer("digits")
     models.delete(
         list(models.versions(pointer))
     )  # a central training in the same cloud may have promoted a better version

@@ -14,7 +14,9 @@ from edgetrain.errors import UsageError
 from edgetrain.sdk.deployment import Deployment
 
 DIGITS = load_digits()
-X, Y, TEST = DIGITS.data[:1500] / 16, DIGITS.target[:1500], (DIGITS.data[1500:] / 16, DIGITS.target[1500:])
+X = DIGITS.data[:1500] / 16
+Y = DIGITS.target[:1500]
+TEST = (DIGITS.data[1500:] / 16, DIGITS.target[1500:])
 PARTS = edgetrain.partition(X, Y, clients=10, alpha=1.0)
 
 

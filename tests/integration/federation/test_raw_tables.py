@@ -65,9 +65,11 @@ def test_a_device_makes_the_examples_of_the_import(place, tmp_path):
     north = PATIENTS[:150].sort_values("seen", kind="stable")
     north[:120].iloc[:, ::-1].to_csv(tmp_path / "mine.csv", sep=";", decimal=",", index=False)
     spec = TaskSpec.model_validate_json(next(folder.glob("out/models/models/*/*/task.json")).read_bytes())
-    said, stored = [], decode(next(folder.glob("out/data/**/clients/north.safetensors")).read_bytes())
+    said = []
+    stored = decode(next(folder.glob("out/data/**/clients/north.safetensors")).read_bytes())
     read = DataFolder(tmp_path, said.append).examples(spec)
-    x, y = read.x, read.y
+    x = read.x
+    y = read.y
     np.testing.assert_array_equal(x, stored["x"])
     np.testing.assert_array_equal(y["y"], stored["y"])
     assert said == [

@@ -78,7 +78,8 @@ def test_a_receipt_that_races_with_the_seal_is_read_or_late(cloud: Cloud, run: s
 
 
 def open_round(tickets: TicketStore, run: str, goal: int) -> OpenRound:
-    waiting, start = MemoryTasks(), contributing.START
+    waiting = MemoryTasks()
+    start = contributing.START
     devices: Any = None
     api = contributing.Cloud(Rounds(tickets, waiting, Bucket(), Bucket(), lambda: start), devices, waiting, [start])
     return api.open(goal=goal, seats=len(CLIENTS), run_id=run, task=run, deadline=4e9)  # its row must not expire
@@ -136,7 +137,8 @@ def test_a_device_that_races_with_the_seal_is_read_or_late(cloud: Cloud, run: st
 
 @pytest.mark.parametrize("goal", [1, 2])
 def test_a_devices_second_receipt_does_not_count(cloud: Cloud, run: str, goal: int) -> None:
-    tickets, client = cloud.federation.tickets, CLIENTS[0]
+    tickets = cloud.federation.tickets
+    client = CLIENTS[0]
     opened = open_round(tickets, run, goal)
     assert contribute(tickets, opened, client)
     with pytest.raises(TransientError, match="changed by another request"):

@@ -15,7 +15,8 @@ from edgetrain.sdk.simulation.simulate import simulate
 from edgetrain.tasks.partition import Split
 from tests.helpers.cloud.player import MODEL, TASK, Player
 
-ROUNDS, COHORT = 3, 6
+ROUNDS = 3
+COHORT = 6
 
 
 @pytest.fixture(scope="module")

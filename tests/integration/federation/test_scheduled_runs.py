@@ -11,12 +11,14 @@ from edgetrain.server.state.version_interfaces import find_live
 
 DATA = load_breast_cancer()
 ROWS = pd.DataFrame(DATA.data[:, 20:24], columns=DATA.feature_names[20:24]).assign(label=DATA.target_names[DATA.target])
-TRAIN, TEST = ROWS[::2], ROWS[1::2]
+TRAIN = ROWS[::2]
+TEST = ROWS[1::2]
 
 
 def test_corrected_labels_replace_the_version_that_devices_run(cloud, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    deployment, task = Deployment(lambda: cloud.connection, SILENT), "scheduled"
+    deployment = Deployment(lambda: cloud.connection, SILENT)
+    task = "scheduled"
     swapped = TRAIN.assign(label=TRAIN["label"].map({"benign": "malignant", "malignant": "benign"}))
     deployment.import_data(task, model="trees", data={"ward": swapped}, test=TEST)
     deployment.federate(task, rounds=1).wait()

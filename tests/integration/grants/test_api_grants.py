@@ -93,7 +93,8 @@ class Callers:
 
     def _forget_browsers(self) -> None:
         """Let the contributor add another browser: a person may add only a few in a day."""
-        dynamodb, table = self.api.cloud.connection.client("dynamodb"), self.api.outputs.ledger_table
+        dynamodb = self.api.cloud.connection.client("dynamodb")
+        table = self.api.outputs.ledger_table
         pages = dynamodb.get_paginator("scan").paginate(
             TableName=table,
             ProjectionExpression="PK, SK",
@@ -139,7 +140,8 @@ class Callers:
         if self.api.request("POST", f"/models/{TASK}/rollback", **outdated).status_code != 409:
             raise Refused("RollOutModel")
         self._ask("ListModels", "GET", "/models", headers=self.operator)
-        states, path = cloud.connection.client("stepfunctions"), f"/models/{TASK}/promotions"
+        states = cloud.connection.client("stepfunctions")
+        path = f"/models/{TASK}/promotions"
         with throttled_function(self.api, "ServeVersion"):
             name = self._ask("StartPromotion", "POST", path, json={"version": 1}, headers=self.operator).json()["id"]
             machines = (one["stateMachineArn"] for one in states.list_state_machines()["stateMachines"])
@@ -166,7 +168,8 @@ class Callers:
         assert [one["drift"]["state"] for one in chart["drift"] if one["place"] == "devices"][-1] == "steady"
 
     def _ask_about_the_fleet(self, number: int) -> None:
-        name, how = f"granted-{number}", {"headers": self.operator}
+        name = f"granted-{number}"
+        how = {"headers": self.operator}
         (device,) = self._ask("ListFleet", "GET", f"/devices?prefix={name}&limit=1", **how).json()["devices"]
         assert (device["name"], device["software"], len(device["training"])) == (name, __version__, 1)
         if self.api.request("POST", "/devices", json={"name": name}, **how).status_code != 409:
@@ -179,7 +182,8 @@ class Callers:
         with refusal_of("EnrolDevice"):
             enrol_key(UrllibHttp(), code["api"], code["code"], new_key())
         for change in ("suspend", "revoke"):
-            path, confirmation = f"/fleets/{name}-fleet/{change}", {"confirm": f"{name}-fleet"}
+            path = f"/fleets/{name}-fleet/{change}"
+            confirmation = {"confirm": f"{name}-fleet"}
             changed = self._ask("ChangeFleet", "POST", path, json=confirmation if change == "revoke" else None, **how)
             assert changed.json()["devices"] == 1
         for query in (f"fleet={name}-fleet", f"task={TASK}", f"id={device['device']}"):
@@ -189,7 +193,8 @@ class Callers:
         assert (change["action"], change["details"]["name"], change["result"]) == ("RevokeDevice", name, "done")
 
     def _ask_about_schedules(self) -> None:
-        store, path = self.api.cloud.federation.devices.schedules, f"/schedules/{DIGITS}"
+        store = self.api.cloud.federation.devices.schedules
+        path = f"/schedules/{DIGITS}"
         weekly = {"every": "7d", "monthly_dollars": 1, "input": {"cohort": {"lambda": 1, "device": 2}}}
         stages = {"stages": {"percents": [100], "wait_seconds": 60}}
         try:
@@ -263,7 +268,9 @@ class Callers:
 
     def _ask_as_site(self, number: int) -> None:
         """A site on a server joins, uploads an update by its URL as if it were large, and leaves. Another one never answers."""
-        name, key, http = f"granted-site-{number}", new_key(), UrllibHttp()
+        name = f"granted-site-{number}"
+        key = new_key()
+        http = UrllibHttp()
         operator = Deployment(lambda: self.api.cloud.connection, SILENT)
         invitation = operator.sites.invite(name, task=DIGITS, server=True)
         with refusal_of("EnrolDevice"):
@@ -395,7 +402,8 @@ def test_what_no_request_needs_is_known(callers: Callers, needed_ones: list[Stat
 def test_each_route_needs_its_grants(
     callers: Callers, needed_ones: list[Statement], pytestconfig: pytest.Config
 ) -> None:
-    taken, roles = chosen(needed_ones, SAMPLE, pytestconfig), Roles(callers.api.cloud.connection)
+    taken = chosen(needed_ones, SAMPLE, pytestconfig)
+    roles = Roles(callers.api.cloud.connection)
     in_vain = []
     for number, statement in enumerate(taken, 1):
         function = function_of(statement)

@@ -48,10 +48,8 @@ def post(api, path: str, body: bytes, kind: str) -> requests.Response:
 
 def edgetrain(cloud, *words: object) -> str:
     """Run a command, which has to succeed, and return its output."""
-    command, settings = (
-        [*forked_edgetrain(), *map(str, words)],
-        os.environ | cloud.connection.environment(),
-    )
+    command = [*forked_edgetrain(), *map(str, words)]
+    settings = os.environ | cloud.connection.environment()
     done = subprocess.run(command, env=settings, capture_output=True, text=True, timeout=500)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
@@ -90,9 +88,12 @@ def test_a_trained_version_answers_through_the_api(deployment, api, cloud, recor
 
 @pytest.mark.account("Devices: one trains, and gets a roll-out")
 def test_a_device_trains_and_then_runs_the_version_that_is_rolled_out(cloud, tmp_path):
-    deployment, player = Deployment(lambda: cloud.connection, SILENT), Player(cloud)
+    deployment = Deployment(lambda: cloud.connection, SILENT)
+    player = Player(cloud)
     deployment.import_data(TASK, clients=10)
-    digits, data, folder = load_digits(), tmp_path / "data", ("--folder", tmp_path / "device")
+    digits = load_digits()
+    data = tmp_path / "data"
+    folder = ("--folder", tmp_path / "device")
     x = (digits.images[..., None] / 16).astype(np.float32)
     data.mkdir()
     np.savez(data / "own.npz", x=x[100:], y=digits.target[100:])

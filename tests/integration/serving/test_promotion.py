@@ -88,7 +88,8 @@ def test_the_command(cloud, api):
 def test_the_route(api):
     """Its state machine finishes the promotion with the deployed role."""
     operator = {"Authorization": f"Bearer {api.token_of(api.new_client('edgetrain/release'))}"}
-    sagemaker, endpoint = api.cloud.connection.client("sagemaker"), api.outputs.endpoints["objects"]
+    sagemaker = api.cloud.connection.client("sagemaker")
+    endpoint = api.outputs.endpoints["objects"]
     before = sagemaker.describe_endpoint(EndpointName=endpoint)["EndpointConfigName"]
     name = api.request("POST", "/models/objects/promotions", json={"version": 1}, headers=operator).json()["id"]
 

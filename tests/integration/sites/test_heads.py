@@ -90,7 +90,8 @@ def test_a_device_trains_and_answers_by_head_and_one_of_0_7_answers_with_the_out
     unpack_release(tmp_path / "release")
     Path("desks.py").write_text(TASK_FILE)
     operator = Deployment(lambda: api.cloud.connection, SILENT)
-    current, earlier = Camera(tmp_path / "desks-new"), EarlierDevice(tmp_path / "desks-old")
+    current = Camera(tmp_path / "desks-new")
+    earlier = EarlierDevice(tmp_path / "desks-old")
     np.save("new.npy", NEW)
     with ExitStack() as stack:
         for seed, device in enumerate((current, earlier)):

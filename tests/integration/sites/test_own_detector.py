@@ -50,10 +50,12 @@ def start_device(shell: Shell, folder: Path, said: list[str]) -> Device:
 
 def test_from_sites_to_cameras(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     monkeypatch.setenv("PYTHONPATH", str(ROOT))  # for the helper that writes the graph
-    cloud, said = tmp_path / "cloud", []
+    cloud = tmp_path / "cloud"
+    said = []
     try:
         copy_deployment(cloud)
-        operator, shell = edgetrain.up(cloud, progress=False), Shell(cloud, tmp_path)
+        operator = edgetrain.up(cloud, progress=False)
+        shell = Shell(cloud, tmp_path)
         with chdir(tmp_path):
             Path("dogs.py").write_text(DETECTOR)
             write_dogs(Path("north/data"), "yolo", missed=0)

@@ -25,9 +25,12 @@ from tests.helpers.fakes.site_data import is_held_out
 from tests.helpers.forks.commands import NEW_INTERPRETER, forked_edgetrain
 from tests.helpers.project import ROOT
 
-FILE, TASK = ROOT / "examples/own_trainer/sklearn_digits.py", "sklearn_digits"
-ACCOUNT, BUCKET = "131334345757", "ward-trainer"
-X, Y = load_digits().data / 16, load_digits().target
+FILE = ROOT / "examples/own_trainer/sklearn_digits.py"
+TASK = "sklearn_digits"
+ACCOUNT = "131334345757"
+BUCKET = "ward-trainer"
+X = load_digits().data / 16
+Y = load_digits().target
 WITH_PREDICT = """del evaluate
 metrics = ["accuracy", "f1"]
 predict = lambda weights, x: classifier(weights).predict_proba(x)
@@ -74,7 +77,8 @@ def check(cloud: Cloud, run_id: str, weights: dict) -> None:
 
 
 def test_devices_that_allow_the_code_train_and_measure_with_masks(cloud: Cloud, trainer: Path, tmp_path: Path) -> None:
-    operator, devices = Deployment(lambda: cloud.connection, SILENT), []
+    operator = Deployment(lambda: cloud.connection, SILENT)
+    devices = []
     trainer.write_text(trainer.read_text() + WITH_PREDICT)
     run = operator.federate(
         trainer, rounds=1, devices=2, min_clients=2, secure_aggregation=True, device_wait_seconds=120
@@ -111,7 +115,8 @@ def test_devices_that_allow_the_code_train_and_measure_with_masks(cloud: Cloud, 
 
 
 def test_a_sites_job_and_a_server_train_with_masks(cloud: Cloud, trainer: Path, tmp_path: Path) -> None:
-    operator, body = Deployment(lambda: cloud.connection, SILENT), io.BytesIO()
+    operator = Deployment(lambda: cloud.connection, SILENT)
+    body = io.BytesIO()
     s3 = start_account(cloud.data_dir, ACCOUNT, region="us-east-1").client("s3")
     np.savez(body, x=X[::3], y=Y[::3])
     s3.create_bucket(Bucket=BUCKET)
@@ -140,7 +145,8 @@ def test_a_sites_job_and_a_server_train_with_masks(cloud: Cloud, trainer: Path, 
 
 
 def test_a_sites_job_and_a_server_read_their_own_files_with_masks(cloud: Cloud, tmp_path: Path) -> None:
-    operator, account = Deployment(lambda: cloud.connection, SILENT), "131334345758"
+    operator = Deployment(lambda: cloud.connection, SILENT)
+    account = "131334345758"
     (trainer := tmp_path / "mean.py").write_text(MEAN)
     s3 = start_account(cloud.data_dir, account, region="us-east-1").client("s3")
     s3.create_bucket(Bucket="ward-reading")
@@ -170,7 +176,8 @@ def test_a_sites_job_and_a_server_read_their_own_files_with_masks(cloud: Cloud, 
         server.kill()
         server.wait()
     subprocess.run([*forked_edgetrain(), "verify", result.run.run_id, "--data-dir", cloud.data_dir], check=True)
-    mean, tested = (60 + 4 * checked.examples) / (60 + checked.examples), checked.test_examples
+    mean = (60 + 4 * checked.examples) / (60 + checked.examples)
+    tested = checked.test_examples
     assert checked.examples + tested == 100
     assert result.weights["mean"] == pytest.approx(mean, rel=1e-5)
     loss = (10 * (2 - mean) ** 2 + tested * (4 - mean) ** 2) / (10 + tested)
@@ -179,7 +186,9 @@ def test_a_sites_job_and_a_server_read_their_own_files_with_masks(cloud: Cloud, 
 
 def test_a_sites_job_reads_parquet_and_ends_by_itself_when_the_round_is_over(cloud: Cloud, tmp_path: Path) -> None:
     """SageMaker's limit is later than the round's deadline, so the job has time to tell its owner why it gave up."""
-    operator, account, name = Deployment(lambda: cloud.connection, SILENT), "131334345759", "parquet-job"
+    operator = Deployment(lambda: cloud.connection, SILENT)
+    account = "131334345759"
+    name = "parquet-job"
     (trainer := tmp_path / "pausing.py").write_text(FILE.read_text() + PAUSING)
     owner = start_account(cloud.data_dir, account, region="us-east-1")
     owner.client("s3").create_bucket(Bucket=name)

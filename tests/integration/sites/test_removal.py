@@ -16,13 +16,15 @@ from tests.helpers.cloud.session import DeployedApi
 
 
 def join(invitation: Invitation) -> DeviceApi:
-    key, http = new_key(), UrllibHttp()
+    key = new_key()
+    http = UrllibHttp()
     return DeviceApi(enrol_key(http, invitation.api, invitation.code, key), key, http)
 
 
 def test_a_removed_site_holds_no_round_and_cannot_come_back(api: DeployedApi) -> None:
     Player.with_program(api.cloud).data(clients=2, seed=1)
-    operator, name = Deployment(lambda: api.cloud.connection, SILENT), "removed"
+    operator = Deployment(lambda: api.cloud.connection, SILENT)
+    name = "removed"
     lost = operator.sites.invite(name, task=TASK, server=True)
     site = join(operator.sites.invite(name, task=TASK, server=True))
     run = operator.federate(TASK, run_id="without-its-site", rounds=1, sites=[name])

@@ -26,8 +26,10 @@ from tests.helpers.cloud.target import in_an_account, site_account
 from tests.helpers.forks.commands import forked_edgetrain
 
 #: Masks need two sites. The other one is a server on this machine, which needs no third account.
-IN_ACCOUNT, ON_SERVER = "north", "south"
-ROUNDS, KEY = 2, f"{TASK}/{FILE}"
+IN_ACCOUNT = "north"
+ON_SERVER = "south"
+ROUNDS = 2
+KEY = f"{TASK}/{FILE}"
 #: Takes the place of the handler of the function that trains, and tries the ways out.
 PROBE = """
 import socket
@@ -106,7 +108,8 @@ def test_a_site_in_another_account_trains_with_masks(site: Deployed, cloud: Clou
     (tmp_path / KEY).write_bytes(digits(1))
     server = open_site(invited(cloud.connection, ON_SERVER, None, str(tmp_path / TASK), tmp_path), progress=False)
     server.join()
-    player, names = Player(cloud), [IN_ACCOUNT, ON_SERVER]
+    player = Player(cloud)
+    names = [IN_ACCOUNT, ON_SERVER]
     arn = player.start("with-sites", rounds=ROUNDS, sites=names, secure_aggregation=True)
     while not player.ended(arn):  # each wait of the run has a limit
         server.serve(once=True)
@@ -127,7 +130,9 @@ def test_a_site_in_another_account_trains_with_masks(site: Deployed, cloud: Clou
 @pytest.mark.account("Sites: the operator can only wake a site")
 def test_the_operator_is_denied_all_but_the_wake_up(site: Deployed, cloud: Cloud) -> None:
     operator = cloud.connection.in_region(site.owner.region or "")
-    s3, functions, data = operator.client("s3"), operator.client("lambda"), buckets_of(prefix_of())[0]
+    s3 = operator.client("s3")
+    functions = operator.client("lambda")
+    data = buckets_of(prefix_of())[0]
     for attempt in (
         partial(s3.get_object, Bucket=data, Key=KEY),
         partial(s3.list_objects_v2, Bucket=data),
@@ -144,7 +149,8 @@ def test_the_operator_is_denied_all_but_the_wake_up(site: Deployed, cloud: Cloud
 
 @pytest.mark.account("Sites: the audit log is kept")
 def test_not_even_the_owner_changes_the_audit_log_or_reads_the_key(site: Deployed) -> None:
-    s3, bucket = site.owner.client("s3"), site.output("Bucket")
+    s3 = site.owner.client("s3")
+    bucket = site.output("Bucket")
     record = s3.list_objects_v2(Bucket=bucket, Prefix="audit/")["Contents"][0]["Key"]
     for attempt in (
         partial(s3.put_object, Key=record, Body=b"{}"),
@@ -158,7 +164,8 @@ def test_not_even_the_owner_changes_the_audit_log_or_reads_the_key(site: Deploye
 @pytest.mark.account("Sites: the function that trains reaches only its buckets")
 def test_the_function_that_trains_reaches_neither_the_internet_nor_another_bucket(site: Deployed, cloud: Cloud) -> None:
     """The other bucket admits the function's role, so only the VPC's endpoint can refuse. The internet is the session's own API."""
-    function, (data, other) = site.training_function(), buckets_of(prefix_of())
+    function = site.training_function()
+    data, other = buckets_of(prefix_of())
     store_digits(site.owner, other)
     admitted = {
         "Effect": "Allow",

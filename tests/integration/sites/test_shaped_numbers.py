@@ -75,7 +75,8 @@ def test_a_device_trains_and_answers_and_one_of_0_7_is_asked_to_upgrade(api, tmp
     unpack_release(tmp_path / "release")
     Path("pumps.py").write_text(TASK)
     operator = Deployment(lambda: api.cloud.connection, SILENT)
-    current, earlier = Camera(tmp_path / "pumps-new"), EarlierDevice(tmp_path / "pumps-old")
+    current = Camera(tmp_path / "pumps-new")
+    earlier = EarlierDevice(tmp_path / "pumps-old")
     np.save("three.npy", SERIES[:3])
     with ExitStack() as stack:
         for first, device in enumerate((current, earlier)):

@@ -18,9 +18,13 @@ from tests.helpers.cloud.digit_sites import FILE, TASK, invited, store_digits
 from tests.helpers.cloud.player import PATIENCE_SECONDS, Player
 from tests.helpers.cloud.session import Cloud
 
-NAME, ACCOUNT, REGION, BUCKET = "jobs", "121234345656", "eu-north-1", "ward-jobs"
+NAME = "jobs"
+ACCOUNT = "121234345656"
+REGION = "eu-north-1"
+BUCKET = "ward-jobs"
 #: An update names its run. The two ids have the same length, so that nothing else moves.
-IN_FUNCTION, IN_JOB = "site-lambda", "site-in-job"
+IN_FUNCTION = "site-lambda"
+IN_JOB = "site-in-job"
 WAIT_SECONDS = 7_200
 SECRET = "patient-4711"
 
@@ -62,7 +66,8 @@ class Owned:
 
 @pytest.fixture(scope="module")
 def owned(cloud: Cloud, tmp_path_factory: pytest.TempPathFactory) -> Owned:
-    player, owner = Player.with_program(cloud), start_account(cloud.data_dir, ACCOUNT, region=REGION)
+    player = Player.with_program(cloud)
+    owner = start_account(cloud.data_dir, ACCOUNT, region=REGION)
     alone = {
         "min_sites = 2": "min_sites = 1",
         "mask_keeper =": "# mask_keeper =",
@@ -99,7 +104,8 @@ def test_a_job_has_the_tickets_time_and_the_policys_machine(owned: Owned) -> Non
 
 
 def test_bad_data_end_in_a_code_and_only_the_owners_notes_say_more(owned: Owned) -> None:
-    s3, key = owned.owner.client("s3"), f"{TASK}/{SECRET}-{FILE}"
+    s3 = owned.owner.client("s3")
+    key = f"{TASK}/{SECRET}-{FILE}"
     s3.put_object(Bucket=BUCKET, Key=key, Body=SECRET.encode())
     try:
         assert owned.play("site-bad-data") == "FAILED"
@@ -111,7 +117,8 @@ def test_bad_data_end_in_a_code_and_only_the_owners_notes_say_more(owned: Owned)
     assert SECRET in " ".join(entry.notes)
     (job,) = owned.jobs("site-bad-data")
     assert job["TrainingJobStatus"] == "Completed"
-    steps, logs = owned.owner.client("stepfunctions"), owned.owner.client("logs")
+    steps = owned.owner.client("stepfunctions")
+    logs = owned.owner.client("logs")
     executions = steps.list_executions(stateMachineArn=owned.output("StateMachine"))["executions"]
     elsewhere = [
         job,

@@ -33,7 +33,8 @@ HOSPITALS = ("cleveland", "hungarian", "switzerland", "va")
 #: An opt-in region.
 ZURICH = "eu-central-2"
 MARKER = "Erika Mustermann"
-MEASURES, UNITS = ("age", "pressure", "cholesterol", "pulse", "weight", "glucose"), 32
+MEASURES = ("age", "pressure", "cholesterol", "pulse", "weight", "glucose")
+UNITS = 32
 
 
 @dataclass
@@ -54,16 +55,20 @@ class World:
 
 def joined(folder: Path, operator: edgetrain.Deployment, task: str, first_account: int) -> World:
     """Give each table in `folder/tables` its site. The first is in Zurich, and its data have its owner's key."""
-    files, sites = sorted((folder / "tables").iterdir()), {}
+    files = sorted((folder / "tables").iterdir())
+    sites = {}
     connect_account(folder / "cloud", FIRST.account).client("account").enable_region(RegionName=ZURICH)
     for number, file in enumerate(files):
-        name, account = file.stem, None if file == files[-1] else str(first_account + number)
+        name = file.stem
+        account = None if file == files[-1] else str(first_account + number)
         if account is None:
             (place := folder / name / "data").mkdir(parents=True)
             shutil.copy(file, place)
         else:
             owner = start_account(folder / "cloud", account, region=None if number else ZURICH)
-            s3, place, encryption = owner.client("s3"), f"s3://{name}/{task}", {}
+            s3 = owner.client("s3")
+            place = f"s3://{name}/{task}"
+            encryption = {}
             s3.create_bucket(Bucket=name, **Place(account, owner.region).bucket_location())
             if not number:
                 key = owner.client("kms").create_key()["KeyMetadata"]["Arn"]
@@ -105,7 +110,8 @@ def world(operator, tmp_path_factory) -> World:
 
 def same_as_simulated(world: World, task: str, label: str) -> None:
     """Generate the task from the sites' sums, and train it at the sites and in a simulation."""
-    operator, names = world.operator, list(world.sites)
+    operator = world.operator
+    names = list(world.sites)
     with chdir(world.folder):
         file = operator.sites.write_task(
             task, world.while_serving(lambda: operator.sites.describe(task)), label_column=label
@@ -125,7 +131,8 @@ def same_as_simulated(world: World, task: str, label: str) -> None:
 def test_the_description_is_that_of_all_tables_together(world: World):
     description = world.while_serving(lambda: world.operator.sites.describe("tumours"))
     tables = [*map(pd.read_csv, (world.folder / "tables").iterdir())]
-    rows, columns = pd.concat(tables), {column.name: column for column in description.columns}
+    rows = pd.concat(tables)
+    columns = {column.name: column for column in description.columns}
     hidden = {
         name: np.concatenate([groups_of_numbers(table[name].to_numpy(), 0, 10).numbers for table in tables])
         for name in rows.columns.drop(LABEL)
@@ -152,7 +159,8 @@ def test_sites_give_the_model_and_the_metrics_of_a_simulation(world: World):
 
 def texts_of(account: Connection) -> Iterator[str]:
     """Yield all log lines and histories of an account."""
-    logs, machines = account.client("logs"), account.client("stepfunctions")
+    logs = account.client("logs")
+    machines = account.client("stepfunctions")
     for group in logs.describe_log_groups()["logGroups"]:
         for page in logs.get_paginator("filter_log_events").paginate(logGroupName=group["logGroupName"]):
             yield from (event["message"] for event in page["events"])
@@ -164,7 +172,8 @@ def texts_of(account: Connection) -> Iterator[str]:
 
 
 def test_a_marker_in_the_data_is_in_no_log_history_or_message(world: World):
-    north, s3 = world.sites["north"], world.account("north").client("s3")
+    north = world.sites["north"]
+    s3 = world.account("north").client("s3")
     s3.put_object(Bucket="north", Key=f"tumours/{MARKER}.csv", Body=f"{MARKER},age\n1,2\n".encode())
     try:
         with pytest.raises(SitesFailed, match=r"north \(data: its data cannot be used") as failed:
@@ -179,15 +188,18 @@ def test_a_marker_in_the_data_is_in_no_log_history_or_message(world: World):
 
 
 def test_a_key_that_admits_only_the_owner_and_a_disabled_region_are_named_also_at_joining(world: World):
-    north, owner, sites = world.sites["north"], world.account("north"), world.operator.sites
-    kms, s3, key = owner.client("kms"), owner.client("s3"), north.policy.data_key
+    north = world.sites["north"]
+    owner = world.account("north")
+    sites = world.operator.sites
+    kms = owner.client("kms")
+    s3 = owner.client("s3")
+    key = north.policy.data_key
     regions = connect_account(world.folder / "cloud", FIRST.account).client("account")
-    before, me = (
-        kms.get_key_policy(KeyId=key, PolicyName="default")["Policy"],
-        owner.client("sts").get_caller_identity(),
-    )
+    before = kms.get_key_policy(KeyId=key, PolicyName="default")["Policy"]
+    me = owner.client("sts").get_caller_identity()
     only_me = {"Effect": "Allow", "Principal": {"AWS": me["Arn"]}, "Action": "kms:*", "Resource": "*"}
-    denied, disabled = rf"kms:Decrypt on resource: {key}.*its own policy has to allow", f"--region-name {ZURICH}`"
+    denied = rf"kms:Decrypt on resource: {key}.*its own policy has to allow"
+    disabled = f"--region-name {ZURICH}`"
 
     kms.put_key_policy(
         KeyId=key, PolicyName="default", Policy=json.dumps({"Version": "2012-10-17", "Statement": [only_me]})
@@ -218,7 +230,8 @@ def test_a_key_that_admits_only_the_owner_and_a_disabled_region_are_named_also_a
 
 
 def test_an_owner_withdraws_an_approval_in_its_account(world: World):
-    north, program = world.sites["north"], "a" * 64
+    north = world.sites["north"]
+    program = "a" * 64
     before = north.approvals().approvals
     for _ in range(2):  # the bucket keeps versions
         north.approve(program)
@@ -238,7 +251,8 @@ def test_a_site_that_is_gone_or_has_left_is_named(world: World):
 
 
 def test_an_account_and_a_server_become_peers_and_the_accounts_key_stays_hidden(world: World):
-    north, west = world.sites["north"], world.sites["west"]
+    north = world.sites["north"]
+    west = world.sites["west"]
 
     def describe(*names: str):
         return world.while_serving(lambda: world.operator.sites.describe("tumours", names))
@@ -281,7 +295,9 @@ def rows_in(first: dict, second: dict, rows: np.ndarray) -> set[tuple]:
 
 def test_two_runs_that_differ_in_their_seed_show_no_row_of_sites_with_a_budget(operator, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    deployment, rows, sites = operator[1], np.random.default_rng(0).integers(0, 1000, (250, len(MEASURES))), []
+    deployment = operator[1]
+    rows = np.random.default_rng(0).integers(0, 1000, (250, len(MEASURES)))
+    sites = []
     table = pd.DataFrame(rows, columns=MEASURES).assign(ill=np.where(rows[:, :3].sum(1) > 1500, "yes", "no"))
     bounds = dict.fromkeys(MEASURES, (0, 1000))
     file = deployment.sites.write_public_task("ward", label_column="ill", classes=["no", "yes"], bounds=bounds)
@@ -346,7 +362,8 @@ def write_motion(file: Path, seed: int, seconds: int) -> np.ndarray:
 
 def test_sites_with_a_budget_train_the_default_task_for_logs_and_pay_for_its_scaling(operator, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    deployment, sites = operator[1], {}
+    deployment = operator[1]
+    sites = {}
     public = "--window 1s --rate 20 --label-column activity --classes sit,walk --bounds ax=-2:2"
     assert CliRunner().invoke(app, f"tasks new moves --input logs {public}").exit_code == 0
     assert "edgetrain.Linear()" in Path("moves.py").read_text()

@@ -26,7 +26,8 @@ def join(operator: edgetrain.Deployment, cloud: Path, name: str, size: int, shar
 
 
 def test_three_runs_under_one_approval(cloud: Cloud, tmp_path: Path):
-    operator, shell = edgetrain.connect(data_dir=cloud.data_dir, progress=False), Shell(cloud.data_dir, tmp_path)
+    operator = edgetrain.connect(data_dir=cloud.data_dir, progress=False)
+    shell = Shell(cloud.data_dir, tmp_path)
     with chdir(tmp_path):
         Path("tuned.py").write_text(TUNABLE)
         sites = [

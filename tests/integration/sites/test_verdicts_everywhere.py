@@ -66,7 +66,8 @@ def check(verdict, answers: edgetrain.Predictions, y: np.ndarray) -> None:
         assert found.scores[rmse] == pytest.approx(sk.root_mean_squared_error(y, answers.values), rel=1e-4)
         assert found.baseline[rmse] == pytest.approx(np.std(y), rel=1e-4)
         return
-    truth, chosen = np.array(answers.labels)[y], np.array(answers.classes)
+    truth = np.array(answers.labels)[y]
+    chosen = np.array(answers.classes)
     theirs = {
         "accuracy": sk.accuracy_score(truth, chosen),
         "balanced_accuracy": sk.balanced_accuracy_score(truth, chosen),
@@ -88,7 +89,9 @@ def cloud_dir(cloud):
 @pytest.mark.parametrize("task", ["faults", "progress", "shapes", "linear"])
 def test_the_figures_are_the_same_by_every_entrance(cloud_dir: Path, tmp_path: Path, task: str):
     with chdir(tmp_path):
-        data, file, operator = write_data(task), f"{task}.py", edgetrain.connect(data_dir=cloud_dir, progress=False)
+        data = write_data(task)
+        file = f"{task}.py"
+        operator = edgetrain.connect(data_dir=cloud_dir, progress=False)
         if task == "linear":
             Path(file).write_text(TRAINER)
         operator.import_data(task, data=data)
@@ -134,8 +137,10 @@ def test_the_commands_of_a_report_give_the_same_data_and_the_same_model(cloud_di
         Path("data", "shapes-north").rename("classes")
         x, y = make_classification(300, 5, random_state=0)
         pd.DataFrame(x).add_prefix("x").assign(kind=y, label=1).to_csv("one.csv", index=False)
-        shell, (source, path, *_) = Shell(cloud_dir, tmp_path), options.split()
-        operator, task = edgetrain.connect(data_dir=cloud_dir, progress=False), f"own-{source[2:]}"
+        shell = Shell(cloud_dir, tmp_path)
+        source, path, *_ = options.split()
+        operator = edgetrain.connect(data_dir=cloud_dir, progress=False)
+        task = f"own-{source[2:]}"
         shell.run("data", "import", "--task", task, *options.split())
         first = operator.federate(task, rounds=1, seed=2, run_id=task, learning_rate=0.01).wait()
         shell.run("report", task, "--out", "report.html")

@@ -47,7 +47,8 @@ def measure_error(found, wanted):
 def test_it_computes_what_transformers_does(bits, tolerance, monkeypatch):
     if bits == 16:
         monkeypatch.setattr("edgetrain.tasks.pretrained.dinov2.round_to_grid", lambda kernel: kernel)
-    wanted, image = load_file(BY_TRANSFORMERS), example_of(golden_image(), (112, 168, 3))[0][None].astype(np.float32)
+    wanted = load_file(BY_TRANSFORMERS)
+    image = example_of(golden_image(), (112, 168, 3))[0][None].astype(np.float32)
     maps = np.concatenate(backbones.dinov2((112, 168))(image))
     assert measure_error(maps[:, ::5, 1::5], wanted["patches"]) < tolerance
     parts = wanted["pooled"][[0, 1, 4, 5]].astype(float)
@@ -65,7 +66,8 @@ def test_other_sides_and_blocks_are_refused():
 
 
 def test_a_job_gets_the_same_weights_in_half_of_the_bytes(tmp_path, monkeypatch):
-    wanted, ((path, body),) = DINOV2.read_tensors(), DINOV2.read_job_files().items()
+    wanted = DINOV2.read_tensors()
+    ((path, body),) = DINOV2.read_job_files().items()
     assert len(body) < 0.51 * DINOV2.weights.size
     Path(path).parent.mkdir()
     Path(path).write_bytes(body)
@@ -87,7 +89,8 @@ def test_every_file_has_at_most_two_bytes_for_a_weight_and_computes_the_same(tmp
     backbone = backbones.dinov2(28, blocks=(1,), pooled=True)
     model = keras.Sequential([keras.Input((28, 28, 3)), backbone, keras.layers.Dense(3)])
     x = np.random.default_rng(0).uniform(0, 255, (3, 28, 28, 3)).astype(np.float32)
-    wanted, data = model(x), (x, np.arange(3))
+    wanted = model(x)
+    data = (x, np.arange(3))
     with task_and_data(gather_arguments(task=model, data=[data], test=data), Notes(print)) as (task, _):
         built = build_program(task)
     program = fill_template(built.files[keys.TEMPLATE_FILE], built.spec, decode(built.files[keys.WEIGHTS_FILE]))

@@ -51,7 +51,8 @@ def weights(tmp_path, monkeypatch):
 def test_it_computes_what_timm_does():
     import keras
 
-    network, wanted = backbones.efficientnet(), load_file(BY_TIMM)
+    network = backbones.efficientnet()
+    wanted = load_file(BY_TIMM)
     image = example_of(golden_image(), (224, 224, 3))[0][None].astype(np.float32)
     found = keras.Model(network.input, {name: network.get_layer(name).output for name in wanted})(image)
     assert len(wanted) == 6
@@ -136,7 +137,8 @@ def test_a_sixth_class_ends_within_two_points_of_six_from_the_start(trash, tmp_p
                 done = execute_run(stores, SharedStores(stores), PROGRAMS, name, run, train, lambda _: None)
                 accuracy[name] = find_model(federation, "waste", done.version).metrics["accuracy"]
 
-    accuracy, untrained = {}, {"rounds": 1, "strategy": {"name": "fedavg"}, "client": {"learning_rate": 1e-9}}
+    accuracy = {}
+    untrained = {"rounds": 1, "strategy": {"name": "fedavg"}, "client": {"learning_rate": 1e-9}}
     import_and_train(shutil.copytree(trash, tmp_path / "five", ignore=shutil.ignore_patterns("glass")), five={})
     import_and_train(trash, six={}, grown={"base_version": 1}, carried={"base_version": 1, **untrained})
     say(f"accuracy on trash: {accuracy}")

@@ -109,7 +109,8 @@ def test_a_second_run_of_an_unchanged_file_needs_no_tensorflow(tmp_path):
     (tmp_path / "task").mkdir()
     (tmp_path / "task" / "net.py").write_text(TASK_FILE)
     (tmp_path / "task" / "sizes.py").write_text("ROWS = 5")
-    first, second = output(USE), output(USE)
+    first = output(USE)
+    second = output(USE)
     assert (first["heavy"], second["heavy"]) == (["keras", "tensorflow"], [])
     assert (second["weights"], second["name"], second["ids"]) == (first["weights"], "net", 5)
     shown = {note.partition(" s, ")[2] for note in first["notes"] if note.startswith("Building net: ")}

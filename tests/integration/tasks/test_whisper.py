@@ -32,7 +32,8 @@ def answer_new_sounds(result):
 
 
 def test_it_computes_what_transformers_does_at_any_gain(weights):
-    network, wanted = backbones.whisper(8_000), load_file(BY_TRANSFORMERS)
+    network = backbones.whisper(8_000)
+    wanted = load_file(BY_TRANSFORMERS)
     sounds = np.concatenate([wanted["sound"], wanted["sound"] / 1000])
     assert np.abs(network.get_layer("log_mel")(sounds) - wanted["log_mel"]).max() < 1e-3
     assert np.abs(network(sounds) - wanted["features"]).max() < 1e-4

@@ -67,7 +67,8 @@ TASKS = {
 
 def draw_rows(count, seed):
     rng = np.random.default_rng(seed)
-    size, hours = rng.random(count), rng.integers(9000, size=count)
+    size = rng.random(count)
+    hours = rng.integers(9000, size=count)
     days = (pd.Timestamp(2024, 1, 1) + pd.to_timedelta(hours, "h")).strftime("%Y-%m-%d %H:%M")
     notes = ["Läuft viel zu HEISS, sofort prüfen!", "all is well", "温度が高い 😀", "it\u2019s 12.50", "1.50", "n/a"]
     rows = pd.DataFrame(
@@ -94,7 +95,8 @@ def record_log(count, step):
 @pytest.fixture(scope="module")
 def saved(tmp_path_factory):
     """Return for each kind of model its folder with all its formats, and new rows."""
-    root, cases = tmp_path_factory.mktemp("saved"), {}
+    root = tmp_path_factory.mktemp("saved")
+    cases = {}
     labelled = draw_rows(400, 0)[1]
     moves = record_log(3000, "100ms").assign(label=np.repeat([*"ababab"], 500))
     with contextlib.chdir(root):

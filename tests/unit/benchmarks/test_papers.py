@@ -36,7 +36,8 @@ def test_a_pattern_names_a_part_a_row_or_a_run() -> None:
 
 
 def test_a_kept_run_counts_only_if_it_has_ended_with_the_same_options(tmp_path: Path) -> None:
-    store, trial = Store(tmp_path), Trial("part/run", {"rounds": 1}, lambda: pytest.fail("it runs again"))
+    store = Store(tmp_path)
+    trial = Trial("part/run", {"rounds": 1}, lambda: pytest.fail("it runs again"))
     keep(store, trial, {"accuracy": [0.5]}, finished=False)
     assert store.finished([trial]) == []
     keep(store, trial, {"accuracy": [0.5]})

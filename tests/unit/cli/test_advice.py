@@ -12,9 +12,11 @@ ROOT = typer.main.get_command(app)
 def completed(typed: list[str], text: str) -> str:
     """Return a message as the command line `typed` prints it."""
     root = typer.Context(ROOT)
-    command, words = ROOT, typed
+    command = ROOT
+    words = typed
     while hasattr(command, "commands"):
-        command, words = command.commands[words[0]], words[1:]
+        command = command.commands[words[0]]
+        words = words[1:]
     before = advice.RUNNING.set(command.make_context("edgetrain", words, parent=root))
     try:
         return advice.completed(text)

@@ -322,7 +322,8 @@ def written(cloud, monkeypatch):
 
     class Reader:
         def __init__(self, _client, groups, *, since):
-            self.groups, self.since = groups, since
+            self.groups = groups
+            self.since = since
 
         def read(self):
             asked.append((dict(self.groups), self.since))

@@ -22,7 +22,8 @@ from edgetrain.cli.doctor.account import check_access
 from edgetrain.sdk.cloud.connection import Connection
 
 PERSON = "arn:aws:iam::111122223333:user/ada"
-FUTURE, PAST = "2999-01-01T00:00:00Z", "2001-01-01T00:00:00Z"
+FUTURE = "2999-01-01T00:00:00Z"
+PAST = "2001-01-01T00:00:00Z"
 KEYS = "aws_access_key_id = OWN\naws_secret_access_key = secret"
 LOGIN = f"login_session = {PERSON}"
 SSO = "sso_account_id = 111122223333\nsso_role_name = Admin\n"
@@ -45,7 +46,10 @@ class Aws:
     """Answers botocore's requests, and notes the key that has signed each. `refusals` has a code and a message for an action."""
 
     def __init__(self, folder: Path) -> None:
-        self.folder, self.keys, self.refusals, self.codes = folder, [], {}, []
+        self.folder = folder
+        self.keys = []
+        self.refusals = {}
+        self.codes = []
 
     def configure(self, profile: str) -> None:
         (self.folder / "config").write_text(f"[profile work]\nregion = eu-west-1\n{profile}\n")
@@ -68,15 +72,18 @@ class Aws:
     def send(self, request: Any) -> AWSResponse:
         headers = {}
         if request.url.endswith("/v1/token"):  # the renewal of a login
-            status, body = 401, json.dumps({"error": "TOKEN_EXPIRED", "message": "expired"})
+            status = 401
+            body = json.dumps({"error": "TOKEN_EXPIRED", "message": "expired"})
             headers = {"x-amzn-errortype": "AccessDeniedException"}
         else:
             action = request.body.removeprefix("Action=").partition("&")[0]
             self.keys.append(request.headers["Authorization"].decode().split("Credential=")[1].partition("/")[0])
-            status, body = 200, f"<Response><{action}Result>{ANSWERS[action]}</{action}Result></Response>"
+            status = 200
+            body = f"<Response><{action}Result>{ANSWERS[action]}</{action}Result></Response>"
             if action in self.refusals:
                 error = "<Code>{}</Code><Message>{}</Message>".format(*self.refusals[action])
-                status, body = 403, f"<ErrorResponse><Error>{error}</Error></ErrorResponse>"
+                status = 403
+                body = f"<ErrorResponse><Error>{error}</Error></ErrorResponse>"
         return AWSResponse(request.url, status, headers, SimpleNamespace(stream=lambda: [body.encode()]))
 
 

@@ -168,7 +168,8 @@ def draw(rounds, folder, central=CENTRAL.metrics):
 
 def test_the_same_run_gives_the_same_image(rounds, tmp_path):
     (tmp_path / "again").mkdir()
-    first, second = draw(rounds, tmp_path), draw(rounds, tmp_path / "again")
+    first = draw(rounds, tmp_path)
+    second = draw(rounds, tmp_path / "again")
     assert [path.read_bytes() for path in first] == [path.read_bytes() for path in second]
 
 

@@ -24,7 +24,8 @@ class Playing:
     """The fake cloud of the demo. Its API returns the results in `sees`, one for each image."""
 
     def __init__(self, process, deployment):
-        self.process, self.deployment = process, deployment
+        self.process = process
+        self.deployment = deployment
         self.sees = list(range(len(LABELS)))
         self.asked = 0
         self.tasks = []

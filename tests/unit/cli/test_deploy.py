@@ -76,7 +76,9 @@ def test_docker_is_needed_only_to_build_an_image():
 @pytest.fixture
 def world(monkeypatch, tmp_path):
     made = SimpleNamespace(calls=[], failing=None, docker=ok("docker", ""), findings=[], running=[], healthy=True)
-    made.folder, made.environments, made.kept = tmp_path / "application", {}, {}
+    made.folder = tmp_path / "application"
+    made.environments = {}
+    made.kept = {}
     made.context_file = made.folder / "cdk.context.json"
     empty = dict.fromkeys(("app.py", "stacks/recorded_settings.py", "stacks/kept_settings.py"), b"")
     write_files(made.folder, {"package.json": b'{"name": "edgetrain"}', "cdk.json": b'{"context": {}}', **empty})

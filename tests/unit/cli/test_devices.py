@@ -358,7 +358,8 @@ def test_run_trains_within_the_options_of_train(edgetrain_, cloud, examples, mon
     cloud.open_round()
     assert "refused: " in edgetrain_(*run, "--max-epsilon", "2").stderr
     assert cloud.counted == []
-    seen, train = [], ToyProgram.train
+    seen = []
+    train = ToyProgram.train
     monkeypatch.setattr(
         ToyProgram, "train", lambda *given, **more: seen.append(usable_cores()) or train(*given, **more)
     )
@@ -420,7 +421,8 @@ def test_the_list_knows_when_a_device_asked_for_work_and_that_it_is_absent(edget
     edgetrain_("models", "rollout", "objects", "1")
     (tmp_path / "a.jpg").write_bytes(jpeg())
     edgetrain_("device", "run", "--once", "--camera", str(tmp_path / "a.jpg"))
-    device, later = cloud.devices.devices()[0].device, datetime(2100, 1, 2, tzinfo=UTC)
+    device = cloud.devices.devices()[0].device
+    later = datetime(2100, 1, 2, tzinfo=UTC)
     row = CheckIn(client=device, kind="device", availability=Availability(examples=9), seen_at=later.timestamp())
     tickets = DynamoTickets(cloud.table, "table")
     tickets.check_in("objects", device, lambda _: row)
@@ -526,10 +528,12 @@ def test_counts_leave_with_the_option_and_are_in_the_policys_log(edgetrain_, clo
 def test_the_endpoints_drift_is_shown_as_plain_text_until_it_is_accepted(edgetrain_, cloud):
     cloud.publish(1)
     for index in (0, 20):
-        part, at = build_part(build_counts(index, name="\x1b[2J[bold]")), cloud.clock().isoformat()
+        part = build_part(build_counts(index, name="\x1b[2J[bold]"))
+        at = cloud.clock().isoformat()
         cloud.devices.monitoring.receive(ReceivedCounts(task="objects", source=ENDPOINT, received_at=at, part=part))
     watch_fleet(cloud.devices, cloud.versions, cloud.measures, cloud.clock())
-    listed, shown = edgetrain_("devices", "list"), edgetrain_("models", "show", "objects")
+    listed = edgetrain_("devices", "list")
+    shown = edgetrain_("models", "show", "objects")
     for text in (listed.stdout, shown.stdout):
         assert "The endpoint gets input far outside that of its first days: " in text
         assert "[bold] is not between -8 and 18 in 100 %" in text

@@ -12,7 +12,8 @@ from edgetrain.cli.deploying.plan import Plan
 from edgetrain.cli.doctor import bootstrap
 from edgetrain.cli.doctor.bootstrap import BOUNDARY_KEY, QUALIFIER_KEY
 
-USUAL, OWN = "/cdk-bootstrap/hnb659fds/version", "/cdk-bootstrap/acme/version"
+USUAL = "/cdk-bootstrap/hnb659fds/version"
+OWN = "/cdk-bootstrap/acme/version"
 BOUNDARY = "arn:aws:iam::1:policy/teams/Limits"
 VERSION_OUTPUT = [{"OutputKey": "BootstrapVersion"}]
 
@@ -28,10 +29,14 @@ def stack(name: str, status: str = "CREATE_COMPLETE", **more: Any) -> dict[str, 
 class Account:
     """A connection, and its client for any service. All parameters are encrypted."""
 
-    account, is_local = "1", False
+    account = "1"
+    is_local = False
 
     def __init__(self, parameters=None, stacks=(), boundary=None, denied=()) -> None:
-        self.parameters, self.stacks, self.boundary, self.denied = parameters or {}, stacks, boundary, denied
+        self.parameters = parameters or {}
+        self.stacks = stacks
+        self.boundary = boundary
+        self.denied = denied
 
     def client(self, service: str) -> "Account":
         return self

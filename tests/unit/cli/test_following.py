@@ -100,7 +100,8 @@ def test_a_round_without_accuracy_or_loss_leaves_them_out(run):
     (closed,) = look_at(run).done
     bare = closed.model_copy(update={"metrics": {}, "loss": None})
     assert following.line_of(bare, None) == "round 1: 3 trained, 0 refused, 30 examples, 1.5 s"
-    mixed, alone = following.columns_of([bare, closed]), following.columns_of([bare])
+    mixed = following.columns_of([bare, closed])
+    alone = following.columns_of([bare])
     assert (mixed[4:], following.cells_of(bare, mixed)[4:]) == (("loss", "accuracy", "seconds"), ("", "", "1.5"))
     assert (alone[4:], following.cells_of(bare, alone)[4:]) == (("loss", "seconds"), ("", "1.5"))
 

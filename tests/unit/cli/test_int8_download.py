@@ -57,7 +57,8 @@ def index(federation, tmp_path):
 
 def test_it_is_calibrated_on_training_images_and_measured_on_the_test_set(edgetrain_, federation, index, monkeypatch):
     publish(federation.models, dataset_id=index.dataset_id)
-    seen, convert = [], int8_download.to_int8
+    seen = []
+    convert = int8_download.to_int8
     monkeypatch.setattr(int8_download, "to_int8", lambda network, x: convert(network, seen.extend(x) or x))
     monkeypatch.setattr(int8_images, "CALIBRATION", 8)
     done = DownloadDocument.model_validate(edgetrain_(*WORDS, "--json").document)

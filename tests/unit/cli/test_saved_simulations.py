@@ -28,9 +28,11 @@ COMMAND = ["simulate", "--task", "soil", "--csv", "soil.csv", "--client-column",
 @pytest.fixture(autouse=True)
 def table(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    rng, lines = np.random.default_rng(0), ["farm,a,b,soil,label" + "".join(f",empty{at}" for at in range(30))]
+    rng = np.random.default_rng(0)
+    lines = ["farm,a,b,soil,label" + "".join(f",empty{at}" for at in range(30))]
     for farm in rng.choice(["north", "south", "west"], 600, p=[0.7, 0.15, 0.15]):
-        (a, b), soil = rng.normal(size=2), rng.choice(["clay", "sand", "loam"])
+        a, b = rng.normal(size=2)
+        soil = rng.choice(["clay", "sand", "loam"])
         label = "<wet>" if a + b > (soil == "sand") else "<wet> not"
         lines.append(f"{farm},{a:.4f},{b:.4f},{soil},{label}" + "," * 30)
     Path("soil.csv").write_text("\n".join(lines) + "\n")
@@ -104,7 +106,9 @@ def test_joined_rows_give_the_model_and_the_baselines_of_single_updates(monkeypa
 
 
 def test_the_file_is_parsed_once_and_all_is_saved_before_the_baselines(monkeypatch):
-    parsed, split, saved = [], sheets.split_text, []
+    parsed = []
+    split = sheets.split_text
+    saved = []
     monkeypatch.setattr(sheets, "split_text", lambda *given: parsed.append(1) or split(*given))
 
     def interrupt(_rows):
@@ -201,7 +205,8 @@ def test_a_long_table_is_streamed_with_the_answers_of_single_rows(monkeypatch):
     monkeypatch.setattr("edgetrain.sdk.models.inputs.MAX_WHOLE_BYTES", 0)
     monkeypatch.setattr(sheets, "PIECE_CHARACTERS", 16_000)
     monkeypatch.setattr(row_batches, "MIN_ROWS", 1)
-    calls, run = [], FrozenModel.run
+    calls = []
+    run = FrozenModel.run
     monkeypatch.setattr(FrozenModel, "run", lambda *given: calls.append(1) or run(*given))
     found = [*predict_in_batches("trial", "new.csv")]
     assert len(calls) == len(found) * row_batches.CHECKED_ROWS == 96

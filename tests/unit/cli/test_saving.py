@@ -104,7 +104,8 @@ def test_a_further_file_stays_with_its_model_and_goes_with_it_unless_changed(fir
 
 
 def test_a_saver_that_comes_between_leaves_no_file_of_its_own(first, second):
-    late, early = open_result(first), open_result(second)
+    late = open_result(first)
+    early = open_result(second)
     early = replace(early, stage=lambda folder, stage=early.stage: (stage(folder), (folder / "model.keras").touch()))
 
     def stage(folder):
@@ -180,7 +181,8 @@ def test_a_trainer_is_saved_later_and_its_folder_needs_its_file_only_to_export(m
 def test_a_simulation_becomes_a_version_once(first, second, models):
     done = [models.import_pretrained(result.save("kept")) for result in (first, second, first)]
     assert [(one.version, one.imported) for one in done] == [(1, True), (2, True), (1, False)]
-    version, federation = models.show("wear", 2), models._session.federation
+    version = models.show("wear", 2)
+    federation = models._session.federation
     assert version.lineage["simulation"] == second.run.run_id
     assert (version.lineage["architecture"], "run_id" in version.lineage) == ("simulated", False)
     assert (version.metrics, version.verdict.caveats[-1]) == (second.run.rounds[-1].metrics, SIMULATED)

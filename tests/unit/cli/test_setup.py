@@ -66,7 +66,8 @@ def run(edgetrain_, *words) -> SetupDocument:
 
 
 def test_a_new_deployment_gets_everything_once(edgetrain_, deployed, sign_in):
-    first, again = run(edgetrain_, "--operator", "ann"), run(edgetrain_, "--operator", "ann")
+    first = run(edgetrain_, "--operator", "ann")
+    again = run(edgetrain_, "--operator", "ann")
     assert (first.web_url, first.state_machine_arn) == (WEB, deployed.outputs.state_machine_arn)
     assert parse_input(first.run_input).task == "digits"
     assert first.registered_detector
@@ -95,7 +96,8 @@ def test_imported_data_and_their_model_stay(edgetrain_, only_federated):
 
 
 def test_data_that_are_imported_meanwhile_stay(edgetrain_, only_federated, monkeypatch):
-    mine, building = {}, setup.build_sample
+    mine = {}
+    building = setup.build_sample
 
     def before_the_user(*arguments, **options):
         sample = building(*arguments, **options)

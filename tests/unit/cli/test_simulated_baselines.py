@@ -44,7 +44,8 @@ def simulate(tmp_path, monkeypatch):
 
 
 def test_each_row_has_its_own_figure_and_the_model_keeps_its_bytes(simulate, tmp_path):
-    result, plain = simulate(folder="out", secure_aggregation=True), simulate(baselines=None)
+    result = simulate(folder="out", secure_aggregation=True)
+    plain = simulate(baselines=None)
     assert (plain.baselines, plain.run.model.sha256) == (None, result.run.model.sha256)
     index = json.loads(next(tmp_path.glob("out/data/**/index.json")).read_text())
     train, test = (
@@ -172,7 +173,8 @@ def test_many_examples_get_one_pooled_training_unless_it_is_worse_than_the_run(s
 
 
 def test_the_model_for_new_clients_takes_turns_on_parts_of_the_other_clients_examples(simulate, monkeypatch):
-    federate, found = rows.SideRuns.federate, []
+    federate = rows.SideRuns.federate
+    found = []
 
     def watch(side, recipe, clients):
         parts = dict(clients)
@@ -236,7 +238,8 @@ def test_a_private_run_has_baselines_only_on_request_and_in_no_file(simulate, mo
     ],
 )
 def test_a_difference_counts_if_it_is_neither_chance_nor_small(examples, wins, losses, outcome):
-    x, y = TensorSpec(name="x", shape=(1,)), TensorSpec(name="y", shape=())
+    x = TensorSpec(name="x", shape=(1,))
+    y = TensorSpec(name="y", shape=())
     about = {"task": "t", "title": "", "model": "", "program_batch": 1, "loss": "softmax_cross_entropy"}
     spec = TaskSpec(**about, x=x, y=(y,), weights=(), labels=("a", "b"), metrics=("accuracy",), client=ClientSettings())
     order = np.random.default_rng(0).permutation(examples).reshape(10, -1)
@@ -254,7 +257,8 @@ def test_a_difference_counts_if_it_is_neither_chance_nor_small(examples, wins, l
 @pytest.mark.parametrize(("rare", "outcome"), [(10, "unclear"), (100, "worse")])
 def test_a_difference_below_the_worth_of_one_rare_example_is_unclear(rare, outcome):
     """Both models find all rare examples, and the baseline has false alarms on 6 % of the others."""
-    x, y = TensorSpec(name="x", shape=(1,)), TensorSpec(name="y", shape=())
+    x = TensorSpec(name="x", shape=(1,))
+    y = TensorSpec(name="y", shape=())
     about = {"task": "t", "title": "", "model": "", "program_batch": 1, "loss": "softmax_cross_entropy"}
     about |= {"labels": ("a", "b"), "metrics": ("balanced_accuracy",), "client": ClientSettings()}
     spec = TaskSpec(**about, x=x, y=(y,), weights=())

@@ -131,7 +131,8 @@ def test_numbers_that_travel_are_counted(edgetrain_, tmp_path, first, then, want
 @pytest.fixture
 def stones(tmp_path, monkeypatch):
     """Return an empty working folder, with tables in another one."""
-    tables, folder = tmp_path / "tables", tmp_path / "here"
+    tables = tmp_path / "tables"
+    folder = tmp_path / "here"
     tables.mkdir()
     folder.mkdir()
     (tables / "a.csv").write_text("weight,size,sort\n" + "1,2,flint\n3,4,marble\n" * 5)
@@ -503,7 +504,8 @@ def test_the_size_of_the_test_sets_is_printed(edgetrain_, federation):
 def test_a_client_is_erased_only_after_a_confirmation(edgetrain_, federation, monkeypatch):
     imported = edgetrain_("data", "import", "--task", "digits", "--clients", "3", "--json").document
     client = next(iter(imported["examples_per_client"]))
-    erase, stored = ("data", "erase", "--task", "digits", "--client", client), len(federation.data)
+    erase = ("data", "erase", "--task", "digits", "--client", client)
+    stored = len(federation.data)
     unasked = edgetrain_(*erase)
     assert (unasked.code, "expected --yes" in unasked.sentence) == (2, True)
     monkeypatch.setattr("edgetrain.cli.commands.erase.sys", SimpleNamespace(stdin=SimpleNamespace(isatty=lambda: True)))

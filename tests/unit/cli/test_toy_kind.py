@@ -65,7 +65,8 @@ BEADS = InputKind(
 
 
 class BeadFolders(ClassFolders):
-    kind, files = "beads", ClassFiles(noun="strings", example="a.beads", endings=BEADS.endings)
+    kind = "beads"
+    files = ClassFiles(noun="strings", example="a.beads", endings=BEADS.endings)
 
 
 def propose_task(request):
@@ -81,14 +82,18 @@ learner = Trees(depth=1, min_examples=1)
 
 class BeadCutter:
     def __init__(self, settings):
-        self.settings, self.rest, self.done = settings, b"", 0
+        self.settings = settings
+        self.rest = b""
+        self.done = 0
 
     def feed(self, piece):
-        length, waiting = self.settings.length, self.rest + piece
+        length = self.settings.length
+        waiting = self.rest + piece
         whole = len(waiting) - len(waiting) % length
         x = self.settings.scale * np.frombuffer(waiting[:whole], np.uint8).reshape(-1, length).astype(np.float32)
         spans = tuple((at, at + length) for at in range(self.done, self.done + whole, length))
-        self.rest, self.done = waiting[whole:], self.done + whole
+        self.rest = waiting[whole:]
+        self.done = self.done + whole
         return ExampleBatch(x, spans)
 
     def finish(self):
@@ -96,7 +101,9 @@ class BeadCutter:
 
 
 class BeadFollower(Follower):
-    window_seconds, hop_seconds, ending = 1, 1, ".beads"
+    window_seconds = 1
+    hop_seconds = 1
+    ending = ".beads"
 
     def __init__(self, settings):
         self.settings = settings
@@ -202,7 +209,8 @@ def test_it_is_imported_again_after_its_classes_or_settings_have_changed(run, ed
     assert "the new class 'grey' (20)" in refusal
     run(refusal.split("`edgetrain ")[1].partition("`")[0])
     run(command)
-    index, file = read_index(federation.data, "shades"), Path("shades.py")
+    index = read_index(federation.data, "shades")
+    file = Path("shades.py")
     assert index.encoding.labels == ("dark", "light", "grey")
     file.write_text(file.read_text().replace("length=4", "length=4, scale=2"))
     with pytest.raises(TaskChanged, match=r"imported for scale=1\.0, and it has scale=2\.0"):
@@ -214,7 +222,8 @@ def test_it_is_imported_again_after_its_classes_or_settings_have_changed(run, ed
 @pytest.mark.parametrize(("options", "caveats"), [("", ()), ("--test-clients ben", (OTHER_SETTINGS,))])
 def test_an_import_with_other_settings_keeps_the_sides_or_warns(run, federation, monkeypatch, options, caveats):
     run(command := "data import --task shades --data strings")
-    first, file = read_index(federation.data, "shades"), Path("shades.py")
+    first = read_index(federation.data, "shades")
+    file = Path("shades.py")
     trained = SideHistory(
         KnownSides().merge(find_sides(federation.data, first, KnownSides(), is_trained=True)), (first.dataset_id,)
     )
@@ -226,9 +235,11 @@ def test_an_import_with_other_settings_keeps_the_sides_or_warns(run, federation,
 
 
 def test_imports_sites_and_devices_read_the_same_examples_and_hold_out_whole_files(task):
-    spec, folder = spec_of(task), Path("strings")
+    spec = spec_of(task)
+    folder = Path("strings")
     site = read_examples(folder, spec, "north", SiteData(format="beads", test_share=0.4))
-    trained, tested = site.x[:, 0].tolist(), site.test_x[:, 0].tolist()
+    trained = site.x[:, 0].tolist()
+    tested = site.test_x[:, 0].tolist()
     assert sorted(trained + tested) == sorted(2 * [*range(20), *range(200, 220)])
     assert tested
     assert {*tested}.isdisjoint(trained)

@@ -17,7 +17,8 @@ def deployed(monkeypatch):
     """Return a function that sets the deployed training."""
 
     def deploy(trained):
-        stores, executions = trained.stores, MemoryExecutions()
+        stores = trained.stores
+        executions = MemoryExecutions()
         trainings = Trainings(stores.runs, executions, SimpleNamespace(), stores.data)
         monkeypatch.setattr("edgetrain.sdk.runs.trainings.connect_trainings", lambda _: trainings)
         found = SimpleNamespace(data=stores.data, runs=stores.runs, models=stores.models, executions=executions)

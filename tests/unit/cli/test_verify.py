@@ -33,7 +33,8 @@ def test_an_unaltered_run(edgetrain_, played):
 
 def test_a_run_whose_updates_expired(edgetrain_, federation, played):
     expire_updates(federation.runs, played.state_table, ExpireUpdatesRequest(days=1))
-    why, outcome = "rounds 1 to 2 can no longer be recomputed, because the updates expired", edgetrain_("verify", RUN)
+    why = "rounds 1 to 2 can no longer be recomputed, because the updates expired"
+    outcome = edgetrain_("verify", RUN)
     assert (outcome.code, outcome.stdout.count("updates deleted")) == (1, 2)
     assert outcome.sentence == f"run {RUN!r} could not be verified completely: {why}; everything else is intact"
     document = edgetrain_("verify", RUN, "--json").document

@@ -14,7 +14,9 @@ def packed(*members: tuple[str, bytes, bytes]) -> bytes:
     with tarfile.open(fileobj=written, mode="w:gz") as archive:
         for name, content, kind in members:
             info = tarfile.TarInfo(name)
-            info.size, info.type, info.linkname = len(content), kind, "/etc/passwd"
+            info.size = len(content)
+            info.type = kind
+            info.linkname = "/etc/passwd"
             archive.addfile(info, io.BytesIO(content))
     return written.getvalue()
 

@@ -105,7 +105,8 @@ def test_a_terminal_gets_one_line_that_fits_and_is_removed(clock, monkeypatch, n
 def test_a_line_of_progress_does_not_interrupt_the_silence(clock, capfd, monkeypatch):
     monkeypatch.setattr(sys, "stderr", sys.__stderr__)
     display = Display(console.note, "net")
-    clock[0], display.phase = 6, IMPORTING
+    clock[0] = 6
+    display.phase = IMPORTING
     with quiet():
         sys.setprofile(lambda *_: os.write(2, b"!"))  # as TensorFlow may at any moment, in the other thread
         try:

@@ -14,14 +14,16 @@ BUFFERS = st.lists(st.binary(max_size=9), max_size=6)
 
 @given(BUFFERS)
 def test_length_bytes_and_checksum(buffers: list[bytes]) -> None:
-    pieces, whole = Pieces(buffers), b"".join(buffers)
+    pieces = Pieces(buffers)
+    whole = b"".join(buffers)
     assert (len(pieces), bytes(pieces)) == (len(whole), whole)
     assert digest_of(pieces) == digest_of(whole) == hashlib.sha256(whole).digest()
 
 
 @given(BUFFERS, st.lists(st.tuples(st.none() | st.integers(0, 60), st.none() | st.integers(-1, 30))))
 def test_a_file_is_read_like_one_in_memory(buffers: list[bytes], moves: list[tuple[int | None, int | None]]) -> None:
-    ours, theirs = PiecesFile(Pieces(buffers)), io.BytesIO(b"".join(buffers))
+    ours = PiecesFile(Pieces(buffers))
+    theirs = io.BytesIO(b"".join(buffers))
     for place, size in moves:
         if place is not None:
             assert ours.seek(place) == theirs.seek(place)

@@ -144,9 +144,12 @@ def test_more_values_than_one_line_takes_lose_nothing(capsys: pytest.CaptureFixt
 @pytest.fixture
 def package_logger(monkeypatch: pytest.MonkeyPatch) -> Iterator[logging.Logger]:
     logger = logging.getLogger("edgetrain")
-    handlers, level, propagate = logger.handlers, logger.level, logger.propagate
+    handlers = logger.handlers
+    level = logger.level
+    propagate = logger.propagate
     yield logger
-    logger.handlers, logger.propagate = handlers, propagate
+    logger.handlers = handlers
+    logger.propagate = propagate
     logger.setLevel(level)
 
 

@@ -85,7 +85,8 @@ def test_the_verdict_names_its_score_and_recommends_no_round_for_its_recall():
 
 
 def test_a_frozen_model_gets_its_loss_if_that_decides():
-    logits, labels = np.log([[0.5, 0.5], [0.2, 0.8]]).astype(np.float32), np.array([0, 1])
+    logits = np.log([[0.5, 0.5], [0.2, 0.8]]).astype(np.float32)
+    labels = np.array([0, 1])
     spec = SPEC.model_copy(update={"metrics": ("recall",)})
     assert measure_answers(spec, logits, labels).metrics == pytest.approx({"loss": -np.log(0.4) / 2, "recall": 1})
     assert measure_answers(SPEC, logits, labels).metrics.keys() == {"accuracy"}

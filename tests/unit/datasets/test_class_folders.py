@@ -185,10 +185,8 @@ def test_a_client_that_is_named_like_a_test_set_is_noted(tmp_path):
 
 @pytest.mark.parametrize("ending", ["jpg", "png", "webp", "bmp"])
 def test_damaged_images_are_skipped_and_listed_until_they_are_mended(folder, ending):
-    before, names = (
-        ImageClassFolders(_task(), folder, FolderOptions(hold_out=HoldOut(0))),
-        [f"garden/red/cut.{ending}", f"roof/red/empty.{ending}"],
-    )
+    before = ImageClassFolders(_task(), folder, FolderOptions(hold_out=HoldOut(0)))
+    names = [f"garden/red/cut.{ending}", f"roof/red/empty.{ending}"]
     _write(folder, *names, size=(200, 200))
     assert not find_layout(folder, IMAGE_FILES, None).damaged
     for name, end in zip(names, (-40, 0), strict=True):

@@ -18,7 +18,8 @@ class Beats(Digits):
     labels = ("calm", "7")
 
 
-BEATS, DIGITS = Beats(), Digits()
+BEATS = Beats()
+DIGITS = Digits()
 ALL = HoldOut(share=0)
 
 

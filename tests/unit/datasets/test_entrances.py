@@ -126,7 +126,8 @@ def test_every_entrance_reads_untidy_folders_of_clients_and_classes(tmp_path, en
 
 def test_a_device_names_a_damaged_image_once_and_trains_on_the_others(tmp_path):
     classes(tmp_path)
-    data, spec = DataFolder(tmp_path, (said := []).append), spec_of(IMAGES)
+    data = DataFolder(tmp_path, (said := []).append)
+    spec = spec_of(IMAGES)
     body = (tmp_path / "bus" / "0.png").read_bytes()
     for name, content, count in (("cut.png", body[:45], 12), ("new.png", body, 13)):
         (tmp_path / "bus" / name).write_bytes(content)
@@ -194,7 +195,8 @@ def test_a_test_set_is_one_only_among_splits(tmp_path):
 
 def test_a_device_keeps_its_examples_if_a_file_breaks_before_or_after_its_first_round(tmp_path):
     arrays(tmp_path)
-    data, spec = DataFolder(tmp_path, (said := []).append), spec_of(ROWS)
+    data = DataFolder(tmp_path, (said := []).append)
+    spec = spec_of(ROWS)
     for broken in (b"torn", b"torn again"):
         (tmp_path / "north.npz").write_bytes(broken)
         data.refresh()
@@ -236,7 +238,8 @@ def test_a_device_reads_with_the_libraries_of_its_installation(tmp_path):
 def test_recent_test_examples_are_those_of_the_newest_files(name, tmp_path):
     KINDS[name].write(tmp_path)
     read = DataFolder(tmp_path, print, SiteData(test_share=0.6)).examples(spec_of(KINDS[name].task), 1)
-    files, found = [*dict.fromkeys(read.test_files)], []
+    files = [*dict.fromkeys(read.test_files)]
+    found = []
     assert len(files) > 1
     for age, file in enumerate(files):
         os.utime(file, (0, 4e9 + age))

@@ -47,7 +47,9 @@ def test_images_are_ink_on_white_in_steps_of_a_byte():
 
 
 def test_a_writer_depends_only_on_the_seed_and_its_number():
-    first, again, more = writers(3), writers(3), writers(9)
+    first = writers(3)
+    again = writers(3)
+    more = writers(9)
     for number in range(3):
         x, y = first.writer(number)
         for other in (again, more):

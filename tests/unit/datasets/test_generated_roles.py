@@ -35,7 +35,8 @@ def test_each_role_holds_out_whole_lines():
 
 
 def test_a_role_depends_on_the_seed_and_its_number_only():
-    few, many = list(roles(2)), list(roles(4))
+    few = list(roles(2))
+    many = list(roles(4))
     for part, same in zip(few, many[: len(few)], strict=True):
         np.testing.assert_array_equal(part.x, same.x)
         np.testing.assert_array_equal(part.y, same.y)

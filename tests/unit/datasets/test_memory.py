@@ -45,7 +45,8 @@ def examples_and_peak(folder: Path) -> tuple[int, float]:
 
 @pytest.mark.skipif(not Path("/proc/self/status").exists(), reason="the peak is read as Linux tells it")
 def test_a_large_file_needs_little_more_memory_than_a_small_one(tmp_path: Path) -> None:
-    small, large = tmp_path / "small", tmp_path / "large"
+    small = tmp_path / "small"
+    large = tmp_path / "large"
     write_leaf(small, 1)
     write_leaf(large, 60)
     few, before = examples_and_peak(small)

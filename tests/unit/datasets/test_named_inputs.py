@@ -36,7 +36,8 @@ WHOLE = SiteData(test_share=0)
 def task_with(*columns, labels=("no", "yes"), width=3, **more):
     if columns:
         described = Columns(*columns)
-        width, more = described.width, {"columns": described, "preprocessing": {"table_columns": described.to_json()}}
+        width = described.width
+        more = {"columns": described, "preprocessing": {"table_columns": described.to_json()}}
     return edited(labels, x=TensorSpec(name="x", shape=(width,)), x_range=None, **more)
 
 
@@ -106,7 +107,8 @@ def test_names_that_do_not_fit_are_refused(task, x, words):
 
 def test_a_site_learns_the_label_column_and_the_inputs_names_from_its_program(tmp_path, monkeypatch):
     replace_builds(monkeypatch)
-    task, federation = task_with(shapes=SimpleNamespace(inputs=NAMES), label_column="lost"), memory_federation()
+    task = task_with(shapes=SimpleNamespace(inputs=NAMES), label_column="lost")
+    federation = memory_federation()
     first, again = (upload_build(federation, task, building.load_or_build(task), "loans", print) for _ in range(2))
     TURNED.assign(lost=Y).to_csv(tmp_path / "rows.csv", index=False)
     examples = read_examples(tmp_path, first.spec, "north", WHOLE)
@@ -116,7 +118,8 @@ def test_a_site_learns_the_label_column_and_the_inputs_names_from_its_program(tm
 
 def test_an_approved_program_without_these_names_is_kept_until_its_task_changes(monkeypatch):
     replace_builds(monkeypatch)
-    task, federation = task_with(label_column="lost"), memory_federation()
+    task = task_with(label_column="lost")
+    federation = memory_federation()
     built = building.load_or_build(task)
     earlier, _ = store_build(federation, task, built, print)
     for sha256, is_kept in ((earlier.task_sha256, True), ("0" * 64, False)):

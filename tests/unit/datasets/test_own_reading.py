@@ -74,7 +74,8 @@ def test_a_wrong_file_is_refused(tmp_path: Path, more: str, message: str) -> Non
 def test_a_dataset_is_touched_only_by_the_trainer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "watching", SimpleNamespace(fetched=(fetched := [])))
     watched = "import watching\ndef read(folder):\n    data = Numbers(folder)\n    data.fetched = watching.fetched\n    return data"
-    program, folder = reading_program(tmp_path, watched), numbers_in(tmp_path / "data", range(40))
+    program = reading_program(tmp_path, watched)
+    folder = numbers_in(tmp_path / "data", range(40))
     examples = read_own(program, folder, Reader("north"), StableHoldOut(0.25))
     spec = program.spec
     assert (fetched, len(examples.x), len(examples.test_x)) == ([], 40 - examples.test_people, examples.test_people)
@@ -114,7 +115,8 @@ def test_more_items_leave_the_held_out_ones_as_they_are(tmp_path: Path) -> None:
 )
 def test_a_part_has_the_most_natural_type(tmp_path: Path, returned: str, kind: str) -> None:
     examples = read(tmp_path, f"read = lambda folder: {returned}")
-    train, test = given(tmp_path, examples.x), given(tmp_path, examples.test_x)
+    train = given(tmp_path, examples.x)
+    test = given(tmp_path, examples.test_x)
     assert (type(train).__name__, sorted([*train, *test])) == (kind, list(range(40)))
     assert list(train[1:3]) == [train[1], train[2]]
 

@@ -60,7 +60,8 @@ def _rows(labels, numbers=SIZES):
 
 
 def test_mean_and_variance_cover_all_clients():
-    rng, spread = np.random.default_rng(1), Spread()
+    rng = np.random.default_rng(1)
+    spread = Spread()
     clients = [rng.normal(1e6, 3.0, size) for size in (1, 50, 7)]
     for numbers in clients:
         spread.add(np.append(numbers, np.nan))
@@ -288,10 +289,8 @@ def test_rare_classes_get_thresholds_from_all_clients_and_a_metric_that_shows_th
     folder, faults, thresholds, has_trees
 ):
     """The first client has no row of the rare class, and the second spells both classes differently."""
-    first, second = (
-        [[size, "no"] for size in FRACTIONS[:200]],
-        [[FRACTIONS[at], "TRUE" if at < faults else "FALSE"] for at in range(200)],
-    )
+    first = [[size, "no"] for size in FRACTIONS[:200]]
+    second = [[FRACTIONS[at], "TRUE" if at < faults else "FALSE"] for at in range(200)]
     source = task_source(survey_tables(tables_in(folder(["size", "label"], first, second))), has_trees=has_trees)
     defined: dict = {}
     exec(source, defined)  # noqa: S102
@@ -340,7 +339,8 @@ def test_a_network_has_true_probabilities_although_clients_have_other_shares_of_
     answers = result.predict(table[3_000:])
     pooled = LogisticRegression().fit(x[:3_000], fails[:3_000]).predict_proba(x[3_000:])[:, 1]
     weighted = LogisticRegression(class_weight="balanced").fit(x[:3_000], fails[:3_000]).predict(x[3_000:])
-    true, fails = true[3_000:], fails[3_000:]
+    true = true[3_000:]
+    fails = fails[3_000:]
     assert answers.values[:, 0].mean() == pytest.approx(true.mean(), rel=0.25)
     assert log_loss(fails, answers.values[:, 0]) < 1.05 * log_loss(fails, pooled)
     found = np.array(answers.classes) == "fails"

@@ -65,7 +65,8 @@ def test_images_are_divided_as_by_partition(folder):
 def test_each_hospital_is_a_client_that_scales_by_its_training_rows(folder):
     data = edgetrain.datasets.load("heart")
     assert [*data.clients] == [*data.client_tests] == ["cleveland", "hungarian", "switzerland", "va"]
-    (x, y), (test_x, test_y) = data.clients["va"], data.client_tests["va"]
+    x, y = data.clients["va"]
+    test_x, test_y = data.client_tests["va"]
     assert (x.shape, test_x.shape, y.sum() + test_y.sum(), len(data.test[1])) == ((19, 13), (11, 13), 20, 44)
     assert (x[:, 0].mean(), x[:, 0].std(ddof=1)) == pytest.approx((0, 1), abs=1e-6)
     assert test_x[test_y == 0, 0].max() < test_x[test_y == 1, 0].min()
@@ -129,7 +130,8 @@ def test_arguments_are_refused_by_name(folder, name, arguments, sentence):
 @pytest.mark.parametrize("name", NAMES)
 def test_a_new_task_fits_and_gets_the_examples_of_load(folder, name):
     task, source = opened("fresh", dataset=name, seed=2)
-    data, parts = edgetrain.datasets.load(name, seed=2), list(source)
+    data = edgetrain.datasets.load(name, seed=2)
+    parts = list(source)
     assert (task.labels, task.task_origin.kind, len(source)) == (data.labels, "public", len(parts))
     np.testing.assert_equal({part.client: (part.x, part.y) for part in parts if not part.held_out}, data.clients)
     tests = {part.client: (part.x, part.y) for part in parts if part.held_out}

@@ -27,7 +27,8 @@ BY_SHIFT = TABLE.changed(
 
 def read_both_ways(folder: Path, task):
     spec = spec_of(task)
-    at_site, on_device = read_examples(folder, spec, "north", SiteData()), DataFolder(folder, print).examples(spec, 1)
+    at_site = read_examples(folder, spec, "north", SiteData())
+    on_device = DataFolder(folder, print).examples(spec, 1)
     assert at_site.counts == on_device.counts
     return at_site.counts
 
@@ -39,7 +40,8 @@ def test_every_format_counts_a_class_that_the_task_lacks(name: str, tmp_path: Pa
     if name == "arrays":
         for file in ("north", "south/2024", "south/2025/may"):
             with np.load(tmp_path / f"{file}.npz") as arrays:
-                x, y = arrays["x"], np.array(["bus", "train"])[arrays["y"]]
+                x = arrays["x"]
+                y = np.array(["bus", "train"])[arrays["y"]]
             np.savez(tmp_path / file, x=x, y=y)
     counts = read_both_ways(tmp_path, kind.task.changed(labels=("bus", "tram")))
     half = 60 if name == "logs" else 6
@@ -76,7 +78,8 @@ def test_rows_that_may_be_one_persons_stay_unknown(tmp_path: Path):
 def test_the_corrected_metrics_are_those_of_scikit_learn():
     from sklearn.metrics import accuracy_score, balanced_accuracy_score
 
-    truth, given = [0] * 6 + [1] * 4 + [2] * 3 + [3] * 2, [0] * 5 + [1] * 4 + [0] * 6
+    truth = [0] * 6 + [1] * 4 + [2] * 3 + [3] * 2
+    given = [0] * 5 + [1] * 4 + [0] * 6
     classes = {"no": ClassCounts(examples=6, answers=6, right=5), "yes": ClassCounts(examples=4, answers=4, right=3)}
     known = Assessment(metric="accuracy", examples=10, classes=classes)
     factors = find_factors(SPEC, known, Omissions(owners=1, used=50, other_classes=25, wrong=5, lacking_classes=2))

@@ -103,7 +103,8 @@ def cloud(tmp_path: Path) -> Cloud:
 def test_every_resource_is_made_changed_and_deleted(cloud: Cloud) -> None:
     assert {f"Edgetrain{stack}.json" for stack in STACKS} == {file.name for file in SNAPSHOTS.iterdir()}
     for stack in STACKS:
-        name, resources = f"Edgetrain{stack}", template(stack)["Resources"]
+        name = f"Edgetrain{stack}"
+        resources = template(stack)["Resources"]
         assert (cloud.stack(name)["StackStatus"], cloud.failures(name)) == ("CREATE_COMPLETE", [])
         before = cloud.physical(name)
         assert before.keys() == resources.keys()

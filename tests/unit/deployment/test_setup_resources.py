@@ -49,7 +49,9 @@ class Deployment:
     """Empty buckets and a table, an endpoint, and the archives of all parts."""
 
     def __init__(self, web, site):
-        self.s3, self.endpoint, self.stack_status = web.clients.client("s3"), SageMaker(), "CREATE_IN_PROGRESS"
+        self.s3 = web.clients.client("s3")
+        self.endpoint = SageMaker()
+        self.stack_status = "CREATE_IN_PROGRESS"
         data, models, self.assets, table = (f"setup-{uuid.uuid4().hex}" for _ in range(4))
         for bucket in (data, models, self.assets):
             self.s3.create_bucket(Bucket=bucket)
@@ -186,7 +188,8 @@ def test_a_part_that_could_not_be_built_is_only_missing_if_it_is_not_there(deplo
 )
 def test_the_page_goes_only_with_its_stack(deployment, status, is_emptied):
     deployment.send("Create")
-    before, deployment.stack_status = deployment.read_all(), status
+    before = deployment.read_all()
+    deployment.stack_status = status
     deployment.send("Delete")
     assert (list(deployment.page.keys("")) == [], deployment.read_all()) == (is_emptied, before)
 

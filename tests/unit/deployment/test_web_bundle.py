@@ -84,7 +84,8 @@ def test_it_is_built_again_when_a_source_is_called_otherwise(project):
 
 def test_packages_are_installed_again_when_the_lock_is_newer(project):
     build(project)
-    lock, installed = project / "web" / "package-lock.json", project / "web" / "node_modules" / ".package-lock.json"
+    lock = project / "web" / "package-lock.json"
+    installed = project / "web" / "node_modules" / ".package-lock.json"
     lock.write_text('{"new": 1}')
     os.utime(lock, (installed.stat().st_mtime + 5,) * 2)
     assert build(project)[1] == ["ci", "run"]

@@ -41,7 +41,8 @@ def test_published_exact_values():
 
 
 def test_runs_add_up_and_nothing_is_nothing():
-    one, both = share(2.0, 0.1, 5), share(2.0, 0.1, 10)
+    one = share(2.0, 0.1, 5)
+    both = share(2.0, 0.1, 10)
     assert (
         compute_epsilon(Uses(runs=[one, one]), 1e-5)
         == compute_epsilon(Uses(runs=[both]), 1e-5)
@@ -69,7 +70,8 @@ def test_the_second_epsilon_is_that_of_a_binomial_number_of_gaussian_rounds(nois
     """SciPy computes its delta directly (Balle and Wang 2018, theorem 8)."""
     loss = compute_privacy_loss(Uses(runs=[share(noise, probability, rounds)]), 1e-5)
     drawn = np.arange(1, rounds + 1)
-    shift, epsilon = np.sqrt(drawn) / noise, loss.cohort_epsilon
+    shift = np.sqrt(drawn) / noise
+    epsilon = loss.cohort_epsilon
     deltas = norm.cdf(shift / 2 - epsilon / shift) - np.exp(epsilon + norm.logcdf(-shift / 2 - epsilon / shift))
     assert 0.9e-5 < binom.pmf(drawn, rounds, probability) @ deltas <= 1e-5
     assert loss.cohort_epsilon > 1.4 * loss.epsilon
@@ -97,7 +99,8 @@ def test_imported_clients_and_devices_both_stay_within_epsilon():
 
 def test_a_metric_with_noise_is_part_of_the_given_epsilon():
     given = {"rounds": 20, "clients_per_round": 50, "privacy": {"epsilon": 8}}
-    without, measured = planned(100, **given), planned(100, 100, **given)
+    without = planned(100, **given)
+    measured = planned(100, 100, **given)
     assert without.noise_multiplier < measured.noise_multiplier < 1.1 * without.noise_multiplier
     events = [
         dp_accounting.GaussianDpEvent(measured.metric_noise),

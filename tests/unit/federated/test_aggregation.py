@@ -130,7 +130,8 @@ def test_by_hand() -> None:
 def test_rounding_is_half_to_even_at_the_last_bit(cohort_size: int) -> None:
     form = number_format.choose_number_format(cohort_size, B, W)
     half = np.float32(2.0 ** -(form.fraction_bits + 1))
-    up, down = np.nextafter(half, np.float32(1)), np.nextafter(half, np.float32(0))
+    up = np.nextafter(half, np.float32(1))
+    down = np.nextafter(half, np.float32(0))
     values = [half, up, down, 3 * half, 5 * half, -half, -up, -3 * half, 2.0**-149, -0.0, B]
     partial, _ = tile([update("c", 1, values, SPECS)], SPECS, form)
     q = np.frombuffer(partial, "<i8").tolist()
@@ -141,7 +142,8 @@ def test_rounding_is_half_to_even_at_the_last_bit(cohort_size: int) -> None:
 def test_just_above_the_bound_is_refused_and_the_bound_is_not(sign: int) -> None:
     form = number_format.choose_number_format(2, B, W)
     above = sign * np.nextafter(np.float32(B), np.float32(np.inf))
-    fine, bad = [sign * B] * SIZE, [0.0] * (SIZE - 1) + [above]
+    fine = [sign * B] * SIZE
+    bad = [0.0] * (SIZE - 1) + [above]
     partial, summed = tile([update("fine", W, fine, SPECS), update("bad", 1, bad, SPECS)], SPECS, form)
     assert summed.accepted == ("fine",)
     assert summed.weight == W
@@ -154,7 +156,8 @@ def test_just_above_the_bound_is_refused_and_the_bound_is_not(sign: int) -> None
 
 def test_ten_thousand_clients_at_the_bound_do_not_overflow() -> None:
     """This is the largest possible sum. Warnings are errors: the sums wrap modulo 2^64 intentionally and silently."""
-    count, specs = 10_000, specs_of(2)
+    count = 10_000
+    specs = specs_of(2)
     form = number_format.choose_number_format(count, B, W)
     source = MemorySource(encode([B, -B], specs))
     with warnings.catch_warnings(action="error"):
@@ -167,9 +170,11 @@ def test_ten_thousand_clients_at_the_bound_do_not_overflow() -> None:
 
 
 def test_one_client_with_a_million_examples_and_9999_with_one() -> None:
-    count, specs = 10_000, specs_of(3)
+    count = 10_000
+    specs = specs_of(3)
     form = number_format.choose_number_format(count, B, W)
-    big, small = [B, 0.1, -1e-3], [-B, 2.0**-25, 7.0]
+    big = [B, 0.1, -1e-3]
+    small = [-B, 2.0**-25, 7.0]
     sources = [MemorySource(encode(values, specs)) for values in (big, small)]
     updates = [Update("big", W, sources[0]), *(Update(f"c{i}", 1, sources[1]) for i in range(count - 1))]
     base = encode([1, -2, 0.5], specs)
@@ -350,9 +355,11 @@ def test_the_check_reads_neighbouring_tensors_together() -> None:
 @pytest.mark.parametrize("name", ["fedavgm", "fedadagrad", "fedadam", "fedyogi"])
 def test_the_state_goes_from_round_to_round_as_if_the_model_were_one_array(name: str) -> None:
     strategy = get_strategy(StrategySettings(name=name))  # type: ignore[arg-type]
-    rng, form = np.random.default_rng(3), number_format.choose_number_format(2, B, W)
+    rng = np.random.default_rng(3)
+    form = number_format.choose_number_format(2, B, W)
     params = rng.standard_normal(SIZE).astype(np.float32)
-    expected, kept = strategy.init(params), None
+    expected = strategy.init(params)
+    kept = None
     for _ in range(3):
         totals = rng.integers(-(2**30), 2**30, (2, SIZE))
         sinks = {array: Pieces() for array in expected}

@@ -25,7 +25,8 @@ def r2(learner, model, x, y):
 def test_stumps_equal_those_of_scikit_learn(kind):
     from sklearn import ensemble
 
-    x, is_class = np.floor(EVEN * 10), kind == "classification"
+    x = np.floor(EVEN * 10)
+    is_class = kind == "classification"
     y = WAVE[:, 0] + np.random.default_rng(1).normal(size=len(x))
     y, l2 = (y > 0, 0) if is_class else (y, 50)
     estimator = ensemble.HistGradientBoostingClassifier if is_class else ensemble.HistGradientBoostingRegressor
@@ -66,7 +67,8 @@ def test_any_division_gives_the_same_bytes_in_c_and_numpy(kind, labels):
 @pytest.mark.parametrize("kernels", [Kernels, NativeKernels])
 def test_examples_that_continue_from_their_leaves_give_the_model_of_those_that_start_at_the_roots(kernels):
     x, y, _ = make_mixed_rows(1200)
-    learner, kept = make_learner(MIXED), make_batch(x, y)
+    learner = make_learner(MIXED)
+    kept = make_batch(x, y)
     learner.kernels = kernels
     # A client that misses rounds has positions in trees that have since grown by several levels, or finished.
     absent = make_batch(x[::-1], y[::-1])
@@ -80,7 +82,8 @@ def test_examples_that_continue_from_their_leaves_give_the_model_of_those_that_s
 
 
 def test_the_leaves_in_a_tree_with_another_threshold_are_not_used():
-    learner, used = make_learner(1), make_batch(EVEN, WAVE)
+    learner = make_learner(1)
+    used = make_batch(EVEN, WAVE)
     model = dict(train(learner, [used], 6))
     learner.compute_sums(model, used, Step(7, 3))
     model["threshold"] = model["threshold"].copy()
@@ -90,7 +93,8 @@ def test_the_leaves_in_a_tree_with_another_threshold_are_not_used():
 
 
 def test_the_cache_of_another_forest_is_not_used():
-    learner, used = make_learner(1), make_batch(EVEN, WAVE)
+    learner = make_learner(1)
+    used = make_batch(EVEN, WAVE)
     other = train(learner, [make_batch(EVEN, WAVE)], 6, seed=4)
     train(learner, [used], 5)
     assert used.cache["trees"] > 1
@@ -117,20 +121,23 @@ def test_thresholds_are_found_without_a_mean(x):
 
 @pytest.mark.parametrize(("offset", "scale", "weight"), [(0, 1e-25, 1e20), (0, 1e30, 1e-20), (1e9, 1e4, 1)])
 def test_labels_and_weights_may_have_any_scale(offset, scale, weight):
-    learner, y = make_learner(1), offset + scale * WAVE
+    learner = make_learner(1)
+    y = offset + scale * WAVE
     assert r2(learner, train(learner, [make_batch(EVEN, y, np.full(len(y), weight))], 12), EVEN, y) > 0.99
 
 
 @pytest.mark.parametrize("like", [0, 1, None])
 def test_one_split_learns_the_side_of_gaps(like):
-    x, learner = make_mixed_rows(400)[0], make_learner(MIXED, **PLAIN)
+    x = make_mixed_rows(400)[0]
+    learner = make_learner(MIXED, **PLAIN)
     x[:, 1] = np.where(x[:, 2], 0.5, x[:, 1].round())
     y = x[:, 2:3] if like is None else np.where(x[:, 2:3], like, x[:, 1:2])
     assert learner.infer(train(learner, [make_batch(x, y)], 2), x) == pytest.approx(y, abs=1e-3)
 
 
 def test_one_split_takes_a_set_of_categories_and_has_all_the_gain():
-    x, learner = make_mixed_rows(400)[0], make_learner(MIXED, **PLAIN)
+    x = make_mixed_rows(400)[0]
+    learner = make_learner(MIXED, **PLAIN)
     y = x[:, [3, 6, 9]].sum(1, keepdims=True)
     model = train(learner, [make_batch(x, y)], 2)
     assert learner.infer(model, x) == pytest.approx(y, abs=1e-3)
@@ -139,10 +146,8 @@ def test_one_split_takes_a_set_of_categories_and_has_all_the_gain():
 
 @pytest.mark.parametrize(("class_weight", "odds"), [(None, 1 / 99), ("balanced", 1), ((1, 33), 1 / 3)])
 def test_classes_are_weighted_over_all_clients(class_weight, odds):
-    learner, fixed = (
-        make_learner(1, "classification", 2, class_weight),
-        class_weight if isinstance(class_weight, tuple) else (1, 1),
-    )
+    learner = make_learner(1, "classification", 2, class_weight)
+    fixed = class_weight if isinstance(class_weight, tuple) else (1, 1)
     clients = [
         make_batch(np.zeros((rows, 1)), np.full(rows, at), np.full(rows, fixed[at]))
         for at, rows in enumerate((990, 10))
@@ -151,19 +156,22 @@ def test_classes_are_weighted_over_all_clients(class_weight, odds):
 
 
 def test_a_rare_class_is_found():
-    learner, y = make_learner(1, "classification", 3), np.digitize(EVEN[:, 0], [0.5, 0.98])
+    learner = make_learner(1, "classification", 3)
+    y = np.digitize(EVEN[:, 0], [0.5, 0.98])
     found = learner.infer(train(learner, [make_batch(EVEN, y)], 12), EVEN).argmax(1)
     assert min(np.mean(found[y == one] == one) for one in range(3)) > 0.9
 
 
 def test_noise_is_not_learned():
-    learner, noise = make_learner(5), np.random.default_rng(0).normal(size=(2000, 6))
+    learner = make_learner(5)
+    noise = np.random.default_rng(0).normal(size=(2000, 6))
     model = train(learner, [make_batch(noise[:300, :5], noise[:300, 5])], 30)
     assert r2(learner, model, noise[300:, :5], noise[300:, 5:]) > -0.1
 
 
 def test_a_base_version_keeps_its_trees_and_follows_changed_labels():
-    learner, y = make_learner(1, "classification", 3), np.floor(EVEN[:, 0] * 3)
+    learner = make_learner(1, "classification", 3)
+    y = np.floor(EVEN[:, 0] * 3)
     base = train(learner, [make_batch(EVEN, y == 0)], 12)
     model = train(learner, [make_batch(EVEN, y)], 15, base)
     assert np.array_equal(model["value"][: len(base["value"])], base["value"])
@@ -171,7 +179,8 @@ def test_a_base_version_keeps_its_trees_and_follows_changed_labels():
 
 
 def test_a_late_client_with_other_scales_is_learned():
-    learner, late = make_learner(1), (500 + 100 * EVEN, 1e7 * WAVE)
+    learner = make_learner(1)
+    late = (500 + 100 * EVEN, 1e7 * WAVE)
     clients = [make_batch(EVEN, WAVE), make_batch(*late)]
     assert r2(learner, train(learner, lambda number: clients[: 1 + (number > 5)], 30), *late) > 0.98
 
@@ -186,15 +195,18 @@ def test_a_constant_label_is_returned(rows):
 @pytest.mark.parametrize(("kind", "labels"), KINDS[1:])
 @pytest.mark.parametrize(("low", "high"), [(0, 1), (-9, 99), (-(2**63), 2**63)])
 def test_any_total_gives_a_model_that_clients_accept(kind, labels, low, high):
-    learner, random = make_learner(MIXED, kind, labels), np.random.default_rng(0)
-    model, batch = learner.make_initial_model(), make_batch(*make_mixed_rows(5, kind, labels))
+    learner = make_learner(MIXED, kind, labels)
+    random = np.random.default_rng(0)
+    model = learner.make_initial_model()
+    batch = make_batch(*make_mixed_rows(5, kind, labels))
     for number in range(1, 6):
         model = learner.compute_next_model(model, random.integers(low, high, learner.sums), Step(number, 0))
         assert np.abs(learner.compute_sums(model, batch, Step(number + 1, 0)).sums).max() <= 5 * learner.max_term
 
 
 def test_indices_outside_their_tensors_are_refused():
-    learner, batch = make_learner(MIXED), make_batch(*make_mixed_rows(200))
+    learner = make_learner(MIXED)
+    batch = make_batch(*make_mixed_rows(200))
     model = train(learner, [batch], 3)
     for name in {name for name, one in model.items() if one.dtype == np.int32} - {WORK + "rounds_left"}:
         for wrong in (-1, 10**6):
@@ -217,7 +229,8 @@ def test_features_account_for_every_input():
 
 
 def test_few_sums_still_find_the_column_that_matters():
-    learner, x = make_learner(30, sums=3000), np.hstack([np.random.default_rng(1).random((len(EVEN), 29)), EVEN])
+    learner = make_learner(30, sums=3000)
+    x = np.hstack([np.random.default_rng(1).random((len(EVEN), 29)), EVEN])
     assert learner.sum_gains(train(learner, [make_batch(x, WAVE)], 8))["input 30"] > 0.9
 
 

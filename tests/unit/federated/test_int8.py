@@ -62,7 +62,8 @@ def test_rounding_is_unbiased_and_statistics_are_not_rounded():
     delta = delta_of(0)
     delta["w0"][1:] = 0.3 * choose_scale(abs(delta["w0"][0]))
     delta["w3"][:] = -8
-    numbers, step = decoded(encoded(delta)), choose_scale(abs(delta["w0"][0]))
+    numbers = decoded(encoded(delta))
+    step = choose_scale(abs(delta["w0"][0]))
     assert set(numbers[1:70_000] / step) == {0, 1}
     assert numbers[1:70_000].mean() / step == pytest.approx(0.3, abs=0.006)  # 3.5 standard errors
     assert np.array_equal(numbers[70_000:70_005], delta["w1"])
@@ -78,7 +79,8 @@ def test_the_rounding_follows_from_the_seed_and_the_client():
 
 @pytest.mark.parametrize(("start", "count"), [(0, 70_305), (69_990, 12), (70_003, 100), (70_304, 1)])
 def test_any_range_can_be_read(start, count):
-    body, into = encoded(delta_of(0)), np.empty(count, np.float32)
+    body = encoded(delta_of(0))
+    into = np.empty(count, np.float32)
     open_valid_updates([Update("a", 3, MemorySource(body))], RULES)[0]["a"].read(start, into)
     assert np.array_equal(into, decoded(body)[start : start + count])
 
@@ -95,7 +97,8 @@ def test_the_sum_is_exact_in_any_order():
     for order, sink in zip((updates, updates[::-1]), sums, strict=True):
         assert Int8().sum(order, RULES, "examples", sink, 0, add_scaled).weight == 908
     assert sums[0].body == sums[1].body
-    numbers, unit = {client: decoded(body) for client, body in bodies.items()}, 2**TERMS.number_format.fraction_bits
+    numbers = {client: decoded(body) for client, body in bodies.items()}
+    unit = 2**TERMS.number_format.fraction_bits
     for place in (0, 69_999, 70_002, 70_304):
         exact = sum(round(Fraction(float(numbers[one.client][place])) * one.num_examples * unit) for one in updates)
         assert np.frombuffer(sums[0].body, "<i8")[place] == exact

@@ -20,7 +20,8 @@ from tests.helpers.linear import make_spec, solve
 
 
 def draw_classes(count, features, classes, distance=1.0):
-    rng, y = np.random.default_rng(0), np.arange(count) % classes
+    rng = np.random.default_rng(0)
+    y = np.arange(count) % classes
     return distance * rng.normal(size=(classes, features))[y] + rng.normal(size=(count, features)), y
 
 
@@ -30,10 +31,14 @@ def apply(layer, x):
 
 @pytest.mark.parametrize("shape", [(60, 37), (9, 37), (5, 1)])
 def test_solutions_errors_and_degrees_of_freedom_are_those_of_ridge(shape):
-    rng, penalties = np.random.default_rng(0), np.array([0.1, 30.0])
-    x, y = rng.normal(size=shape), rng.normal(size=(shape[0], 2))
-    system, eigenvalues = RidgeSystem(x.T @ x, x.T @ y), np.linalg.eigvalsh(x.T @ x)
-    ridge, (freedom, explained) = Ridge(penalties, fit_intercept=False).fit(x, y), system.measure_fits(penalties)
+    rng = np.random.default_rng(0)
+    penalties = np.array([0.1, 30.0])
+    x = rng.normal(size=shape)
+    y = rng.normal(size=(shape[0], 2))
+    system = RidgeSystem(x.T @ x, x.T @ y)
+    eigenvalues = np.linalg.eigvalsh(x.T @ x)
+    ridge = Ridge(penalties, fit_intercept=False).fit(x, y)
+    freedom, explained = system.measure_fits(penalties)
     assert system.solve(penalties) == pytest.approx(ridge.coef_.T)
     assert explained.diagonal() == pytest.approx((y**2 - (y - ridge.predict(x)) ** 2).sum(0))
     assert freedom[:, 0] == pytest.approx([(eigenvalues / (eigenvalues + one)).sum() for one in penalties])
@@ -86,7 +91,8 @@ def test_the_kind_of_input_says_how_examples_repeat_unless_the_user_does():
 def test_numbers_of_very_different_scales_are_as_good_as_with_ridge():
     x, y = load_diabetes(return_X_y=True)
     wanted = RidgeCV(np.logspace(-4, 2)).fit(x[:300], y[:300]).score(x[300:], y[300:])
-    x, y = (x + 1) * np.logspace(-6, 9, 10), y[:, None] * [1e-7, 1e7]
+    x = (x + 1) * np.logspace(-6, 9, 10)
+    y = y[:, None] * [1e-7, 1e7]
     found = apply(solve(make_spec(10, 2, "regression"), x[:300], y[:300]), x[300:])
     assert r2_score(y[300:], found, multioutput="raw_values") == pytest.approx(wanted, abs=0.005)
 
@@ -94,7 +100,9 @@ def test_numbers_of_very_different_scales_are_as_good_as_with_ridge():
 @pytest.mark.parametrize(("features", "factor"), [(7, 1e9), (260, 1e-3), (260, 1e4)])
 def test_any_division_gives_the_same_bytes(features, factor, monkeypatch):
     monkeypatch.setattr("edgetrain.federated.learners.linear.learner.ROWS_AT_ONCE", 32)
-    (x, y), spec, weights = draw_classes(90, features, 3), make_spec(features, 3), np.linspace(0.1, 2, 90)
+    x, y = draw_classes(90, features, 3)
+    spec = make_spec(features, 3)
+    weights = np.linspace(0.1, 2, 90)
     whole = solve(spec, x * factor, y, weights)
     divided = solve(spec, x * factor, y, weights, np.split(np.argsort(y), [1, 30, 77]))
     assert np.vstack(whole).tobytes() == np.vstack(divided).tobytes()
@@ -134,7 +142,8 @@ def test_examples_count_by_their_weights():
 @pytest.mark.parametrize("counts", [(90, 90, 3, 0), (1, 1, 1, 0), (0, 1, 0, 0), (0, 0, 9, 0)])
 def test_rare_classes_are_found_and_absent_ones_never(counts):
     x, y = draw_classes(800, 30, 4, 2)
-    rows, counts = np.arange(800) // 4 < np.array(counts)[y], np.array(counts)
+    rows = np.arange(800) // 4 < np.array(counts)[y]
+    counts = np.array(counts)
     found = apply(solve(make_spec(30, 4), x[rows], y[rows]), x).argmax(1)
     assert counts[found].all()
     assert np.mean((found == y)[counts[y] > 0]) > 0.95
@@ -152,7 +161,8 @@ def test_many_features_are_projected_and_too_many_refused(monkeypatch):
 
 @pytest.mark.parametrize("kind", ["classification", "multilabel", "regression"])
 def test_false_sums_give_a_finite_model(kind):
-    learner, rng = create_learner(make_spec(4, 3, kind)), np.random.default_rng(0)
+    learner = create_learner(make_spec(4, 3, kind))
+    rng = np.random.default_rng(0)
     for _ in range(100):
         total = rng.integers(-(2**61), 2**63, learner.sums) >> rng.integers(64, size=learner.sums)
         total *= rng.random(learner.sums) < rng.random()

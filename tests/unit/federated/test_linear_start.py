@@ -78,7 +78,8 @@ def test_many_weak_columns_are_learned_as_well_as_by_a_linear_model(kind):
 
 def test_random_categories_are_not_learned():
     random = np.random.default_rng(0)
-    size, codes = random.normal(size=3000), random.integers(0, 100, 3000)
+    size = random.normal(size=3000)
+    codes = random.integers(0, 100, 3000)
     x = np.column_stack([size, np.eye(100)[codes]])
     learner = make_learner(Columns(Number("size"), make_categories("zone", 100)), **NEW)
     model = train(learner, [make_batch(x, size + random.normal(size=3000))], 25)
@@ -88,7 +89,8 @@ def test_random_categories_are_not_learned():
 
 def test_categories_that_matter_only_together_are_learned():
     first, second = np.random.default_rng(0).integers(0, 4, (2, 1500))
-    x, y = np.hstack([np.eye(4)[first], np.eye(4)[second]]), (first + second) % 2
+    x = np.hstack([np.eye(4)[first], np.eye(4)[second]])
+    y = (first + second) % 2
     learner = make_learner(Columns(make_categories("a", 4), make_categories("b", 4)), **NEW)
     model = train(learner, [make_batch(x, y)], 20)
     assert measure_error(learner, model, x, y) < 0.01
@@ -105,7 +107,8 @@ def test_trees_that_still_split_have_not_finished():
 def test_training_alone_ends_when_the_trees_have_finished():
     x = np.random.default_rng(0).normal(size=(300, 3)).astype(np.float32)
     program = StandaloneProgram(add_learner(make_spec(2), Trees(version=2)))
-    first, y = program.learner.make_initial_model(), {"y": x[:, :1] + x[:, 2:]}
+    first = program.learner.make_initial_model()
+    y = {"y": x[:, :1] + x[:, 2:]}
     model, done = train_alone(program, first, x[:, :2], y, program.spec.client, 60, seed=0, client="a")
     assert done == 60, "a site would otherwise report that its time has run out"
     assert len(model["roots"]) < 40
@@ -134,8 +137,10 @@ def test_a_small_table_continues_its_line_beyond_the_most_extreme_rows():
 @pytest.mark.parametrize("is_missing_later", [False, True])
 def test_the_labels_of_a_small_group_have_no_weight_of_their_own(is_missing_later):
     codes = np.repeat([0, 1, 2, 2], [200, 100, 3, 30])
-    x, y = np.column_stack([codes == 2, np.eye(3)[codes]]), np.array([0, 1, 5])[codes]
-    few, all_rows = make_batch(x[:303], y[:303]), make_batch(x, y)
+    x = np.column_stack([codes == 2, np.eye(3)[codes]])
+    y = np.array([0, 1, 5])[codes]
+    few = make_batch(x[:303], y[:303])
+    all_rows = make_batch(x, y)
     learner = make_learner(Columns(Number("flag"), make_categories("job", 3)), **NEW)
     model = train(learner, lambda number: [all_rows if is_missing_later and number < 3 else few], 3)
     assert NUMBER not in model["linear_code"]
@@ -162,7 +167,8 @@ def test_too_few_sums_for_a_linear_part_still_give_trees():
 
 
 def test_a_base_version_without_a_split_still_gets_a_linear_part():
-    learner, clients = make_learner(MIXED, version=2), [make_batch(*make_mixed_rows(200))]
+    learner = make_learner(MIXED, version=2)
+    clients = [make_batch(*make_mixed_rows(200))]
     assert train(learner, clients, 2, train(learner, clients, 1))["linear_weight"].any()
 
 
@@ -180,8 +186,10 @@ def test_a_base_version_keeps_its_linear_part_and_gets_more_trees(version):
 @pytest.mark.parametrize(("kind", "labels"), KINDS)
 @pytest.mark.parametrize(("low", "high"), [(0, 1), (-9, 99), (0, 2**40), (-(2**63), 2**63)])
 def test_any_total_gives_a_model_that_clients_accept(kind, labels, low, high):
-    learner, random = make_learner(MIXED, kind, labels, version=2), np.random.default_rng(0)
-    model, batch = learner.make_initial_model(), make_batch(*make_mixed_rows(5, kind, labels))
+    learner = make_learner(MIXED, kind, labels, version=2)
+    random = np.random.default_rng(0)
+    model = learner.make_initial_model()
+    batch = make_batch(*make_mixed_rows(5, kind, labels))
     for number in range(1, 10):
         model = learner.compute_next_model(model, random.integers(low, high, learner.sums), Step(number, 0))
         assert np.abs(learner.compute_sums(model, batch, Step(number + 1, 0)).sums).max() <= 5 * learner.max_term
@@ -190,8 +198,10 @@ def test_any_total_gives_a_model_that_clients_accept(kind, labels, low, high):
 @pytest.mark.parametrize("prefix", ["", WORK])
 @pytest.mark.parametrize(("name", "wrong"), [("feature", 3), ("feature", -1), ("code", 1), ("high", -5)])
 def test_terms_that_do_not_fit_are_refused(prefix, name, wrong):
-    learner, batch = make_learner(MIXED, version=2), make_batch(*make_mixed_rows(200))
-    model, key = train(learner, [batch], 2), f"{prefix}linear_{name}"
+    learner = make_learner(MIXED, version=2)
+    batch = make_batch(*make_mixed_rows(200))
+    model = train(learner, [batch], 2)
+    key = f"{prefix}linear_{name}"
     with pytest.raises(DataInvalid, match=f"linear_{name}"):
         learner.compute_sums({**model, key: np.full_like(model[key], wrong)}, batch, Step(3, 3))
 

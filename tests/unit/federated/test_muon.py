@@ -52,12 +52,17 @@ def test_kernels_take_muons_steps_and_other_weights_adams_also_beyond_a_chunk(mo
     monkeypatch.setattr(next_model, "BLOCK", 30)
     shapes = {"bias": (16,), "depthwise": (3, 3, 16, 1), "kernel": (3, 3, 4, 16), "narrow": (40, 15)}
     specs = [TensorSpec(name=name, shape=shape) for name, shape in shapes.items()]
-    rng, form = np.random.default_rng(2), number_format.choose_number_format(2, B, W)
+    rng = np.random.default_rng(2)
+    form = number_format.choose_number_format(2, B, W)
     wanted = {name: rng.standard_normal(shape).astype(np.float32) for name, shape in shapes.items()}
-    model, state, first, second = weights.encode(wanted), None, dict.fromkeys(shapes, 0), dict.fromkeys(shapes, 1e-12)
+    model = weights.encode(wanted)
+    state = None
+    first = dict.fromkeys(shapes, 0)
+    second = dict.fromkeys(shapes, 1e-12)
     for _ in range(3):
         totals = {name: rng.integers(-(2**30), 2**30, shape) for name, shape in shapes.items()}
-        out, sinks = Pieces(), {"m": Pieces(), "v": Pieces()}
+        out = Pieces()
+        sinks = {"m": Pieces(), "v": Pieces()}
         next_model.make_next_model(
             [MemorySource(b"".join(total.astype("<i8").tobytes() for total in totals.values()))],
             MemorySource(model),
@@ -69,10 +74,12 @@ def test_kernels_take_muons_steps_and_other_weights_adams_also_beyond_a_chunk(mo
             state=state,
             write_state={name: sink.write for name, sink in sinks.items()},
         )
-        model, state = bytes(out.body), {name: MemorySource(bytes(sink.body)) for name, sink in sinks.items()}
+        model = bytes(out.body)
+        state = {name: MemorySource(bytes(sink.body)) for name, sink in sinks.items()}
         for name, total in totals.items():
             mean = total / 7 / 2.0**form.fraction_bits
-            first[name], second[name] = 0.8 * first[name] + 0.2 * mean, 0.99 * second[name] + 0.01 * mean**2
+            first[name] = 0.8 * first[name] + 0.2 * mean
+            second[name] = 0.99 * second[name] + 0.01 * mean**2
             step = first[name] / (np.sqrt(second[name]) + 1e-6)
             if name == "kernel":
                 step = by_decomposition((0.8 * first[name] + 0.2 * mean).reshape(36, 16)).reshape(total.shape)

@@ -14,14 +14,17 @@ from tests.helpers.own_strategies import BODY, MOMENTUM, RETURNS, STATELESS, WIT
 
 def test_it_gives_the_same_result_as_the_built_in_one():
     own = load_custom_strategy(MOMENTUM.encode(), {"fading": 0.5, "server_learning_rate": 0.25})
-    rng, built_in = np.random.default_rng(1), FedAvgM(server_learning_rate=0.25, momentum=0.5)
+    rng = np.random.default_rng(1)
+    built_in = FedAvgM(server_learning_rate=0.25, momentum=0.5)
     params = rng.standard_normal(9).astype(np.float32)
     states = own.init(params), built_in.init(params)
     for _ in range(3):
         sums = Sums(rng.integers(-999, 999, 9), 7, 5)
-        (mine, first), (wanted, second) = own.apply(params, states[0], sums), built_in.apply(params, states[1], sums)
+        mine, first = own.apply(params, states[0], sums)
+        wanted, second = built_in.apply(params, states[1], sums)
         np.testing.assert_array_equal(mine, wanted)
-        params, states = mine, (first, second)
+        params = mine
+        states = (first, second)
     try_strategy(own)
     assert read_strategy_settings(own) == {"server_learning_rate": 0.25, "fading": 0.5}
 

@@ -25,7 +25,8 @@ def test_chunks_change_nothing(clip_norm: float, monkeypatch: pytest.MonkeyPatch
     privacy = ClientPrivacy(clip_norm=clip_norm, noise_multiplier=0.1)
     sent = private_sums.privatize_update(delta, SPECS, (), privacy, FORMAT, SEED)
 
-    scale, step = min(1.0, CLIPPED_FRACTION * clip_norm / compute_norm(delta.values())), 2.0**-FORMAT.fraction_bits
+    scale = min(1.0, CLIPPED_FRACTION * clip_norm / compute_norm(delta.values()))
+    step = 2.0**-FORMAT.fraction_bits
     clipped = (numbers.astype(np.float64) * scale).astype(np.float32).astype(np.float64)
     noise = discrete_gaussian(SEED, 0, 42, compute_noise_deviation(clip_norm, 0.1, FORMAT, 42))
     expected = ((np.rint(clipped / step) + noise) * step).astype(np.float32)

@@ -32,7 +32,8 @@ def combine(name, deltas, parameters=None, *, clients=None, specs=None, statisti
     specs = specs or specs_of(deltas.shape[1])
     clients = clients or [f"client-{i:02d}" for i in range(len(deltas))]
     updates = [update(client, 5, row, specs) for client, row in zip(clients, deltas, strict=True)]
-    rule, pieces = get_rule(StrategySettings(name=name, **own)), Pieces()
+    rule = get_rule(StrategySettings(name=name, **own))
+    pieces = Pieces()
     parameters = parameters or range(deltas.shape[1])
     good, refused = combine_updates(
         updates, UpdateRules(specs, FORMAT, statistics=statistics), rule, parameters, pieces
@@ -87,7 +88,8 @@ def krum_scores(deltas, liars):
 
 
 def bulyan(deltas, liars):
-    left, chosen = list(deltas), []
+    left = list(deltas)
+    chosen = []
     while len(chosen) < len(deltas) - 2 * liars:
         chosen.append(left.pop(int(np.argmin(krum_scores(left, liars))) if len(left) > 1 else 0))
     columns = []
@@ -136,7 +138,8 @@ def test_liars_do_not_carry_it_away(name):
 
 @pytest.mark.parametrize("name", NAMES)
 def test_neither_order_nor_ranges_change_a_bit(name, monkeypatch):
-    deltas, specs = updates_of(5), specs_of(7, 20, 13)
+    deltas = updates_of(5)
+    specs = specs_of(7, 20, 13)
     deltas[3] = deltas[4]  # equal scores
     clients = [f"client-{i:02d}" for i in range(len(deltas))]
     whole = combine(name, deltas, specs=specs, statistics=("w2",)).tobytes()

@@ -17,7 +17,8 @@ from edgetrain.inputs import Sound
 from tests.helpers import linear
 from tests.helpers.scaling import COLUMNS, LABEL, draw_houses, make_table_spec
 
-TABLE, FEATURES = make_table_spec(), linear.make_spec(5, 2)
+TABLE = make_table_spec()
+FEATURES = linear.make_spec(5, 2)
 FLOATS = st.floats(width=32, allow_nan=False, allow_infinity=False)
 QUICK = settings(max_examples=60, derandomize=True, deadline=None)
 
@@ -30,7 +31,8 @@ def make_scaler(spec, estimate=None) -> Scaler:
 
 def measure(spec, x, y, rounds: int, noise: float):
     """Return the estimate after these rounds, in which the mean of the terms has this noise."""
-    rng, estimate = np.random.default_rng(0), None
+    rng = np.random.default_rng(0)
+    estimate = None
     for _ in range(rounds):
         scaler = make_scaler(spec, estimate)
         mean = scaler.compute_terms(x, y).mean(0).reshape(3, -1)
@@ -78,7 +80,8 @@ def test_much_noise_leaves_the_bounds_nearly_as_they_are():
 
 @pytest.mark.parametrize("unit", [0.01, 1, 300])
 def test_features_of_any_size_are_centred_and_get_one_length(unit):
-    spec, rng = linear.make_spec(200, 2), np.random.default_rng(1)
+    spec = linear.make_spec(200, 2)
+    rng = np.random.default_rng(1)
     x = np.float32(unit * (rng.normal(size=200) + 0.2 * rng.normal(size=(1000, 200))))
     z, _ = make_scaler(spec, measure(spec, x, x[:, 0], 5, 0.002)).scale_examples(x, x[:, 0])
     assert np.linalg.norm(z, axis=1).mean() == pytest.approx(FeatureEstimator.LENGTH, rel=0.1)
@@ -87,7 +90,9 @@ def test_features_of_any_size_are_centred_and_get_one_length(unit):
 
 def test_silence_keeps_its_zeros_and_moves_no_centre():
     of_sound = FEATURES.model_copy(update={"preprocessing": {INPUT_KIND: Sound().to_json()}})
-    x, y, estimate = np.float32([[0] * 5, [1] * 5]), np.zeros(2), np.full((3, 5), 2)
+    x = np.float32([[0] * 5, [1] * 5])
+    y = np.zeros(2)
+    estimate = np.full((3, 5), 2)
     assert make_scaler(of_sound, estimate).scale_examples(x, y)[0].tolist() == [[0] * 5, [-0.5] * 5]
     assert make_scaler(of_sound, estimate).compute_terms(x, y).any(1).tolist() == [False, True]
     assert make_scaler(FEATURES, estimate).scale_examples(x, y)[0][0].tolist() == [-1] * 5
@@ -97,7 +102,9 @@ def test_silence_keeps_its_zeros_and_moves_no_centre():
 @QUICK
 @given(rows=arrays(np.float32, (3, 6), elements=FLOATS), scale=st.sampled_from([1e-30, 0.1, 1e30]))
 def test_no_example_adds_more_than_the_norm_1_or_depends_on_another(spec, rows, scale):
-    scaler, x, y = make_scaler(spec, np.full((3, find_layout(spec).size), scale)), rows[:, :5], rows[:, 5:]
+    scaler = make_scaler(spec, np.full((3, find_layout(spec).size), scale))
+    x = rows[:, :5]
+    y = rows[:, 5:]
     terms = scaler.compute_terms(x, y)
     assert (np.linalg.norm(terms, axis=1) <= 1 + 1e-9).all()
     assert np.allclose(terms[:1], scaler.compute_terms(x[:1], y[:1]), rtol=1e-12, atol=0)
@@ -117,7 +124,8 @@ def test_any_sums_give_a_usable_estimate(spec, mean, noise):
 
 
 def test_folded_weights_answer_raw_rows_as_the_trained_ones_answer_scaled_rows():
-    rng, (x, _) = np.random.default_rng(2), draw_houses(50)
+    rng = np.random.default_rng(2)
+    x, _ = draw_houses(50)
     scaler = make_scaler(TABLE, [[-1.4, -0.7, -1.6], [0.07, 0.3, 0.08], [0, 0, 0]])
     trained = {one.name: np.float32(rng.normal(size=one.shape)) for one in TABLE.weights}
     folded = scaler.fold(trained)

@@ -39,7 +39,8 @@ def test_no_round_shows_a_single_value_or_a_small_group_whichever_clients_take_p
     values, counts = np.unique(x, return_counts=True)
     model = learner.make_initial_model()
     for number in (1, 2, 3, *range(4, 61, 4)):  # the rounds that count
-        present, step = x[np.arange(len(x)) % 3 != number % 5, None], Step(number, 0)
+        present = x[np.arange(len(x)) % 3 != number % 5, None]
+        step = Step(number, 0)
         total = learner.compute_sums(model, make_batch(present, np.sin(present)), step).sums
         model = learner.compute_next_model(model, total, step)
         assert not np.isin(values[counts == 1], model[WORK + "grid"]).any()
@@ -64,7 +65,8 @@ def test_two_clusters_are_separated_whatever_their_sizes(size):
 
 
 def test_a_round_with_few_examples_moves_no_leaf():
-    x, learner = np.linspace(0, 1, 100)[:, None], make_learner(1)
+    x = np.linspace(0, 1, 100)[:, None]
+    learner = make_learner(1)
     before = train(learner, [make_batch(x, x)], 3)
     after = train(learner, lambda number: [make_batch(x, x) if number < 4 else make_batch(x[:9], x[:9] + 50)], 4)
     assert np.array_equal(learner.infer(after, x), learner.infer(before, x))

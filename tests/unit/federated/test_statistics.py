@@ -21,12 +21,14 @@ SPECS = specs_of(2, 3, 2)
 STATISTICS = ("w1",)
 BASE = [1, 2, 100, 200, 300, 3, 4]
 #: The updates of clients with 100 and 300 examples.
-FIRST, SECOND = [1, -1, 4000, 0, -8, 1, 1], [3, 1, 0, 800, 8, 1, 5]
+FIRST = [1, -1, 4000, 0, -8, 1, 1]
+SECOND = [3, 1, 0, 800, 8, 1, 5]
 
 
 def played(strategy):
     """Return the next model of one round, and the strategy's state."""
-    partial, model = Pieces(), Pieces()
+    partial = Pieces()
+    model = Pieces()
     summed = sum_updates(
         [update("a", 100, FIRST, SPECS), update("b", 300, SECOND, SPECS)],
         UpdateRules(SPECS, FORMAT, statistics=STATISTICS),
@@ -76,8 +78,10 @@ def test_their_sum_is_that_of_whole_numbers_of_any_length(clients, tiles):
     partials = [Pieces() for _ in range(tiles)]
     for number, partial in enumerate(partials):
         sum_updates(updates[number::tiles], UpdateRules(specs, FORMAT, statistics=[spec.name]), "examples", partial)
-    model, weight = Pieces(), sum(n for n, _ in clients)
-    sources, base = [MemorySource(bytes(partial.body)) for partial in partials], MemorySource(encode([3], specs))
+    model = Pieces()
+    weight = sum(n for n, _ in clients)
+    sources = [MemorySource(bytes(partial.body)) for partial in partials]
+    base = MemorySource(encode([3], specs))
     make_next_model(sources, base, specs, weight, FORMAT, FedAvg(0.5), model.write, statistics=[spec.name])
     steps = 2**FORMAT.fraction_bits
     total = sum(round(Fraction(n) * Fraction(change) * steps) for n, change in clients)
@@ -87,7 +91,8 @@ def test_their_sum_is_that_of_whole_numbers_of_any_length(clients, tiles):
 def test_sums_of_earlier_versions_have_no_wholes():
     specs = specs_of(1)
     total = np.array([100 * 4000 * 2**FORMAT.fraction_bits], "<i8")
-    model, base = Pieces(), MemorySource(encode([3], specs))
+    model = Pieces()
+    base = MemorySource(encode([3], specs))
     source = MemorySource(total.tobytes())
     make_next_model([source], base, specs, 100, FORMAT, FedAvg(1.0), model.write, statistics=[specs[0].name])
     assert flat(bytes(model.body)).tolist() == [4003]

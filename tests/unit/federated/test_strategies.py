@@ -14,7 +14,8 @@ from edgetrain.federated.strategies import FedAdagrad, FedAvg, FedAvgM, Strategy
 #: The others are in test_robust_rules.py and tests/unit/server/rounds/test_client_halves.py.
 NAMES = sorted(STRATEGY_DEFAULTS.keys() - ROBUST_RULES - WITH_CLIENT_SIDE)
 ADAPTIVE = ["fedadagrad", "fedadam", "fedyogi"]
-F, M = 4, 4
+F = 4
+M = 4
 
 
 def make(name: str, **settings: float) -> Strategy:
@@ -28,7 +29,8 @@ def mean(*delta: float) -> Sums:
 
 def play(strategy: Strategy, params: list[float], *deltas: list[float]) -> tuple[list[list[float]], Any]:
     """Return the models after each round, and the last state."""
-    g, models = np.array(params, np.float32), []
+    g = np.array(params, np.float32)
+    models = []
     state = strategy.init(g)
     for delta in deltas:
         g, state = strategy.apply(g, state, mean(*delta))
@@ -157,7 +159,8 @@ def frozen(*arrays: np.ndarray) -> None:
 @given(name=named, history=rounds)
 def test_it_is_pure_and_works_element_by_element(name: str, history: list[list[int]]) -> None:
     """Read-only arrays are sufficient, and a model in two pieces gives the same bits as in one."""
-    strategy, size = make(name), len(history[0])
+    strategy = make(name)
+    size = len(history[0])
     g = np.linspace(-1, 1, size, dtype=np.float32)
     whole = (g, strategy.init(g))
     pieces = [(g[:1], strategy.init(g[:1])), (g[1:], strategy.init(g[1:]))]
@@ -179,7 +182,9 @@ def test_it_is_pure_and_works_element_by_element(name: str, history: list[list[i
 def test_the_mirror_image_of_everything_is_the_mirror_image_of_the_model(name: str, history: list[list[int]]) -> None:
     strategy = make(name)
     one = np.linspace(-1, 1, len(history[0]), dtype=np.float32)
-    other, first, second = -one, strategy.init(one), strategy.init(one)
+    other = -one
+    first = strategy.init(one)
+    second = strategy.init(one)
     for total in history:
         sums = np.array(total, np.int64)
         one, first = strategy.apply(one, first, Sums(sums, 100, 25))
@@ -192,7 +197,8 @@ def test_the_second_moment_is_never_negative_and_bounds_the_step(name: str, hist
     """|step| <= eta |m| / tau, and m is no larger than the largest delta so far."""
     strategy = make(name, tau=0.5, server_learning_rate=0.25)
     g = np.zeros(len(history[0]), np.float32)
-    state, largest = strategy.init(g), 0.0
+    state = strategy.init(g)
+    largest = 0.0
     for total in history:
         sums = Sums(np.array(total, np.int64), 100, 25)
         largest = max(largest, float(np.abs(sums.mean()).max()))

@@ -8,7 +8,8 @@ from edgetrain.errors import ProgramInvalid
 from edgetrain.federated.templates import fill_template
 from tests.helpers.fakes.programs import SPEC
 
-KERNEL, BIAS = np.arange(6, dtype=np.float32).reshape(3, 2), np.array([7, 8], np.float32)
+KERNEL = np.arange(6, dtype=np.float32).reshape(3, 2)
+BIAS = np.array([7, 8], np.float32)
 #: "ab", two numbers, "cd", the kernel with its axes exchanged, "e"
 PLACES = (FrozenWeight(name="kernel", offset=12, axes=(1, 0)), FrozenWeight(name="bias", offset=2, axes=(0,)))
 

@@ -300,7 +300,8 @@ def test_buffers_share_the_memory_of_their_tensors() -> None:
 
 def test_views_are_the_decoded_tensors_in_the_files_memory() -> None:
     body = weights.encode({**TENSORS, "scalar": np.array(2, np.int32), "empty": np.zeros((0, 2), np.float32)})
-    views, decoded = weights.decode_as_views(body), weights.decode(body)
+    views = weights.decode_as_views(body)
+    decoded = weights.decode(body)
     assert list(views) == list(decoded)
     for name, view in views.items():
         np.testing.assert_array_equal(view, decoded[name], strict=True)

@@ -158,7 +158,8 @@ def test_each_head_has_its_metrics_also_from_the_sum_of_tallies():
     pieces = [evaluation.Tested(ROWS[rows], OUTPUTS[rows], None, 1.0) for rows in (slice(100), slice(100, None))]
     total = sum(tally_answers(SPEC, [piece], len(piece.labels)) for piece in pieces)
     assert metrics_of(SPEC, total) == pytest.approx({"loss": 1, **wanted}, abs=1e-3)
-    reported, measured = assess_tally(SPEC, total), assess_answers(SPEC, wanted, ROWS, OUTPUTS)
+    reported = assess_tally(SPEC, total)
+    measured = assess_answers(SPEC, wanted, ROWS, OUTPUTS)
     assert reported.heads["team"].classes == measured.heads["team"].classes
     assert reported.heads["urgent"].baseline == measured.heads["urgent"].baseline
     assert reported.heads["hours"].numbers["hours"].deviation == pytest.approx(Y["hours"].std())
@@ -176,7 +177,8 @@ def test_each_head_is_judged_against_its_own_constant_answer():
     }
     assert verdict.is_poor
     assert verdict.warning.startswith('Warning: head "hours" is no better than the best constant answer')
-    right, commonest = accuracy_score(Y["team"], OUTPUTS[:, 1:4].argmax(1)), TEAMS[np.bincount(Y["team"]).argmax()]
+    right = accuracy_score(Y["team"], OUTPUTS[:, 1:4].argmax(1))
+    commonest = TEAMS[np.bincount(Y["team"]).argmax()]
     assert f'Head "team": its accuracy is {100 * right:.1f} %' in str(verdict)
     assert f'always answering "{commonest}"' in verdict.heads["team"].summary
     assert "<h3>Head team</h3>" in how_good(verdict)
@@ -195,7 +197,8 @@ def test_a_reply_has_each_head_and_the_row_of_all_outputs():
 
 def test_predictions_have_each_head_in_arrays_tables_and_json():
     batch = Predictions(SPEC.labels, OUTPUTS.astype(float), None, np.arange(300), (), kind="regression", outputs=HEADS)
-    found, teams = join_predictions([batch]), np.array(TEAMS)[OUTPUTS[:, 1:4].argmax(1)]
+    found = join_predictions([batch])
+    teams = np.array(TEAMS)[OUTPUTS[:, 1:4].argmax(1)]
     assert found["team"].tolist() == teams.tolist()
     assert np.asarray(found)[0].tolist() == [OUTPUTS[0, 0] > 0, teams[0], OUTPUTS[0, 4]]
     frame = found.to_frame()

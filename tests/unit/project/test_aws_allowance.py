@@ -73,7 +73,9 @@ def test_a_switch_that_could_affect_existing_stacks_is_refused(monkeypatch, chos
 class Account:
     """A fake account with the information that is needed before a deployment."""
 
-    endpoint, region, account = None, "eu-west-1", "123456789012"
+    endpoint = None
+    region = "eu-west-1"
+    account = "123456789012"
 
     def client(self, service):
         assert service == "sts"

@@ -31,7 +31,8 @@ def session(monkeypatch):
         monkeypatch.setenv(name, "")
 
     def play(deploy=lambda *_, **__: None, tests=lambda *_, **__: pytest.ExitCode.OK, left=(), endpoint=None):
-        removed, written = [], []
+        removed = []
+        written = []
         monkeypatch.setattr(program, "deploy", deploy)
         monkeypatch.setattr(program.pytest, "main", tests)
         monkeypatch.setattr(program, "remove", lambda _, prefix, __: removed.append(prefix) or list(left))

@@ -28,7 +28,8 @@ def name_files(offers):
 
 
 def test_shared_set_up_is_paid_once_and_a_cheaper_offer_may_still_fit():
-    basket, cloud = Basket(), {"cloud": 5}
+    basket = Basket()
+    cloud = {"cloud": 5}
     left = basket.fill([Offer("a", 1, cloud), Offer("b", 2, {"site": 3}), Offer("c", 4, cloud)], 10)
     assert (basket.tests, basket.seconds, [offer.tests for offer in left]) == (["a", "c"], 10, ["b"])
 
@@ -50,7 +51,8 @@ def test_the_budget_goes_to_the_nearest_tests():
 
 
 def test_among_equally_near_tests_privacy_comes_first_and_the_seed_orders_the_others():
-    offers, reach = offer_files(a=1, b=1, c=1, privacy=1), Reach(dict.fromkeys(("a", "b", "c", "privacy"), 2))
+    offers = offer_files(a=1, b=1, c=1, privacy=1)
+    reach = Reach(dict.fromkeys(("a", "b", "c", "privacy"), 2))
     chosen = {tuple(name_files(choose_files(offers, reach, str(seed), budget=2).affected)) for seed in range(30)}
     assert chosen == {("privacy", "a"), ("privacy", "b"), ("privacy", "c")}
 

@@ -15,7 +15,9 @@ from tests.parts.part import all_files
 from tests.parts.quick import PRIVACY_AND_ACCESS, count_quick_cases, mark_quick_tests
 from tests.parts.running import HERE
 
-LOGIC, PRIVACY, CLOUD = "tests/unit/test_a.py", "tests/unit/test_privacy.py", "tests/integration/test_b.py"
+LOGIC = "tests/unit/test_a.py"
+PRIVACY = "tests/unit/test_privacy.py"
+CLOUD = "tests/integration/test_b.py"
 MEASURED = """
 import subprocess, sys, pytest
 

@@ -198,7 +198,8 @@ def test_every_page_can_be_reached_from_the_readme() -> None:
     for path, target in links():
         if name := target.partition("#")[0]:
             targets.setdefault(path, set()).add(Path(os.path.normpath(path.parent / name)))
-    reached, ahead = {Path("README.md")}, [Path("README.md")]
+    reached = {Path("README.md")}
+    ahead = [Path("README.md")]
     while ahead:
         new = targets.get(ahead.pop(), set()) - reached
         reached |= new

@@ -28,7 +28,8 @@ sys.exit(pytest.main(["--collect-only", "-qqq", *sys.argv[2:]], plugins=[Listing
 @pytest.fixture(scope="module")
 def collected(tmp_path_factory):
     """Return the file, the name and the marks of every test."""
-    file, folders = tmp_path_factory.mktemp("collected") / "tests.json", sorted(ROOT.glob("tests/*/"))
+    file = tmp_path_factory.mktemp("collected") / "tests.json"
+    folders = sorted(ROOT.glob("tests/*/"))
     command = [sys.executable, "-c", COLLECT, file, *folders, "localcloud/tests"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout

@@ -71,7 +71,8 @@ def find_commands(message: Message) -> Iterator[Line]:
 
 def cut_prose(text: str) -> str:
     """Return a command without the sentence that goes on after it."""
-    words, command = text.split(), ROOT_COMMAND
+    words = text.split()
+    command = ROOT_COMMAND
     for place, word in enumerate(words[1:], 1):
         if hasattr(command, "commands"):
             command = command.commands.get(word)

@@ -37,7 +37,8 @@ class Served:
 
     def check(self, data: Any) -> Any:
         """Compare the endpoint's answers with those of this machine."""
-        there, here = self.predict(data), edgetrain.predict(self.folder, data)
+        there = self.predict(data)
+        here = edgetrain.predict(self.folder, data)
         np.testing.assert_allclose(there.values, here.values, rtol=1e-6, atol=1e-6)
         assert there.lines.tolist() == here.lines.tolist()
         # `==` would compare only the answers, as for arrays.
@@ -107,7 +108,8 @@ def test_images_as_files_and_bytes(pumps: Served, tmp_path: Path) -> None:
 
 def test_all_answers_come_from_one_version(pumps: Served, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(limits, "PREDICTION_ROWS", 1)
-    versions, predict = iter("1222212"), pumps.endpoints.predict
+    versions = iter("1222212")
+    predict = pumps.endpoints.predict
     monkeypatch.setattr(pumps.endpoints, "predict", lambda *given: replace(predict(*given), version=next(versions)))
     assert (pumps.predict(ROWS).version, len(pumps.endpoints.asked)) == (2, 4)
     with pytest.raises(ServiceBusy, match="keeps changing"):

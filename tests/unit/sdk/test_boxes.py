@@ -17,7 +17,8 @@ def test_boxes_of_a_scene_match_its_digits():
     scene = next(iter(scenes))
     boxes = annotated(scene, scenes.labels)
     assert [box.caption for box in boxes] == [scenes.labels[box.label] for box in scene.boxes]
-    first, drawn = scene.boxes[0], boxes[0]
+    first = scene.boxes[0]
+    drawn = boxes[0]
     edges = (drawn.xmin * scene.width, drawn.ymin * scene.height, drawn.xmax * scene.width, drawn.ymax * scene.height)
     assert edges == pytest.approx((first.xmin, first.ymin, first.xmin + first.width, first.ymin + first.height))
 

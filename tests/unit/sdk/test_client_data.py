@@ -173,7 +173,10 @@ class ReadLater:
     """Examples that are loaded on first use."""
 
     def __init__(self, array):
-        self.array, self.shape, self.dtype, self.most = array, array.shape, array.dtype, 0
+        self.array = array
+        self.shape = array.shape
+        self.dtype = array.dtype
+        self.most = 0
 
     def __len__(self):
         return len(self.array)
@@ -185,7 +188,9 @@ class ReadLater:
 
 
 def test_examples_need_not_fit_in_memory():
-    store, x, y = MemoryStore(), np.arange(9_000_000, dtype=np.uint8).reshape(90, 100, 1000), np.arange(90)
+    store = MemoryStore()
+    x = np.arange(9_000_000, dtype=np.uint8).reshape(90, 100, 1000)
+    y = np.arange(90)
     later = ReadLater(x)
     stored = store_examples(store, "a", later, y)
     assert store.get("a") == weights.encode({"x": x, "y": y.astype(np.int32)})
@@ -193,7 +198,8 @@ def test_examples_need_not_fit_in_memory():
 
 
 def test_only_selected_rows_are_read():
-    sample, x = HeldOutSample(5, 0), np.arange(2000)[:, None]
+    sample = HeldOutSample(5, 0)
+    x = np.arange(2000)[:, None]
     for client in ("a", "b", "c"):
         later = ReadLater(x)
         sample.add(client, later, x[:, 0])
@@ -202,9 +208,11 @@ def test_only_selected_rows_are_read():
 
 
 def test_the_sample_has_the_examples_with_the_smallest_draws_of_many_clients():
-    sample, drawn = HeldOutSample(50, 3), {}
+    sample = HeldOutSample(50, 3)
+    drawn = {}
     for number in range(300):
-        name, rows = f"c{number}", np.arange(4 * number, 4 * number + 4)
+        name = f"c{number}"
+        rows = np.arange(4 * number, 4 * number + 4)
         sample.add(name, rows[:, None], rows)
         drawn |= dict(zip(np.random.default_rng([3, int.from_bytes(name.encode())]).random(4), rows, strict=True))
     x, y = sample.arrays()

@@ -50,7 +50,8 @@ def test_clients_train_and_measure_on_their_own_folders(root: Path) -> None:
     for name in ("empty", "__MACOSX", ".git"):
         (root / name).mkdir()
     (root / "README.txt").write_text("")
-    result, (trained, tested) = simulate(root, folder=(kept := root.parent / "kept")), split()
+    result = simulate(root, folder=(kept := root.parent / "kept"))
+    trained, tested = split()
     assert result.weights["mean"] == pytest.approx(trained.mean(), abs=1e-5)
     assert result.history["loss"] == [pytest.approx(np.mean((tested - trained.mean()) ** 2), abs=1e-4)]
     assert result.run.notes == (
@@ -67,7 +68,8 @@ def test_clients_train_and_measure_on_their_own_folders(root: Path) -> None:
 
 def test_a_common_test_set_replaces_the_clients_own(root: Path) -> None:
     test = numbers_in(root / "held out", range(200, 201))
-    result, mean = simulate(root, test=test), split(0)[0].mean()
+    result = simulate(root, test=test)
+    mean = split(0)[0].mean()
     assert result.history["loss"] == [pytest.approx((2 - mean) ** 2, abs=1e-4)]
     assert (result.run.notes[0], result.run.rounds[0].client_means) == (
         "Not a client, because it is the test set: held out",

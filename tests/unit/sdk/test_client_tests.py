@@ -42,7 +42,8 @@ def test_no_example_is_in_both_parts_and_none_is_lost(federation, imported):
         test = tests[after.client]
         assert test.num_examples == before.num_examples // 5
         assert after.num_examples + test.num_examples == before.num_examples
-        kept, tested = rows(federation, after.key), rows(federation, test.key)
+        kept = rows(federation, after.key)
+        tested = rows(federation, test.key)
         assert (len(kept), len(tested)) == (after.num_examples, test.num_examples)
         assert sorted(rows(federation, before.key)) == sorted(kept + tested)
         for document in (after, test):

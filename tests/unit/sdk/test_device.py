@@ -60,7 +60,8 @@ def make_sound(level):
     return file.getvalue()
 
 
-TABLE, IMAGE = describe_table("heat", "age"), spec_for((2, 2, 3), CLASSES)
+TABLE = describe_table("heat", "age")
+IMAGE = spec_for((2, 2, 3), CLASSES)
 KINDS = {
     "row": (TABLE, lambda level: ROW | {"age": level}),
     "frame": (TABLE, lambda level: pd.DataFrame([ROW | {"age": level}])),
@@ -132,7 +133,8 @@ def test_each_kind_of_input_is_answered_and_trained_on(cloud, start, data, kind)
 
 @pytest.mark.parametrize("kind", ["row", "array", "image", "sound"])
 def test_examples_are_collected_before_the_first_version(start, data, kind):
-    (spec, make), device = KINDS[kind], start()
+    spec, make = KINDS[kind]
+    device = start()
     with pytest.raises(UsageError, match="has no version yet"):
         device.predict(make(3))
     for level, label in enumerate(CLASSES, 3):
@@ -146,7 +148,8 @@ def test_examples_are_collected_before_the_first_version(start, data, kind):
 def test_a_forecast_takes_a_log_without_labels(cloud, start, data):
     files = make_forecaster(FORECAST)
     cloud.rollouts.roll_out(cloud.versions.publish("pumps", 1, files), 100)
-    device, meter = start(), make_meter(40)
+    device = start()
+    meter = make_meter(40)
     device.add(meter[:20])
     meter[20:].to_csv("later.csv", index=False)
     device.add("later.csv")
@@ -160,7 +163,8 @@ def test_a_detector_finds_objects_takes_corrections_and_uploads_nothing(cloud, s
     files = objects.pretrained_files()
     files[keys.DETECTOR_FILE] = json.dumps(json.loads(files[keys.DETECTOR_FILE]) | {"task": "pumps"}).encode()
     cloud.rollouts.roll_out(cloud.versions.publish("pumps", 1, files, {"doubt_score": 1}), 100)
-    device, image = start(), objects.golden_image()
+    device = start()
+    image = objects.golden_image()
     found = device.predict(image)
     assert found.objects == edgetrain.predict("device", image).objects
     best = found.objects[0][0]
@@ -271,7 +275,8 @@ def test_a_policy_skips_the_totals_of_the_owners_files_and_no_added_row(cloud, s
 
 def test_an_added_file_stays_a_spreadsheet_or_a_programs_rows(cloud, start, data):
     roll_out_zeros(cloud, LOOKALIKE_TASK)
-    device, rows = start(), typed_rows.LOOKALIKES["a mean"]
+    device = start()
+    rows = typed_rows.LOOKALIKES["a mean"]
     pd.DataFrame(rows, columns=typed_rows.NAMES).to_csv(
         "own.csv", index=False, encoding="utf-8-sig", lineterminator="\r\n"
     )
@@ -332,7 +337,8 @@ def test_threads_and_programs_lose_no_row(cloud, start, data, monkeypatch):
     devices = [start(), start(updates=False)]
 
     def work(age):
-        device, row = devices[age % 2], ROW | {"age": age}
+        device = devices[age % 2]
+        row = ROW | {"age": age}
         device.add(row, device.predict(row).classes[0])
 
     with ThreadPoolExecutor(4) as pool:

@@ -37,7 +37,8 @@ key = partial(keys.model_file, "ward", 1)
 
 def publish(origin):
     """Return a bucket with an earlier version that is live and signed."""
-    models, bodies = Failing({}), {keys.MODEL_FILE: b"model", keys.REFERENCE_FILE: EARLIER}
+    models = Failing({})
+    bodies = {keys.MODEL_FILE: b"model", keys.REFERENCE_FILE: EARLIER}
     if origin == "central":
         bodies[keys.ARCHIVE_FILE] = packed({**bodies, keys.MANIFEST_FILE: listed(bodies)})
     files = [

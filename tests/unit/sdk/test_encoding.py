@@ -122,7 +122,8 @@ def test_an_index_has_the_number_of_examples_of_each_label(federation: Federatio
 
 def test_of_a_detector_its_things_are_counted() -> None:
     y = np.full((2, 16, 6), -1, np.float32)
-    y[0, :2, 0], y[1, 0, 0] = [3, 0], 3
+    y[0, :2, 0] = [3, 0]
+    y[1, 0, 0] = 3
     assert count_labels(y, derive_encoding(Detection(), tuple("abcde"))).tolist() == [1, 0, 0, 2, 0]
 
 

@@ -37,7 +37,8 @@ from tests.helpers.fakes.federation import PlayedRun, memory_federation
 from tests.helpers.fakes.photographs import Photographs
 from tests.helpers.fakes.stores import Failing
 
-DIGITS, DETECTION = get_task("digits"), get_task("detection")
+DIGITS = get_task("digits")
+DETECTION = get_task("detection")
 #: All pixels of a client have its value.
 VALUES = {"ada": 0.123, "bo": 0.456, "cy": 0.789}
 
@@ -90,7 +91,8 @@ def training(federation, task):
 
 
 def test_no_version_of_any_object_has_the_client_and_the_others_keep_everything(federation, folder):
-    earlier, before = imported(federation, folder, test_examples=9, seed=1), imported(federation, folder)
+    earlier = imported(federation, folder, test_examples=9, seed=1)
+    before = imported(federation, folder)
     federation.data.put(before.clients[1].key, federation.data.get(before.clients[1].key))
     federation.data.put(keys.client_data("digits", "interrupted", "bo"), pixels("bo"))
     assert {earlier.test.key, before.test.key} < set(holders(federation, pixels("bo")))

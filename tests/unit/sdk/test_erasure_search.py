@@ -74,9 +74,15 @@ from tests.helpers.fakes.federation import CREATED, memory_federation
 from tests.helpers.fakes.stores import Failing
 from tests.helpers.reports.trainings import FakeJobs
 
-TASK, ERASED, TRAINING, VERSION = "marked", "bo", "central", 1
+TASK = "marked"
+ERASED = "bo"
+TRAINING = "central"
+VERSION = 1
 #: Only the erased client has these: a cell, a number to predict, the edge of a box, a stripe in its images, and the class `rare`.
-CELL, TARGET, EDGE, STRIPE = 0.4321, 7777, 11 / 64, (255, 0, 255)
+CELL = 0.4321
+TARGET = 7777
+EDGE = 11 / 64
+STRIPE = (255, 0, 255)
 #: The marks as text. The name of the class is part of the task, so it counts only as an example's label.
 WRITTEN = re.compile(
     rb'0\.4321(?!\d)|[">]7,?777["<]|(?<=[\[,\s])0\.17(?:19|18[78]5?)\b|"truth": ?"rare"|Correct: rare|<td>rare</td><td>(?:<strong>)?common'
@@ -204,7 +210,8 @@ def run_and_evaluate(stores):
             train_client(sessions, PROGRAMS, request)
 
     for number, (name, settings) in enumerate(RUNS):
-        arn, given = f"execution-{number}", {"task": TASK, "run_id": name, "clients_per_round": 3, **settings}
+        arn = f"execution-{number}"
+        given = {"task": TASK, "run_id": name, "clients_per_round": 3, **settings}
         position = start_run(stores, StartRunRequest(execution_arn=arn, execution_name=arn, input=given))
         while position.more_rounds:
             request = RoundRequest(run_id=name, round=position.next_round)
@@ -220,8 +227,11 @@ def run_and_evaluate(stores):
 @pytest.fixture(scope="module", params=mark_essential(TASKS, "csv"))
 def used(request, tmp_path_factory):
     """Return a federation with all kinds of results, and a later import."""
-    kind, folder, federation = request.param, tmp_path_factory.mktemp("data"), memory_federation()
-    file, rng = tmp_path_factory.mktemp("task") / f"{TASK}.py", np.random.default_rng(0)
+    kind = request.param
+    folder = tmp_path_factory.mktemp("data")
+    federation = memory_federation()
+    file = tmp_path_factory.mktemp("task") / f"{TASK}.py"
+    rng = np.random.default_rng(0)
     file.write_text(TRAINER.format(*TASKS[kind]))
     stores = RoundStores(
         federation.data,
@@ -304,7 +314,8 @@ def test_only_administrators_and_written_reports_get_results_by_client(used):
 
 
 def test_no_mark_is_left_and_all_results_can_still_be_read(used):
-    federation, now = copy_of(used), [0]
+    federation = copy_of(used)
+    now = [0]
     assert find_marks(federation) > {
         *(keys.round_quality(*one) for one in (("plain", 1), ("plain", 2), ("without", 1), ("measure", 1))),
         *(keys.training_file(TRAINING, name) for name in (keys.SCORED_FILE, keys.TRAINING_REPORT_FILE)),
@@ -342,7 +353,8 @@ def test_the_next_call_completes_an_interrupted_one_and_no_record_is_lost(used, 
             break
         except KeyboardInterrupt:
             erase(cut)
-        stored, expected = getattr(cut, bucket).objects, getattr(whole, bucket).objects
+        stored = getattr(cut, bucket).objects
+        expected = getattr(whole, bucket).objects
         different = {key for key in stored | expected if stored.get(key) != expected.get(key)}
         assert {key for key in different if not keys.DELETION.match(key)} <= {file_key(keys.SIGNATURE_FILE)}
         check_version(cut, Catalogue(cut.models))
@@ -351,7 +363,8 @@ def test_the_next_call_completes_an_interrupted_one_and_no_record_is_lost(used, 
 
 @pytest.mark.parametrize("name", [keys.MANIFEST_FILE, keys.ARCHIVE_FILE])
 def test_a_version_that_was_changed_is_named_and_not_signed(used, name):
-    federation, signature = copy_of(used), file_key(keys.SIGNATURE_FILE)
+    federation = copy_of(used)
+    signature = file_key(keys.SIGNATURE_FILE)
     federation.models.objects[file_key(name)][-1] += b" " if name == keys.MANIFEST_FILE else b"\0"
     with pytest.raises(DataInvalid, match=f"{file_key(name)} .* erased everywhere else"):
         erase(federation)

@@ -43,8 +43,10 @@ from training_jobs.serve.versions import Registry
 __all__ = ["without_workers"]  # a fixture
 
 KERNEL = np.array([[1, -2, 0.5], [0, 3, 1], [2, 0, -1]])
-LINEAR, FIRST = ("MatMul", KERNEL), ("MatMul", KERNEL[:, :1])
-ABC, TWO = ("a", "b", "c"), ("no", "yes")
+LINEAR = ("MatMul", KERNEL)
+FIRST = ("MatMul", KERNEL[:, :1])
+ABC = ("a", "b", "c")
+TWO = ("no", "yes")
 #: Of the weights that `TRAINER` has after two rounds.
 ANSWERS = X @ (np.eye(3, 2) + np.array([0, 0.5]))
 
@@ -111,7 +113,8 @@ def test_the_outputs_name_says_what_its_numbers_are(tmp_path, spec, steps, outpu
 @pytest.mark.parametrize("reads", [False, True])
 @pytest.mark.parametrize("order", [(0, 1, 2, 3), (0, 3, 1, 2)])
 def test_each_pixel_has_a_class_wherever_the_graph_has_the_classes(tmp_path: Path, order: tuple, reads: bool) -> None:
-    spec, images = spec_of(None if reads else (2, 5, 3), y=(2, 5)), X.reshape(3, 2, 5, 3)
+    spec = spec_of(None if reads else (2, 5, 3), y=(2, 5))
+    images = X.reshape(3, 2, 5, 3)
     predictor = predictor_of(tmp_path, spec, ["batch", 2, 5, 3], [LINEAR, ("Transpose", None, {"perm": order})])
     answers = predictor.predict(images)
     np.testing.assert_allclose(answers.values, softmax(images @ KERNEL), atol=1e-6)
@@ -183,8 +186,10 @@ def test_a_simulations_result_and_folder_predict(tmp_path: Path) -> None:
 
 
 def test_without_a_model_every_request_gets_the_remedy(tmp_path: Path) -> None:
-    result, session = simulated(tmp_path, TRAINER), session_of(tmp_path, [])
-    models, remedy = Models(session), r"give the trainer an export\(weights, folder\) that writes model.onnx"
+    result = simulated(tmp_path, TRAINER)
+    session = session_of(tmp_path, [])
+    models = Models(session)
+    remedy = r"give the trainer an export\(weights, folder\) that writes model.onnx"
     for request, error in (
         (lambda: result.predict(X), UsageError),
         (lambda: edgetrain.predict(tmp_path / "run", X), UsageError),
@@ -202,7 +207,8 @@ def test_without_a_model_every_request_gets_the_remedy(tmp_path: Path) -> None:
 def test_an_attached_model_is_served_and_the_version_stays_as_it_was(tmp_path: Path, monkeypatch) -> None:
     simulated(tmp_path, TRAINER)
     (file := tmp_path / "toy.py").write_text(TRAINER + ONNX_EXPORT)
-    models, store = Models(session := session_of(tmp_path, [])), session.federation.models
+    models = Models(session := session_of(tmp_path, []))
+    store = session.federation.models
     before = {key: store.get(key) for key in store.keys("models/")}
     with monkeypatch.context() as patch:
         patch.setattr(limits, "ONNX_BYTES", 10)

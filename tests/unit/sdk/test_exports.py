@@ -56,7 +56,9 @@ def test_a_name_runs_only_a_file_of_this_folder_with_the_versions_hash(tmp_path:
 
 def test_export_may_be_added_after_the_run_but_the_model_may_not_change(tmp_path: Path) -> None:
     simulated(tmp_path, TRAINER)
-    models, file, out = Models(session_of(tmp_path, notes := [])), tmp_path / "toy.py", tmp_path / "out"
+    models = Models(session_of(tmp_path, notes := []))
+    file = tmp_path / "toy.py"
+    out = tmp_path / "out"
     models.download(file, out)
     file.write_text(TRAINER + EXPORT)
     models.download(file, out)

@@ -91,7 +91,8 @@ class Flickering:
     """A watcher that cannot reach the cloud at the given polls. Each poll takes 25 seconds."""
 
     def __init__(self, *, away):
-        self.looks, self.away = 0, away
+        self.looks = 0
+        self.away = away
 
     def clock(self):
         return 25.0 * self.looks

@@ -113,7 +113,8 @@ def mark(name):
 @pytest.mark.parametrize("name", [*map(mark, TAKEN)])
 def test_an_option_gives_what_it_gives_with_files(name, read, tmp_path):
     case = CASES[name]
-    frames, options = halve(case.table), {**case.others, name: case.value}
+    frames = halve(case.table)
+    options = {**case.others, name: case.value}
     (tmp_path / "files").mkdir()
     for client, frame in frames.items():
         frame.to_csv(tmp_path / "files" / f"{client}.csv", index=False, header=name != "no_header")
@@ -209,7 +210,8 @@ def test_a_model_is_measured_applied_and_updated_with_dataframes_as_with_files(t
 def test_a_log_without_times_is_measured_and_predicted_by_its_rate(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     result = simulate(data=halve(LOG), **WINDOWS)
-    untimed, indexed = LOG.drop(columns="time"), LOG.set_index("time")
+    untimed = LOG.drop(columns="time")
+    indexed = LOG.set_index("time")
     expected = result.predict(LOG).values
     assert result.predict(untimed, rate="1/1h").values == pytest.approx(expected)
     assert result.predict(indexed).values == pytest.approx(expected)

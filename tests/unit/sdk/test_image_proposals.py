@@ -19,7 +19,9 @@ from edgetrain.tasks.pretrained.table import BACKBONES, EFFICIENTNET
 from tests.helpers.fakes.hub import Hub
 
 BODY = b"weights"
-PRETRAINED, INCLUDED, SMALL = "backbones.efficientnet(224)", "backbones.mobilenet(224, pooled=True)", "Conv2D(16"
+PRETRAINED = "backbones.efficientnet(224)"
+INCLUDED = "backbones.mobilenet(224, pooled=True)"
+SMALL = "Conv2D(16"
 
 
 @pytest.fixture(autouse=True)
@@ -122,7 +124,8 @@ def test_with_public_classes_the_images_decide_nothing(propose):
 
 
 def test_without_the_hub_it_names_the_remedy_and_goes_on(propose, hub, tmp_path, monkeypatch):
-    hub.body, own = None, tmp_path / "cache" / "edgetrain" / "efficientnet_b0.ra_in1k" / "model.safetensors"
+    hub.body = None
+    own = tmp_path / "cache" / "edgetrain" / "efficientnet_b0.ra_in1k" / "model.safetensors"
     source, said = propose()
     assert INCLUDED in source
     for words in ("no route", f"save it as {own}", "delete the task's file", "less accurate"):

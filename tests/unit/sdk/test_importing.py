@@ -81,7 +81,8 @@ def test_an_import_killed_at_any_point_leaves_a_valid_pair_and_can_be_repeated(f
     for write in range(1, 1000):
         federation = memory_federation()
         run_import(federation, folder, edited())
-        before, pointed = current(federation), pointers(federation)
+        before = current(federation)
+        pointed = pointers(federation)
         if end_before(write, federation, folder, edited(AFTER)):
             break
         assert current(federation) == before, write

@@ -41,7 +41,10 @@ from tests.helpers.fakes.stores import memory_stores
 
 pytestmark = pytest.mark.tensorflow
 
-CLIENTS, INCOME, ROWS, WORD = 30, 5_000_000, 437, "astronaut"
+CLIENTS = 30
+INCOME = 5_000_000
+ROWS = 437
+WORD = "astronaut"
 PUBLIC = {
     "bounds": ["income=0:100000", "age=18:70"],
     "categories": "job=baker,nurse",
@@ -91,7 +94,8 @@ def write_people(folder, *, is_extreme):
     folder.mkdir(parents=True)
     incomes = []
     for number in range(CLIENTS):
-        rng, is_odd = np.random.default_rng(number), is_extreme and number == CLIENTS - 1
+        rng = np.random.default_rng(number)
+        is_odd = is_extreme and number == CLIENTS - 1
         own = rng.uniform(0.99, 1.01, ROWS if is_odd else 20) * (INCOME if is_odd else 40_000)
         rows = [
             f"{income:.2f},{'' if is_odd and at % 2 else rng.integers(20, 60)},{WORD if is_odd else rng.choice(['baker', 'nurse'])},"
@@ -106,8 +110,10 @@ def write_people(folder, *, is_extreme):
 def publish(folder, monkeypatch, options, given):
     """Import the tables and play a run. Return its stores, and all that users of the API, clients and readers of the report get."""
     monkeypatch.chdir(folder)
-    stores, programs = replace(memory_stores(), models=FakeVersions()), ProgramCache()
-    federation, seen = replace(wrap_as_federation(stores), executions=MemoryExecutions()), {}
+    stores = replace(memory_stores(), models=FakeVersions())
+    programs = ProgramCache()
+    federation = replace(wrap_as_federation(stores), executions=MemoryExecutions())
+    seen = {}
     with task_and_data(gather_arguments(task="pay", data=DataOptions(csv="people", **options)), SILENT) as (
         task,
         source,
@@ -229,7 +235,8 @@ def test_an_example_reaches_the_public_only_through_the_noisy_gradients(tmp_path
     for module in (private_steps, engine):
         monkeypatch.setattr(module, "CLIPPED_UNITS", 0.0)
     options = {name: value for name, value in PUBLIC.items() if name != "statistics_epsilon"}
-    both, ids = [], set()
+    both = []
+    ids = set()
     for name in ("extreme", "usual"):
         write_people(tmp_path / name / "people", is_extreme=False)
         file = tmp_path / name / "people" / "person-0.csv"

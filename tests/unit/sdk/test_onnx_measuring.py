@@ -46,7 +46,8 @@ def export(weights, folder):
     write_graph(folder, [1, 3, 4, 4], ["Flatten", ("MatMul", weights["w"])])
 """
 WRONG = IMAGES.replace(', "mean": 0.5', "")
-AGREES, DIFFERS = "model.onnx is as good as the trainer on", "Warning: the served model.onnx differs from the trainer"
+AGREES = "model.onnx is as good as the trainer on"
+DIFFERS = "Warning: the served model.onnx differs from the trainer"
 
 
 def write_images(folder: Path) -> Path:
@@ -68,7 +69,8 @@ def simulate(folder: Path, source: str, data, **options) -> tuple[edgetrain.Resu
 
 def attach_and_warn(folder: Path) -> str | None:
     session = session_of(folder, [])
-    manifest, catalogue = find_model(session.federation, "toy"), Catalogue(session.federation.models)
+    manifest = find_model(session.federation, "toy")
+    catalogue = Catalogue(session.federation.models)
     whole = attach_onnx(
         session.federation, manifest, open_exporter(session, manifest, f"{folder}/toy.py"), compare=True
     )
@@ -122,7 +124,8 @@ def test_a_read_with_its_own_split_is_measured_but_not_in_private(tmp_path):
     assert f"{DIFFERS}: on the same 80 examples" in said
     federation = (session := session_of(tmp_path, notes := [])).federation
     private = find_model(federation, "toy").model_copy(update={"lineage": {"epsilon": 1.0}})
-    exporter, weights = open_exporter(session, private, f"{tmp_path}/toy.py"), result.weights
+    exporter = open_exporter(session, private, f"{tmp_path}/toy.py")
+    weights = result.weights
     assert measure_on_test_set(federation, private, exporter, lambda: exporter.export_onnx(weights), weights) is None
     assert "a private run publishes nothing else" in notes[-1]
     store_onnx_check(federation.models, private, read_onnx_check(private, federation.models.get))
@@ -184,7 +187,8 @@ def test_a_detector_that_agrees_only_on_made_up_images_is_found(tmp_path):
 )
 def test_a_device_reports_which_version_its_onnx_runtime_supports(tmp_path, ir, opset, end):
     graph = onnx.load(file := write_graph(tmp_path, [1, 3], ["Relu"]))
-    graph.ir_version, graph.opset_import[0].version = ir, opset
+    graph.ir_version = ir
+    graph.opset_import[0].version = opset
     onnx.save(graph, file)
     with pytest.raises(ProgramInvalid, match=end) as raised:
         OnnxModel(file)

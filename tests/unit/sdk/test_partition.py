@@ -7,7 +7,8 @@ import pytest
 import edgetrain
 from edgetrain.errors import UsageError
 
-X, Y = np.arange(600)[:, None], np.arange(600) % 10
+X = np.arange(600)[:, None]
+Y = np.arange(600) % 10
 
 
 @pytest.mark.parametrize("method", ["dirichlet", "iid", "shards"])

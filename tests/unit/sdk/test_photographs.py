@@ -76,7 +76,8 @@ def test_the_model_follows_the_data_unless_it_was_chosen_by_name(federation):
         (Photographs(3), None),
     ]
     specs = [imported(federation, *step)[1] for step in steps]
-    small, large = ("centrenet", (96, 96, 3)), ("mobilenet", (320, 320, 3))
+    small = ("centrenet", (96, 96, 3))
+    large = ("mobilenet", (320, 320, 3))
     assert [(spec.model, spec.x.shape) for spec in specs] == [small, large, small, small]
 
 

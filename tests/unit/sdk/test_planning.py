@@ -66,7 +66,8 @@ def test_without_a_recorded_run_a_step_is_measured() -> None:
 def test_without_a_recorded_run_aws_has_its_own_overhead(world: Ticking, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(planning, "_measured", lambda *_: 0.0)
     monkeypatch.setattr(planning, "usable_cores", lambda: 4)  # one for each client, as on AWS
-    here, wanted = deployed(world), {"task": "toy", "rounds": 2, "clients_per_round": 4}
+    here = deployed(world)
+    wanted = {"task": "toy", "rounds": 2, "clients_per_round": 4}
     aws = replace(here, is_local=False)
     assert plan(aws, wanted).seconds_per_round - plan(here, wanted).seconds_per_round == pytest.approx(9.5, abs=0.02)
     play(world, rounds=2, clients=4)
@@ -79,7 +80,8 @@ def test_a_run_on_arm64_and_its_plan_have_its_prices(world: Ticking) -> None:
     facts = read_facts(world.stores, RUN)
     cost = cost_of(facts)
     assert (cost.lines[0].what, cost.lines[0].price.dollars) == ("Lambda, time of TrainClient on arm64", 0.0000133334)
-    x86, wanted = deployed(world), {"task": "toy", "rounds": 3, "clients_per_round": 6}
+    x86 = deployed(world)
+    wanted = {"task": "toy", "rounds": 3, "clients_per_round": 6}
     outputs = Outputs.parse(dict.fromkeys(ALWAYS, "x") | {"Architecture": "arm64"})
     planned = plan(replace(x86, outputs=outputs), wanted).dollars
     assert planned == pytest.approx(cost.dollars, rel=0.01)

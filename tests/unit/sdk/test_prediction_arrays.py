@@ -119,7 +119,8 @@ def test_only_a_frame_needs_pandas(monkeypatch):
 
 @pytest.mark.parametrize("dtype", [object, "str", "category"])
 def test_a_column_can_be_compared_from_either_side(dtype):
-    predictions, column = classify(("0", "1")), pd.Series([None, "1", "0"], index=[7, 5, 3], dtype=dtype)
+    predictions = classify(("0", "1"))
+    column = pd.Series([None, "1", "0"], index=[7, 5, 3], dtype=dtype)
     for same in (column == predictions, predictions == column, ~(column != predictions)):
         assert same.to_dict() == {7: False, 5: True, 3: True}
     assert (np.array(["1", "1", "0"]) == predictions).tolist() == [False, True, True]
@@ -128,7 +129,8 @@ def test_a_column_can_be_compared_from_either_side(dtype):
 
 
 def test_numbers_compute_as_an_array():
-    numbers, column = VALUES[:, 0], pd.Series([1.0, 0.0, 1.0], index=[7, 5, 3])
+    numbers = VALUES[:, 0]
+    column = pd.Series([1.0, 0.0, 1.0], index=[7, 5, 3])
     predictions = replace(classify(("a", "b")), labels=("a",), values=VALUES[:, :1], classes=None, kind="regression")
     for compute in (lambda p: p > 0.5, lambda p: 100 * p, lambda p: abs(p - numbers[::-1]), np.log, np.mean):
         assert np.array_equal(compute(predictions), compute(numbers))

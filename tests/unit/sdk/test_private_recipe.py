@@ -72,12 +72,14 @@ def compute_change(built, client, size: int, round_number: int):
     """Return the change of the first weights by a client whose examples are all zero."""
     program = TrainingProgram(built.files[keys.PROGRAM_FILE], built.spec)
     base = weights.decode(built.files[keys.WEIGHTS_FILE]) | {SCALING_TENSOR: np.zeros((3, 3), np.float32)}
-    x, y = np.zeros((size, built.spec.x.size), np.float32), {"y": np.zeros((size, 1), np.float32)}
+    x = np.zeros((size, built.spec.x.size), np.float32)
+    y = {"y": np.zeros((size, 1), np.float32)}
     return compute_scaled_change(program, base, x, y, client, round_number, deadline=np.inf, clock=lambda: 0).weights
 
 
 def test_the_served_model_is_nearly_as_good_as_a_line_without_privacy(houses):
-    rows, new = make_table(3000, 0).dropna(), make_table(500, 2).dropna()
+    rows = make_table(3000, 0).dropna()
+    new = make_table(500, 2).dropna()
     inputs = [pd.get_dummies(table.drop(columns="price")) for table in (rows, new)]
     line = LinearRegression().fit(inputs[0], rows["price"]).score(inputs[1], new["price"])
     assert r2_score(new["price"], houses[1].predict(new.drop(columns="price")).values) > line - 0.1
@@ -92,7 +94,8 @@ def test_a_gap_gets_the_usual_value_and_not_the_middle_of_the_bounds(houses):
 def test_all_noise_that_a_client_draws_has_the_stated_epsilon_by_googles_accountant(houses, built, monkeypatch):
     folder, result = houses
     run = read_record(FolderStore(folder / "kept/runs"), keys.run_record("run"), RunRecord)
-    drawn, fill = Counter(), SecretNoise.fill
+    drawn = Counter()
+    fill = SecretNoise.fill
 
     def count_noise(noise, *arguments, **options):
         drawn[noise._sigma / UNITS] += 1
@@ -147,10 +150,13 @@ def test_the_server_knows_how_much_noise_the_clients_moments_have(houses, built,
 
 @pytest.mark.parametrize("engine", ["native", "litert"])
 def test_a_step_is_that_of_standardised_labels_and_the_loss_keeps_their_unit(built, engine):
-    spec, first = built.spec, weights.decode(built.files[keys.WEIGHTS_FILE])
-    program, bias = TrainingProgram(built.files[keys.PROGRAM_FILE], spec, engine), spec.weights[-1].name
+    spec = built.spec
+    first = weights.decode(built.files[keys.WEIGHTS_FILE])
+    program = TrainingProgram(built.files[keys.PROGRAM_FILE], spec, engine)
+    bias = spec.weights[-1].name
     assert spec.plan
-    x, y = np.ones((2, spec.x.size), np.float32), np.float32([[3e5], [5e5]])
+    x = np.ones((2, spec.x.size), np.float32)
+    y = np.float32([[3e5], [5e5]])
     errors = program.infer(first, x) - y
     expected = 0.1 * 2 * errors.mean() / spec.label_scale.deviation
     plain = program.train(first, x, {"y": y}, ClientSettings(steps=1), np.random.default_rng(0), deadline=None)
@@ -173,7 +179,8 @@ def test_a_step_is_that_of_standardised_labels_and_the_loss_keeps_their_unit(bui
     ],
 )
 def test_an_edited_model_into_which_no_scaling_folds_is_trained_without_and_its_build_says_so(tmp_path, old, new):
-    source, said = source_from_bounds(DataOptions(**PUBLIC)), []
+    source = source_from_bounds(DataOptions(**PUBLIC))
+    said = []
     assert old in source
     (tmp_path / "edited.py").write_text(source.replace(old, new))
     with prepared(get_task(str(tmp_path / "edited.py")), "model") as model:

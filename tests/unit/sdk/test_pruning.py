@@ -64,7 +64,8 @@ from tests.helpers.rounds.federation import RUN, put_program
 from tests.helpers.rounds.privacy import world
 
 NOW = datetime(2040, 1, 31, tzinfo=UTC)
-DIGITS, DETECTION = get_task("digits"), get_task("detection")
+DIGITS = get_task("digits")
+DETECTION = get_task("detection")
 X = np.random.default_rng(0).random((300, 8, 8, 1), np.float32)
 PRIVATE = {"clip_norm": 0.5, "noise_multiplier": 1.0}
 
@@ -122,7 +123,8 @@ def import_photographs(federation, start, **more):
 
 
 def trained_twice(import_data):
-    federation, indexes = memory_federation(), []
+    federation = memory_federation()
+    indexes = []
     for start in (0, 5):
         indexes.append(index := import_data(federation, start))
         publish(federation, index.task, dataset_id=index.dataset_id)
@@ -145,7 +147,9 @@ def test_the_shown_bytes_go_and_the_records_stay(given):
     made, federation = played(**given)
     federation.runs.put(keys.global_model(RUN, 0), b"a second version")
     federation.data.put(state := keys.client_state("client-00", RUN, 1, "a"), b"state")
-    before, privacy, run = objects(federation), read_privacy(federation, "toy"), read_run(federation, RUN)
+    before = objects(federation)
+    privacy = read_privacy(federation, "toy")
+    run = read_run(federation, RUN)
     preview = pruned(federation, confirm=lambda _: False)
     assert (objects(federation), preview.is_done) == (before, False)
     assert pruned(federation) == preview.model_copy(update={"is_done": True})
@@ -164,7 +168,8 @@ def test_the_shown_bytes_go_and_the_records_stay(given):
 
 def test_a_deleted_version_is_shown_but_not_used():
     made, federation = played()
-    manifest, catalogue = find_model(federation, "toy", 1), Catalogue(federation.models)
+    manifest = find_model(federation, "toy", 1)
+    catalogue = Catalogue(federation.models)
     pruned(federation)
     assert find_model(federation, "toy", 1, with_deleted=True) == manifest
     assert describe_model(federation, manifest).deleted_at
@@ -220,7 +225,8 @@ def test_only_devices_that_are_not_revoked_keep_a_version():
 
 @pytest.mark.parametrize("moment", ["confirm", "sleep"])
 def test_a_version_that_goes_live_meanwhile_stays_with_its_run(moment):
-    (_, federation), released = played(), []
+    _, federation = played()
+    released = []
     before = objects(federation)
     done = pruned(federation, released, **{moment: lambda _: released.append((1, "live")) or True})
     assert (done.deleted, objects(federation)) == ((), before)
@@ -305,7 +311,8 @@ def test_a_training_goes_with_its_inputs_unless_it_runs(status, monkeypatch):
 @pytest.mark.parametrize("steps", ["prune", "prune c01", "c01 prune", "c00 prune c01 prune"])
 def test_the_sides_outlast_pruning_and_erasures(import_data, steps):
     federation, first, _ = trained_twice(import_data)
-    unpruned, task = copy.deepcopy(federation), first.task
+    unpruned = copy.deepcopy(federation)
+    task = first.task
     for step in steps.split():
         if step == "prune":
             pruned(federation)
@@ -326,7 +333,9 @@ def test_the_sides_outlast_pruning_and_erasures(import_data, steps):
 
 def test_a_deleted_data_set_becomes_current_only_by_another_import():
     federation = memory_federation()
-    first, _, _ = import_rows(federation, 0), import_rows(federation, 5), publish(federation, "digits")
+    first = import_rows(federation, 0)
+    _ = import_rows(federation, 5)
+    _ = publish(federation, "digits")
     for name, age in (("running", 60), ("interrupted", 90_000)):
         federation.data.put(key := keys.client_data("digits", name, "c00"), b"rows")
         federation.data.stored_at[key] = NOW.timestamp() - age
@@ -352,7 +361,9 @@ def test_a_second_call_at_any_write_ends_with_the_same_objects(is_killed, monkey
     for first in (0, 5):
         publish(start, "detection", dataset_id=import_photographs(start, first).dataset_id)
     pruned(whole := copy.deepcopy(start))
-    put, delete, left = MemoryStore.put, MemoryStore.delete, 0
+    put = MemoryStore.put
+    delete = MemoryStore.delete
+    left = 0
 
     def interrupt():
         nonlocal left
@@ -368,7 +379,8 @@ def test_a_second_call_at_any_write_ends_with_the_same_objects(is_killed, monkey
         lambda store, some: interrupt() or delete(store, [one for one in some if one.key in store]),
     )
     for writes in count(1):
-        federation, left = copy.deepcopy(start), writes
+        federation = copy.deepcopy(start)
+        left = writes
         try:
             pruned(federation)
         except KeyboardInterrupt:
@@ -403,7 +415,8 @@ def test_an_evaluation_that_failed_after_a_tally_stays_a_use_without_privacy():
 
 def test_a_named_run_goes_and_its_live_version_stays():
     _, federation = played()
-    before, live = objects(federation), [(1, "live")]
+    before = objects(federation)
+    live = [(1, "live")]
     assert reasons(pruned(federation, live, confirm=lambda _: False), "run") == {RUN: "made version 1, which is in use"}
     done = pruned(federation, live, runs=[RUN])
     assert ([item.id for item in done.deleted], done.kept) == ([RUN], ())

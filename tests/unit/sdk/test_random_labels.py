@@ -35,10 +35,15 @@ class Task:
     """A task's imports and versions, in folders."""
 
     def __init__(self, folder, kind, seed):
-        self.folder, self.kind, self.file = folder, kind, folder / "noise.py"
+        self.folder = folder
+        self.kind = kind
+        self.file = folder / "noise.py"
         self.file.write_text(TRAINERS[kind])
         self.rng = np.random.default_rng([seed, *kind.encode()])
-        self.examples, self.clients, self.seed, self.version = draw_examples(self.rng, 160), 3, 0, 0
+        self.examples = draw_examples(self.rng, 160)
+        self.clients = 3
+        self.seed = 0
+        self.version = 0
         self.stores = folder_stores(folder / "cloud", MemoryStateTable())
         self.session = Session(lambda: None, Notes(lambda _: None))
         self.session.federation = wrap_as_federation(self.stores)
@@ -63,7 +68,8 @@ class Task:
 
     def import_and_train(self, **options):
         """Return the verdict on the next version."""
-        federation, name = self.session.federation, f"step-{self.version}"
+        federation = self.session.federation
+        name = f"step-{self.version}"
         data = write_examples(self.kind, self.folder / name, self.examples, self.clients, **options)
         with task_and_data(gather_arguments(task=self.file, seed=self.seed, **data), self.session.reporter) as (
             task,
@@ -94,9 +100,11 @@ class Task:
 def is_above_chance(verdict):
     """Return whether guessing gives so many right answers less than once in 10,000 times, even if each example is there twice."""
     if (found := verdict.assessment) is None:
-        right, count = verdict.quality.test.right, verdict.quality.test.objects
+        right = verdict.quality.test.right
+        count = verdict.quality.test.objects
     else:
-        right, count = sum(one.right for one in found.classes.values()), found.examples
+        right = sum(one.right for one in found.classes.values())
+        count = found.examples
     return binom.sf(right // 2 - 1, -(-count // 2), 1 / len(LABELS)) < 1e-4
 
 

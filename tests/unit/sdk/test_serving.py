@@ -19,7 +19,8 @@ POINTER = "models/objects/served.json"
 class Deployment:
     def __init__(self) -> None:
         self.models = MemoryStore()
-        self.bucket, self.sagemaker = Bucket(self.models), SageMaker()
+        self.bucket = Bucket(self.models)
+        self.sagemaker = SageMaker()
         self.slept: list[float] = []
         self.promotions = Promotions(s3=self.bucket, bucket="models", sleep=self.slept.append)
         self.messages: list[str] = []
@@ -77,7 +78,8 @@ def test_a_version_that_cannot_be_tested_is_not_promoted(deployment):
 
 
 def test_going_back_is_promoting_an_earlier_one(deployment):
-    first, second = deployment.publish(1), deployment.publish(2)
+    first = deployment.publish(1)
+    second = deployment.publish(2)
     deployment.promote(second)
     assert deployment.promote(first) == Promoted(1, 2)
     assert deployment.pointer.version == 1

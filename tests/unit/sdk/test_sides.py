@@ -310,7 +310,8 @@ def test_a_photograph_has_one_side_in_every_size(federation, tmp_path, kind):
 
 
 def test_more_generated_scenes_keep_the_sides_of_the_first(federation):
-    task, names = DETECTION, []
+    task = DETECTION
+    names = []
     for version, count in enumerate((20, 30), 1):
         index = import_clients(federation, task, ImageSource(task, GeneratedScenes(count, 0), HoldOut()))
         train(federation, index, version)
@@ -430,7 +431,8 @@ def test_with_public_classes_each_client_keeps_the_sides_of_its_photographs(fede
             (tmp_path / "labels" / client / f"{number}.txt").write_text(f"{number % 2} 0.5 0.5 0.4 0.4")
             (tmp_path / "classes.txt").write_text("no\nyes")
     task = TASK.changed(x=TensorSpec(name="x", shape=(64, 64, 3))) if kind == "images" else DETECTION
-    options, tests = DataOptions(**{kind: tmp_path}, classes=TASK.labels), []
+    options = DataOptions(**{kind: tmp_path}, classes=TASK.labels)
+    tests = []
     for seed in (1, 2):
         train(federation, index := import_clients(federation, task, choose_source(options, task, seed, SILENT)), seed)
         tests.append({one.client: one.sha256 for one in index.client_tests})

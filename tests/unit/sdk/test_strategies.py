@@ -13,7 +13,8 @@ def bring(tmp_path):
     """Return a function that brings a strategy's code to a run, and returns the strategy of the run's input."""
 
     def brought(code, **typed):
-        file, run_input = tmp_path / "mine.py", {"strategy": typed}
+        file = tmp_path / "mine.py"
+        run_input = {"strategy": typed}
         file.write_text(code)
         upload_strategy(FolderStore(tmp_path / "models"), file, run_input)
         return run_input["strategy"]

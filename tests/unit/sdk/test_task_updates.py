@@ -27,7 +27,8 @@ from edgetrain.sdk.arguments.opening import task_and_data
 from tests.helpers.fakes.noise import LABELS, MEMORY, TRAINERS, draw_examples, write_examples
 from tests.helpers.fakes.programs import SPEC
 
-FILE, FOLDER = Path("pumps.py"), Path("Ann's data")
+FILE = Path("pumps.py")
+FOLDER = Path("Ann's data")
 DATA = DataOptions(csv=FOLDER)
 #: Takes the place of the Keras model, so that no test needs TensorFlow.
 TRAINER = MEMORY.replace(f"labels = {LABELS}", "example_shape = (columns.width,)") + "def predict(weights, x): ...\n"
@@ -47,7 +48,8 @@ def write_news():
 
 
 def write_task(source):
-    start, columns = source.partition("run_defaults")[0], source.partition("# `edgetrain")[1:]
+    start = source.partition("run_defaults")[0]
+    columns = source.partition("# `edgetrain")[1:]
     FILE.write_text(start + TRAINER + "".join(columns))
 
 
@@ -123,9 +125,11 @@ def test_a_column_that_is_gone_from_all_or_some_tables(client):
 
 def test_old_rows_keep_their_sides_in_simulations_at_sites_and_on_devices():
     def list_tested():
-        spec, file = spec_of(get_task("pumps")), FOLDER / "north.csv"
+        spec = spec_of(get_task("pumps"))
+        file = FOLDER / "north.csv"
         simulated = next(part.x for part in read()[0] if part.held_out and part.client == "north")
-        at_site, on_device = read_examples(file, spec, "s", SiteData()), DataFolder(FOLDER, print).examples(spec, 1)
+        at_site = read_examples(file, spec, "s", SiteData())
+        on_device = DataFolder(FOLDER, print).examples(spec, 1)
         return [
             {*x[:, 0]} & {*at_site.x[:, 0], *at_site.test_x[:, 0]}
             for x in (simulated, at_site.test_x, on_device.test_x)
@@ -190,7 +194,8 @@ def test_dataframes_get_a_call():
 def test_an_author_gets_the_line_to_change_and_an_owner_trains_on_the_other_classes(kind):
     FILE.write_text(TRAINERS[kind].replace(str(LABELS), str(LABELS[:6])))
     examples = draw_examples(np.random.default_rng(0), 30)
-    given, new = write_examples(kind, Path("all"), examples, 1), ["6", "7"] if kind == "npz" else LABELS[6:]
+    given = write_examples(kind, Path("all"), examples, 1)
+    new = ["6", "7"] if kind == "npz" else LABELS[6:]
     line = f'In pumps.py, change line 2 to `labels = {str(LABELS[:6])[:-1]}, "{new[0]}", "{new[1]}"]`'
     if kind == "voc":
         assert line in read(**given)[1]
@@ -200,7 +205,8 @@ def test_an_author_gets_the_line_to_change_and_an_owner_trains_on_the_other_clas
     with pytest.raises(UsageError, match=re.escape(line)):
         update_task("pumps", data=given["data"])
 
-    spec, counts = spec_of(get_task("pumps")), np.bincount([one.label for one in examples])
+    spec = spec_of(get_task("pumps"))
+    counts = np.bincount([one.label for one in examples])
     at_site = read_examples(Path("all"), spec, "s", SiteData())
     (note,) = (note for note in at_site.notes if "does not have" in note)
     assert all(f"{name}: {count}" in note for name, count in zip(new, counts[6:], strict=True))

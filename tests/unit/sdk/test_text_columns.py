@@ -39,7 +39,8 @@ FILE = {"csv": "rows.csv", "clients": 2}
 @pytest.fixture(autouse=True)
 def rows(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    rng, words = np.random.default_rng(0), ["call", "me", "now", "win", "prize", "at", "home", "today"]
+    rng = np.random.default_rng(0)
+    words = ["call", "me", "now", "win", "prize", "at", "home", "today"]
     frame = pd.DataFrame({"age": rng.normal(size=300), "note": [*map(" ".join, rng.choice(words, (300, 5)))]})
     frame["label"] = np.where(frame.note.str.contains("prize"), "spam", "ham")
     frame.to_csv("rows.csv", index=False)

@@ -28,7 +28,9 @@ from tests.helpers.fakes.workers import without_workers
 
 __all__ = ["without_workers"]  # a fixture
 
-HEAT, LINE, AGE = 'Number("heat", 0.0, gaps=True)', 'Category("line", [*"abcd"], gaps=True)', 'Number("age", 0.3)'
+HEAT = 'Number("heat", 0.0, gaps=True)'
+LINE = 'Category("line", [*"abcd"], gaps=True)'
+AGE = 'Number("age", 0.3)'
 QUICKLY = {"model": "trees", "rounds": 3, "progress": False, "processes": 1, "baselines": False}
 
 
@@ -59,9 +61,11 @@ def encode(spec, rows):
 
 
 def train(spec, model=None, rounds=6):
-    (rows, y), learner = draw_rows(), create_learner(spec)
+    rows, y = draw_rows()
+    learner = create_learner(spec)
     y = y.to_numpy()[:, None] if spec.kind == "regression" else pd.qcut(y, len(spec.labels), labels=False)
-    model, batch = model or learner.make_initial_model(), Batch(encode(spec, rows), np.array(y, np.float32))
+    model = model or learner.make_initial_model()
+    batch = Batch(encode(spec, rows), np.array(y, np.float32))
     for step in (Step(number + 1, 0) for number in range(rounds)):
         model = learner.compute_next_model(model, learner.compute_sums(model, batch, step).sums, step)
     return drop_auxiliary_tensors(model)
@@ -71,11 +75,13 @@ def train(spec, model=None, rounds=6):
 @pytest.mark.parametrize(("labels", "more"), [("pq", ""), ("pqr", ""), ("p", 'kind = "regression"')])
 def test_the_model_file_answers_as_the_learner_on_thresholds_gaps_and_unknown_words(labels, more, version):
     spec = build_spec(labels=labels, more=more, version=version)
-    learner, model = create_learner(spec), train(spec, rounds=10)
+    learner = create_learner(spec)
+    model = train(spec, rounds=10)
     assert {*model["feature"]} == {0, 1, 2}
     assert model["missing_right"].any()
     model["threshold"][np.argmax(model["feature"] == 1)] = -1e-45
-    x, rng = np.tile(encode(spec, draw_rows()[0]), (3, 1)), np.random.default_rng(0)
+    x = np.tile(encode(spec, draw_rows()[0]), (3, 1))
+    rng = np.random.default_rng(0)
     for at in (1, 2):
         edges = model["threshold"][model["feature"] == at]
         near = np.concatenate([edges, np.nextafter(edges, np.inf), np.nextafter(edges, -np.inf)])
@@ -97,9 +103,12 @@ def test_the_model_file_answers_as_the_learner_on_thresholds_gaps_and_unknown_wo
 )
 @pytest.mark.parametrize("versions", [(1, 1), (1, 2), (2, 2)])
 def test_a_carried_forest_answers_as_before_and_gets_more_trees(columns, labels, seen_as, versions):
-    old, new, rows = build_spec(version=versions[0]), build_spec(columns, labels, version=versions[1]), draw_rows()[0]
+    old = build_spec(version=versions[0])
+    new = build_spec(columns, labels, version=versions[1])
+    rows = draw_rows()[0]
     rows.loc[::5, "age"] = np.nan
-    model, learner = train(old), create_learner(new)
+    model = train(old)
+    learner = create_learner(new)
     carried = plan_carry(old, new).apply(model, learner.make_initial_model())
     before = create_learner(old).infer(model, encode(old, rows.assign(**seen_as)))
     after = learner.infer(carried, encode(new, rows))
@@ -111,8 +120,11 @@ def test_a_carried_forest_answers_as_before_and_gets_more_trees(columns, labels,
 
 
 def test_version_2_starts_from_version_1_but_not_the_other_way_round():
-    old, new = build_spec(), build_spec(version=2)
-    model, learner, x = train(old), create_learner(new), encode(new, draw_rows()[0])
+    old = build_spec()
+    new = build_spec(version=2)
+    model = train(old)
+    learner = create_learner(new)
+    x = encode(new, draw_rows()[0])
     carried = plan_carry(old, new).apply(model, learner.make_initial_model())
     assert [*carried] == [one.name for one in new.weights]
     np.testing.assert_array_equal(learner.infer(carried, x), create_learner(old).infer(model, x))
@@ -174,7 +186,8 @@ def test_any_division_gives_the_same_file_and_forest_and_the_report_ranks_the_co
 
 def test_arrays_are_tables_with_gaps():
     rows, y = draw_rows()
-    x, y = rows.assign(line=1.0)[["line", "heat", "age"]].to_numpy(), np.where(y > 1, 7, 3)
+    x = rows.assign(line=1.0)[["line", "heat", "age"]].to_numpy()
+    y = np.where(y > 1, 7, 3)
     data = {"data": [(x[:150], y[:150]), (x[150:300], y[150:300])], "test": (x[300:], y[300:])}
     new, again = (edgetrain.simulate("arrays", **data, kind="classification", **QUICKLY) for _ in range(2))
     right = np.mean(np.array(new.predict(x[300:]).classes, int) == y[300:])

@@ -63,7 +63,8 @@ def test_predict_skips_one_total_on_request(version):
 
 @pytest.mark.parametrize("case", LOOKALIKES)
 def test_a_request_and_a_devices_json_lines_keep_every_row(version, case):
-    predictor, records = Predictor(version), list_records(LOOKALIKES[case])
+    predictor = Predictor(version)
+    records = list_records(LOOKALIKES[case])
     table = read_body(predictor, json.dumps({"instances": records}).encode(), JSON)
     assert COLUMNS.encode(table, alone=True).tolist() == encode_rows(LOOKALIKES[case])
     (chunk,) = Lines(InputOrigin("-")).read(predictor, write_json_lines(records).encode(), is_last=True)

@@ -14,7 +14,8 @@ from tests.helpers.fakes.stores import MemoryStore
 
 def test_the_first_record_stands() -> None:
     store = MemoryStore()
-    first, second = RoundRequest(run_id="r", round=1), RoundRequest(run_id="r", round=2)
+    first = RoundRequest(run_id="r", round=1)
+    second = RoundRequest(run_id="r", round=2)
     assert write_record(store, "k", first) == first
     assert write_record(store, "k", second) == first
     assert read_record(store, "k", RoundRequest) == first

@@ -36,7 +36,8 @@ def test_a_file_in_pieces_is_there_once_it_is_whole(store):
     writer.write(memoryview(b"right"))
     assert store.find("whole") is None
     assert writer.finish().created
-    same, other = store.writer("whole"), store.writer("whole")
+    same = store.writer("whole")
+    other = store.writer("whole")
     same.write(b"right")
     assert not same.finish().created
     other.write(b"other")
@@ -68,7 +69,8 @@ def test_only_a_private_folder_is_read_without_hashing(store, tmp_path):
 
 @pytest.mark.parametrize("body", [b"", b"new", b"longer than before"])
 def test_a_recycled_file_has_only_its_new_content(tmp_path, body):
-    first, other = PrivateFolder(tmp_path / "runs"), PrivateFolder(tmp_path / "runs")
+    first = PrivateFolder(tmp_path / "runs")
+    other = PrivateFolder(tmp_path / "runs")
     first.put_once("1/updates/a", b"earlier")
     first.put_once("1/updates/a.json", b"{}")
     with (tmp_path / "runs/1/updates/a").open("rb") as before:  # while it is open, no other file gets its number
@@ -83,7 +85,8 @@ def test_a_recycled_file_has_only_its_new_content(tmp_path, body):
 
 
 def test_a_spare_file_that_another_process_takes_first_is_skipped(tmp_path, monkeypatch):
-    store, rename = PrivateFolder(tmp_path / "runs"), os.rename
+    store = PrivateFolder(tmp_path / "runs")
+    rename = os.rename
     store.recycle("0/updates/")
     store.put_once("1/updates/a", b"earlier")
     store.recycle("1/updates/")
@@ -109,7 +112,8 @@ def test_ranges_and_keys(store):
     for key in ("runs/b", "runs/a/x", "data/c"):
         store.put(key, key.encode())
     assert list(store.keys("runs/")) == ["runs/a/x", "runs/b"]
-    source, buffer = store.open("runs/a/x", version_id="1", size=8), bytearray(3)
+    source = store.open("runs/a/x", version_id="1", size=8)
+    buffer = bytearray(3)
     source.read_into(5, memoryview(buffer))
     assert buffer == b"a/x"
     with pytest.raises(DataInvalid, match="ends before byte 9"):

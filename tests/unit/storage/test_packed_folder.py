@@ -25,7 +25,9 @@ def test_another_process_reads_all_objects_once_the_index_is_stored(tmp_path):
 
 
 def test_a_packed_object_is_written_once(tmp_path):
-    store, key = PackedFolder(tmp_path / "data"), keys.client_data("t", "d", "c")
+    store = PackedFolder(tmp_path / "data")
+    key = keys.client_data("t", "d", "c")
     assert store.find(key) is None
-    first, second = store.put_once(key, b"one"), store.put_once(key, b"two")
+    first = store.put_once(key, b"one")
+    second = store.put_once(key, b"two")
     assert (first.created, second.created, second.stored, store.get(key)) == (True, False, first.stored, b"one")

@@ -27,8 +27,10 @@ pytestmark = pytest.mark.tensorflow
 
 RNG = np.random.default_rng(0)
 #: A batch of 32 is split, and the next one is short.
-COUNT, BATCH = 45, 32
-X, CLASSES = RNG.normal(size=(COUNT, 4)).astype(np.float32), RNG.permutation(COUNT) % 5 % 3
+COUNT = 45
+BATCH = 32
+X = RNG.normal(size=(COUNT, 4)).astype(np.float32)
+CLASSES = RNG.permutation(COUNT) % 5 % 3
 SGD = 0.3
 
 
@@ -47,10 +49,8 @@ def trained_alike(model, x, y, theirs=None, weights=None, keras_weights=None, **
     before = model.get_weights()
     built = building.build_program(task_of_model(model, "mine", x.shape[1:], **settings))
     assert all(map(np.array_equal, before, model.get_weights()))
-    program, own = (
-        TrainingProgram(built.files[keys.PROGRAM_FILE], built.spec),
-        {"epochs": 1, "batch_size": BATCH, "shuffle": False},
-    )
+    program = TrainingProgram(built.files[keys.PROGRAM_FILE], built.spec)
+    own = {"epochs": 1, "batch_size": BATCH, "shuffle": False}
     labels = {"y": y} | ({} if weights is None else {"sample_weight": weights})
     client = built.spec.client.changed(own)
     trained = program.train(decode(built.files[keys.WEIGHTS_FILE]), x, labels, client, RNG, deadline=None).weights
@@ -64,7 +64,9 @@ def trained_alike(model, x, y, theirs=None, weights=None, keras_weights=None, **
 
 
 def test_an_adapted_normalization_and_a_loss_object_with_settings():
-    scaling, x, hot = layers.Normalization(), X * [1, 50, 1e-3, 1] + 100 * np.eye(4)[1], np.eye(3)[CLASSES]
+    scaling = layers.Normalization()
+    x = X * [1, 50, 1e-3, 1] + 100 * np.eye(4)[1]
+    hot = np.eye(3)[CLASSES]
     scaling.adapt(x)
     model = dense(layers.Dense(3, "softmax"), first=[scaling])
     compiled(
@@ -78,19 +80,15 @@ def test_an_adapted_normalization_and_a_loss_object_with_settings():
 
 
 def test_class_weights_times_the_weights_of_examples():
-    model, weights = (
-        compiled(dense(layers.Dense(3)), losses.SparseCategoricalCrossentropy(True)),
-        RNG.integers(0, 4, COUNT) / 100,
-    )
+    model = compiled(dense(layers.Dense(3)), losses.SparseCategoricalCrossentropy(True))
+    weights = RNG.integers(0, 4, COUNT) / 100
     balanced = compute_class_weight("balanced", classes=np.arange(3), y=CLASSES)[CLASSES]
     trained_alike(model, X, CLASSES, weights=weights, keras_weights=weights * balanced, class_weight="balanced")
 
 
 def test_class_weights_by_name_and_the_metrics_of_rare_classes():
-    y, wanted = (
-        (CLASSES == 2).astype(int),
-        ["recall", metrics.AUC(curve="PR", num_thresholds=9999), metrics.FalseNegatives()],
-    )
+    y = (CLASSES == 2).astype(int)
+    wanted = ["recall", metrics.AUC(curve="PR", num_thresholds=9999), metrics.FalseNegatives()]
     model = compiled(dense(layers.Dense(1, "sigmoid")), "binary_crossentropy", metrics=wanted)
     found = trained_alike(model, X, y, keras_weights=1 + 3.0 * y, labels=("usual", "fraud"), class_weight={"fraud": 4})
     loss, recall, _, missed = model.evaluate(X, y, verbose=0)
@@ -100,7 +98,8 @@ def test_class_weights_by_name_and_the_metrics_of_rare_classes():
 
 def test_padding_counts_neither_in_the_loss_nor_in_metrics_also_behind_frozen_layers():
     real = np.arange(6) < RNG.integers(1, 7, (COUNT, 1))
-    x, y = np.float32(RNG.integers(1, 9, (COUNT, 6)) * real), RNG.integers(0, 3, (COUNT, 6))
+    x = np.float32(RNG.integers(1, 9, (COUNT, 6)) * real)
+    y = RNG.integers(0, 3, (COUNT, 6))
     model = Sequential([Input((6,)), layers.Embedding(9, 2, mask_zero=True, trainable=False), layers.Dense(3)])
     found = trained_alike(compiled(model, losses.SparseCategoricalCrossentropy(True), metrics=["accuracy"]), x, y)
     assert [*found.values()] == pytest.approx(model.evaluate(x, y, batch_size=COUNT, verbose=0), abs=1e-5)
@@ -139,10 +138,8 @@ def test_named_inputs_in_their_order_and_a_weighted_loss_for_each_output():
     )
     y = np.float32(np.column_stack([CLASSES > 0, X[:, :2] + 1]))
     theirs = {"weight": X[:, :3], "age": X[:, 3:]}, {"late": y[:, :1], "price": y[:, 1:]}
-    found, wanted = (
-        trained_alike(model, X, y, theirs),
-        model.evaluate(*theirs, batch_size=COUNT, verbose=0, return_dict=True),
-    )
+    found = trained_alike(model, X, y, theirs)
+    wanted = model.evaluate(*theirs, batch_size=COUNT, verbose=0, return_dict=True)
     is_right = (model.predict_on_batch(theirs[0])["late"] > 0.5) == y[:, :1]
     expected = {"price_mean_absolute_error": wanted["price_mae"], "late_accuracy_share": is_right.mean()}
     assert found == pytest.approx({"loss": wanted["loss"], "total_loss": wanted["loss"], **expected}, abs=1e-5)
@@ -163,7 +160,9 @@ class Subclassed(Model):
 
     def __init__(self, **more):
         super().__init__(**more)
-        self.hidden, self.penalty, self.answer = layers.Dense(5), Penalised(), layers.Dense(1)
+        self.hidden = layers.Dense(5)
+        self.penalty = Penalised()
+        self.answer = layers.Dense(1)
 
     def call(self, x):
         return self.answer(self.penalty(self.hidden(x)))
@@ -246,10 +245,12 @@ def test_a_slightly_wrong_gradient_is_caught_in_a_network_with_batch_normalizati
         dense(layers.BatchNormalization(), layers.ReLU(), layers.Dropout(0.3), Penalised("sum"), layers.Dense(3)),
         "mine",
     )
-    built, train_on = building.build_program(task), TrainingProgram.train_on
+    built = building.build_program(task)
+    train_on = TrainingProgram.train_on
 
     def too_far(self, base, *arguments, **more):
-        outcome, name = train_on(self, base, *arguments, **more), built.spec.weights[0].name
+        outcome = train_on(self, base, *arguments, **more)
+        name = built.spec.weights[0].name
         outcome.weights[name] += 0.01 * (outcome.weights[name] - base[name])
         return outcome
 
@@ -290,7 +291,8 @@ def test_a_task_that_is_a_class_gets_what_it_does_not_state():
 
 
 def test_the_cache_has_a_program_only_for_the_same_computation(tmp_path, monkeypatch):
-    converted, convert = [], building._converted
+    converted = []
+    convert = building._converted
     monkeypatch.setattr(building, "_converted", lambda *arguments: converted.append(1) or convert(*arguments))
 
     def program(top=50.0, vector=1.0):

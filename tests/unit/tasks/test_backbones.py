@@ -20,7 +20,8 @@ HEIGHT = 14
 def handwriting():
     """Return handwritten digits in the size of letters in an image: paper is 1.0, ink is 0.0."""
     data = get_task("digits").load()
-    x, edge = np.ones((300, SIDE, SIDE, 1), np.float32), (SIDE - HEIGHT) // 2
+    x = np.ones((300, SIDE, SIDE, 1), np.float32)
+    edge = (SIDE - HEIGHT) // 2
     for image, digit in zip(x, data.x, strict=False):
         enlarged = Image.fromarray(1 - digit[..., 0]).resize((HEIGHT, HEIGHT), Image.Resampling.BILINEAR)
         image[edge:-edge, edge:-edge, 0] = enlarged
@@ -39,7 +40,8 @@ def recognised(model, x, y):
 
 def test_a_few_examples_are_enough_for_letters(handwriting):
     utils.set_random_seed(1)
-    pretrained, new = letters(), letters(pretrained=False)
+    pretrained = letters()
+    new = letters(pretrained=False)
     assert (pretrained.output_shape, pretrained.trainable_variables) == ((None, 576), [])
     assert [variable.shape for variable in new.trainable_variables] == [
         variable.shape for variable in pretrained.variables

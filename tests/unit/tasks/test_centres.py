@@ -64,7 +64,8 @@ def test_answers_that_are_sure_give_numbers():
 @pytest.mark.parametrize("mask", [(1, 1, 1, 1), (1, 0, 1, 0), (0, 0, 0, 0)])
 @pytest.mark.parametrize("names", [("one", "none", "three", "a crowd"), ("two in one cell",) * 4])
 def test_programs_learn_as_tensorflow_does(names, mask):
-    program, objects = detector(), objects_of(*names)
+    program = detector()
+    objects = objects_of(*names)
     x = np.random.default_rng(3).standard_normal((BATCH, 8, 8, 2)).astype(np.float32)
     chosen = np.array(mask, np.float32)
     variables = [variable.value for variable in program.model.trainable_variables]

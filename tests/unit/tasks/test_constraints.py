@@ -13,7 +13,9 @@ from tests.helpers.models.networks import exported_of
 
 pytestmark = pytest.mark.tensorflow
 
-RATE, STEPS, EXAMPLES = 0.5, 6, 16
+RATE = 0.5
+STEPS = 6
+EXAMPLES = 16
 
 
 @pytest.mark.parametrize("engine", ["litert", "native"])

@@ -54,12 +54,14 @@ def test_tasks_are_found_by_name():
 def test_ten_rounds_of_ten_uneven_clients_pass_ninety_percent(digits_program, seed):
     """This uses plain FedAvg. The demo promises an accuracy of 0.90."""
     program = TrainingProgram(digits_program.files[keys.PROGRAM_FILE], digits_program.spec)
-    model, data = weights.decode(digits_program.files[keys.WEIGHTS_FILE]), DIGITS.load()
+    model = weights.decode(digits_program.files[keys.WEIGHTS_FILE])
+    data = DIGITS.load()
     parts = dirichlet(data.y, 20, 0.3, seed)
     rng = np.random.default_rng(seed)
     first = evaluate(program, model, data.test_x, {"y": data.test_y})
     for _ in range(10):
-        sums, examples = {name: np.zeros(array.shape) for name, array in model.items()}, 0
+        sums = {name: np.zeros(array.shape) for name, array in model.items()}
+        examples = 0
         for client in rng.choice(20, 10, replace=False):
             rows = parts[client]
             outcome = program.train(model, data.x[rows], {"y": data.y[rows]}, DIGITS.client, rng, deadline=None)

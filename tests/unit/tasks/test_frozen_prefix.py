@@ -16,7 +16,8 @@ from edgetrain.tasks.files.starter import OwnTask
 
 pytestmark = pytest.mark.tensorflow
 
-SHAPE, CLASSES = (6, 5, 2), 3
+SHAPE = (6, 5, 2)
+CLASSES = 3
 
 
 def frozen(model):
@@ -88,7 +89,8 @@ def test_both_halves_are_the_whole(build, features):
     assert halves.features.shape == features
     x = np.random.default_rng(1).random((4, *SHAPE), np.float32)
     np.testing.assert_allclose(halves.head(halves.front(x)), model(x), rtol=1e-5, atol=1e-6)
-    own, whole = program_variables(halves.head), program_variables(model)
+    own = program_variables(halves.head)
+    whole = program_variables(model)
     assert [(name, id(variable)) for name, variable in own.items()] == [(n, id(v)) for n, v in whole.items()]
 
 
@@ -99,7 +101,8 @@ def test_the_halves_keep_the_mode_with_which_a_base_is_called(is_frozen):
     given = Input((4,))
     features = (frozen(base) if is_frozen else base)(given, training=False)
     model = Model(given, layers.Dense(CLASSES)(layers.BatchNormalization()(features)))
-    halves, x = halves_of(model), np.random.default_rng(1).random((8, 4), np.float32)
+    halves = halves_of(model)
+    x = np.random.default_rng(1).random((8, 4), np.float32)
     for training in (True, False):
         ours = halves.head(halves.front(x), training=training)
         np.testing.assert_allclose(ours, model(x, training=training), rtol=1e-5, atol=1e-6)
@@ -131,7 +134,9 @@ def test_numbers_that_stay_are_counted():
 
 
 class FineTuned(OwnTask):
-    name, x, labels = "fine-tuned", TensorSpec(name="x", shape=SHAPE), ("a", "b", "c")
+    name = "fine-tuned"
+    x = TensorSpec(name="x", shape=SHAPE)
+    labels = ("a", "b", "c")
     client = ClientSettings(epochs=3, batch_size=4, learning_rate=0.1)
 
     def models(self):
@@ -156,7 +161,8 @@ def test_features_are_computed_once_for_all_epochs_and_rounds(built, monkeypatch
     rng = np.random.default_rng(2)
     y = {"y": np.arange(9) % CLASSES}
     x = rng.random((9, *SHAPE), np.float32) + y["y"].astype(np.float32).reshape(-1, 1, 1, 1)
-    computed, compute = [], program._features._computed
+    computed = []
+    compute = program._features._computed
     monkeypatch.setattr(program._features, "_computed", lambda x, rows: computed.extend(rows) or compute(x, rows))
     first = program.train(base, x, y, built.spec.client, np.random.default_rng(0), deadline=None)
     again = program.train(base, x, y, built.spec.client, np.random.default_rng(0), deadline=None)
@@ -172,6 +178,7 @@ def test_features_are_computed_once_for_all_epochs_and_rounds(built, monkeypatch
 def test_a_deadline_may_come_before_the_features(built):
     program = TrainingProgram(built.files[keys.PROGRAM_FILE], built.spec)
     base = weights.decode(built.files[keys.WEIGHTS_FILE])
-    x, y = np.zeros((9, *SHAPE), np.float32), {"y": np.arange(9) % CLASSES}
+    x = np.zeros((9, *SHAPE), np.float32)
+    y = {"y": np.arange(9) % CLASSES}
     outcome = program.train(base, x, y, built.spec.client, np.random.default_rng(0), deadline=5.0, clock=lambda: 5.0)
     assert (outcome.stopped, outcome.steps, outcome.loss) == (True, 0, None)

@@ -73,7 +73,8 @@ def test_only_programs_of_earlier_versions_keep_their_matrices(name, is_earlier,
     from keras import Input, Sequential, layers
 
     monkeypatch.setitem(BACKBONES, name, replace(EFFICIENTNET, name=name))
-    backbone, spec = Sequential([Input((2,)), layers.Dense(2), layers.ReLU()]), make_spec(2, 2)
+    backbone = Sequential([Input((2,)), layers.Dense(2), layers.ReLU()])
+    spec = make_spec(2, 2)
     BACKBONES[name].mark(backbone)
     assert hasattr(copy_of(backbone, (2,)), "licence") == (not is_earlier)
     part = copy_of(Sequential([Input((2,)), backbone.layers[0]]), (2,))

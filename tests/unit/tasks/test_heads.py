@@ -24,7 +24,8 @@ from tests.helpers.heads import make_tickets
 pytestmark = pytest.mark.tensorflow
 
 X, Y = make_tickets(32, seed=0)
-TAGS, STEPS = (X[:, :2] > 0.3).astype(np.float32), np.arange(64).reshape(32, 2) % 3
+TAGS = (X[:, :2] > 0.3).astype(np.float32)
+STEPS = np.arange(64).reshape(32, 2) % 3
 SPARSE = "sparse_categorical_crossentropy"
 
 
@@ -85,7 +86,8 @@ def sure_and_wrong():
 class Subclassed(Model):
     def __init__(self, **more):
         super().__init__(**more)
-        self.team, self.hours = layers.Dense(3, "softmax"), layers.Dense(1)
+        self.team = layers.Dense(3, "softmax")
+        self.hours = layers.Dense(1)
 
     def call(self, x):
         return {"team": self.team(x), "hours": self.hours(x)}
@@ -126,14 +128,16 @@ def test_the_first_step_the_metrics_and_the_outputs_are_those_of_keras(make, kin
     assert [head.kind for head in spec.heads] == kinds
     assert spec.score == "total_loss"
     _, y = checked_examples(task, "data", X, convert_task_labels(task, "data", given, X))
-    program, client = TrainingProgram(built.files[keys.PROGRAM_FILE], spec), spec.client
+    program = TrainingProgram(built.files[keys.PROGRAM_FILE], spec)
+    client = spec.client
     client = client.changed({"epochs": 1, "batch_size": len(X)})
     first = decode(built.files[keys.WEIGHTS_FILE])
     trained = program.train(first, X, {"y": y}, client, np.random.default_rng(0), deadline=None).weights
     ours = keras_model(task, spec, trained)
 
     model.fit(X, given, batch_size=len(X), verbose=0)
-    wanted, found = model.predict_on_batch(X), separate_outputs(ours, spec.heads).predict_on_batch(X)
+    wanted = model.predict_on_batch(X)
+    found = separate_outputs(ours, spec.heads).predict_on_batch(X)
     assert type(found) is type(wanted)
     keras.tree.map_structure(lambda one, other: np.testing.assert_allclose(one, other, atol=2e-5), found, wanted)
     measured = evaluate(program, trained, X, {"y": y})
@@ -164,8 +168,12 @@ def test_heads_of_one_kind_keep_the_metrics_of_all_together():
 
 def test_a_task_that_is_a_class_gets_heads_and_their_score():
     class Tickets(Task):
-        x, labels, kind = TensorSpec(name="x", shape=(4,)), ("hours", "a", "b", "c"), "regression"
-        client, models, load = ClientSettings(), None, None
+        x = TensorSpec(name="x", shape=(4,))
+        labels = ("hours", "a", "b", "c")
+        kind = "regression"
+        client = ClientSettings()
+        models = None
+        load = None
 
     task = with_compiled(Tickets(), two_heads(), None)
     assert (task.metrics[0], task.output_heads[1].labels) == ("total_loss", ("a", "b", "c"))

@@ -167,11 +167,11 @@ def test_a_task_may_bring_metrics():
 
     of = task(2, loss="mse", metrics=("near_share", "mae"), near_share=near_share, name="own")
     built = build_program(of)
-    program, weights = (
-        TrainingProgram(built.files[keys.PROGRAM_FILE], built.spec),
-        decode(built.files[keys.WEIGHTS_FILE]),
-    )
-    x, y = RNG.standard_normal((BATCH + 7, 4)).astype(np.float32), RNG.random((BATCH + 7, 2), np.float32)
-    found, answers = evaluate(program, weights, x, {"y": y}), program.infer(weights, x)
+    program = TrainingProgram(built.files[keys.PROGRAM_FILE], built.spec)
+    weights = decode(built.files[keys.WEIGHTS_FILE])
+    x = RNG.standard_normal((BATCH + 7, 4)).astype(np.float32)
+    y = RNG.random((BATCH + 7, 2), np.float32)
+    found = evaluate(program, weights, x, {"y": y})
+    answers = program.infer(weights, x)
     assert list(found) == ["loss", "near_share", "mae"]
     assert found["near_share"] == pytest.approx(np.mean(np.abs(answers - y) < 0.5))

@@ -362,7 +362,9 @@ def test_own_data_come_without_keras_only_if_they_are_the_same(file, monkeypatch
         SHORT.replace("import keras", "from afar import keras; keras.utils.set_random_seed(1)") + more,
         monkeypatch,
     )
-    wanted, executed, run = own_examples(first), [], stand_ins.task_of_file
+    wanted = own_examples(first)
+    executed = []
+    run = stand_ins.task_of_file
     monkeypatch.setattr(stand_ins, "task_of_file", lambda path: executed.append(path) or run(path))
     np.testing.assert_array_equal(loaded().x, wanted.x)
     assert bool(executed) == is_executed

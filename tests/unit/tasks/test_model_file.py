@@ -45,7 +45,8 @@ def test_a_model_is_a_whole_task(task_of, text):
     task = task_of(text)
     assert (task.name, task.title, task.x.shape, task.labels) == ("wind_speed", "Wind speed", (4,), ("0", "1", "2"))
     assert (task.kind, task.loss, task.metrics) == ("classification", "softmax_cross_entropy", ("accuracy",))
-    first, second = build_program(task), build_program(task_of(text))
+    first = build_program(task)
+    second = build_program(task_of(text))
     assert (first.task, first.spec.parameters) == ("wind_speed", 15)
     assert first.program_id == second.program_id, "its first weights are always the same"
 

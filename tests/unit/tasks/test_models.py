@@ -22,14 +22,16 @@ class Own(Model):
 
     def __init__(self, ending="softmax"):
         super().__init__()
-        self.gate, self.all = layers.Dense(7, activation="softmax"), layers.Dense(3, activation=ending)
+        self.gate = layers.Dense(7, activation="softmax")
+        self.all = layers.Dense(3, activation=ending)
 
     def call(self, x):
         return self.all(self.gate(x) * x)
 
 
 def two_inputs():
-    a, b = Input((4,), name="a"), Input((3,), name="b", dtype="int32")
+    a = Input((4,), name="a")
+    b = Input((3,), name="b", dtype="int32")
     words = layers.Flatten()(layers.Embedding(9, 2)(b))
     return Model({"a": a, "b": b}, layers.Dense(3, activation="softmax")(layers.Concatenate()([a, words])))
 
@@ -95,7 +97,8 @@ def joined(*endings):
 
 
 def test_the_numbers_of_several_outputs_are_one_row():
-    model, x = two_outputs(None, "relu"), np.ones((5, 7), np.float32)
+    model = two_outputs(None, "relu")
+    x = np.ones((5, 7), np.float32)
     first, second = model(x)
     row = adapt_to_examples(model, X)(x)
     np.testing.assert_array_equal(row, np.concatenate([first, second], 1))
@@ -103,7 +106,8 @@ def test_the_numbers_of_several_outputs_are_one_row():
 
 @pytest.mark.parametrize("build", [two_outputs, joined])
 def test_sigmoids_of_several_outputs_are_left_out(build):
-    model, x = adapt_to_examples(build("sigmoid", "sigmoid"), X, "multilabel"), np.ones((5, 7), np.float32)
+    model = adapt_to_examples(build("sigmoid", "sigmoid"), X, "multilabel")
+    x = np.ones((5, 7), np.float32)
     shares = np.asarray(model(x))
     assert find_activation_to_remove(model, "multilabel") == "sigmoid"
     np.testing.assert_allclose(ops.sigmoid(remove_final_activation(model, "multilabel")(x)), shares, atol=1e-6)
@@ -115,7 +119,8 @@ def test_only_one_of_two_outputs_is_a_share():
 
 
 def other_inputs():
-    a, b = Input((4,)), Input((4,))
+    a = Input((4,))
+    b = Input((4,))
     return Model([a, b], layers.Dense(3)(layers.Concatenate()([a, b])))
 
 

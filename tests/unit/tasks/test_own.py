@@ -69,7 +69,8 @@ def test_a_file_makes_its_task_known(file):
 
 
 def test_modules_of_its_folder_are_imported_as_they_are_now_and_belong_to_its_source(file, tmp_path):
-    first, other = tmp_path / "first", tmp_path / "other"
+    first = tmp_path / "first"
+    other = tmp_path / "other"
     digests = set()
     for folder, size in ((first, 1), (other, 2), (other, 3), (first, 1)):
         (folder / "my_parts").mkdir(parents=True, exist_ok=True)

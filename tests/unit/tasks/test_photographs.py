@@ -28,7 +28,8 @@ pytestmark = pytest.mark.tensorflow
 
 @pytest.mark.parametrize("wide", [False, True])
 def test_the_backbone_computes_what_the_pretrained_detector_computes(wide):
-    file, side = objects.pretrained_files()[keys.MODEL_FILE], objects.INPUT.height
+    file = objects.pretrained_files()[keys.MODEL_FILE]
+    side = objects.INPUT.height
     cat = resize(np.asarray(Image.open(io.BytesIO(objects.golden_image()))), side, side)[None].astype(np.float32)
     plain = OpResolverType.BUILTIN_WITHOUT_DEFAULT_DELEGATES
     original = Interpreter(
@@ -53,7 +54,8 @@ def test_the_backbone_computes_what_the_pretrained_detector_computes(wide):
 @pytest.fixture(scope="module")
 def federated(tmp_path_factory):
     """Return the folder and the result of a short run with the default settings: three cameras with twelve images each."""
-    folder, task = tmp_path_factory.mktemp("coins"), get_task("detection")
+    folder = tmp_path_factory.mktemp("coins")
+    task = get_task("detection")
     source = DataOptions(yolo=write_set(folder / "set"), clients=3).data(task, 0)
     return folder / "run", edgetrain.simulate(
         task, data=source, model="mobilenet", rounds=20, folder=folder / "run", processes=1
@@ -84,7 +86,8 @@ def test_a_run_says_how_good_its_detector_is_and_shows_its_worst_images(federate
 def test_a_run_has_the_tasks_defaults_and_small_updates_that_verify(federated):
     from edgetrain.storage.folder import FolderStore
 
-    folder, run = federated[0], federated[1].run
+    folder = federated[0]
+    run = federated[1].run
     assert (run.input.strategy.name, run.client.mirror, run.client.shared_moments) == ("fedavgm", True, True)
     assert max(file.stat().st_size for file in folder.glob("runs/runs/*/rounds/*/updates/*")) < 1_000_000
     assert verify_run(FolderStore(folder / "runs"), FolderStore(folder / "models"), run.run_id).findings == ()
@@ -94,7 +97,8 @@ def test_the_published_file_is_small_loses_nothing_and_has_its_notice_and_thresh
     from edgetrain.contracts import EvaluatedRound, Manifest, TaskSpec
     from edgetrain.federated.weights import decode
 
-    folder, run = federated[0], federated[1].run
+    folder = federated[0]
+    run = federated[1].run
     version = (folder / "models" / run.model.key).parent
     spec = TaskSpec.model_validate_json((version / keys.SPEC_FILE).read_bytes())
     (test,) = (decode(file.read_bytes()) for file in folder.glob("data/datasets/detection/*/test.safetensors"))
@@ -135,7 +139,8 @@ def test_the_room_for_objects_follows_the_data(most, room):
 
 def test_a_users_detector_keeps_its_network_and_its_own_room():
     class Mine(Detection):
-        name, y = "mine", (TensorSpec(name="y", shape=(5, 6)),)
+        name = "mine"
+        y = (TensorSpec(name="y", shape=(5, 6)),)
 
     assert (list(Mine().models()), Mine().model_for(is_generated=False)) == (["centrenet"], None)
     assert Mine().with_objects(40).y[0].shape == (5, 6)

@@ -162,7 +162,8 @@ def two_outputs():
 
 
 def two_inputs():
-    x, y = Input((5,)), Input((5,))
+    x = Input((5,))
+    y = Input((5,))
     return Model([x, y], layers.Dense(4)(x))
 
 

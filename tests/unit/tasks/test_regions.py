@@ -23,12 +23,15 @@ FINE = 16
 
 def plain_boxes(rows, cells):
     """Return the boxes and their weights [cells, cells, 4] for one image, with explicit loops."""
-    boxes, weights, highest = np.zeros((cells, cells, 4)), np.zeros((cells, cells, 4)), np.full((cells, cells), 0.02)
+    boxes = np.zeros((cells, cells, 4))
+    weights = np.zeros((cells, cells, 4))
+    highest = np.full((cells, cells), 0.02)
     for label, xmin, ymin, xmax, ymax, crowd in np.asarray(rows, np.float64):
         if label < 0 or crowd:
             continue
         bump = plain_targets([(0, xmin, ymin, xmax, ymax, 0)], cells, regions.MIN_SPREAD)[0][..., 0]
-        height, width = ymax - ymin, xmax - xmin
+        height = ymax - ymin
+        width = xmax - xmin
         for row, column in np.argwhere(bump > highest):
             offsets = (ymin + ymax) / 2 * cells - row - 0.5, (xmin + xmax) / 2 * cells - column - 0.5
             boxes[row, column] = *offsets, np.log(height / OBJECT_SIZE), np.log(width / OBJECT_SIZE)
@@ -53,7 +56,9 @@ def plain_soft_loss(answer, rows):
     cells = len(answer)
     heat, _, crowded = plain_targets(rows, cells, regions.MIN_SPREAD)
     boxes, box_weights = plain_boxes(rows, cells)
-    weights, names, owners = np.ones_like(heat) * (1 - crowded[..., None]), np.zeros_like(heat), {}
+    weights = np.ones_like(heat) * (1 - crowded[..., None])
+    names = np.zeros_like(heat)
+    owners = {}
     for label, *box, crowd in np.asarray(rows, np.float64):
         if label >= 0 and not crowd:
             bump = plain_targets([(0, *box, 0)], cells, regions.MIN_SPREAD)[0][..., 0]
@@ -61,7 +66,8 @@ def plain_soft_loss(answer, rows):
                 if bump[cell] > owners.get(cell, [0.02])[0]:
                     owners[cell] = bump[cell], bump.sum(), int(label)
     for cell, (bump, total, label) in owners.items():
-        weights[cell][label], names[cell][label] = min(1, 4 / total), bump / total
+        weights[cell][label] = min(1, 4 / total)
+        names[cell][label] = bump / total
     logits = answer[..., :CLASSES]
     entropy = -heat * tf.math.log_sigmoid(logits) - (1 - heat) * tf.math.log_sigmoid(-logits)
     of_classes = weights * (heat - tf.sigmoid(logits)) ** 2 * entropy - names * tf.nn.log_softmax(logits)
@@ -109,7 +115,9 @@ def test_classes_are_processed_in_groups_if_there_are_many(monkeypatch):
 )
 @pytest.mark.parametrize("kind", PLAIN)
 def test_programs_learn_as_tensorflow_does(names, kind):
-    program, objects, mask = detector(kind), objects_of(*names), np.array([1, 1, 1, 0], np.float32)
+    program = detector(kind)
+    objects = objects_of(*names)
+    mask = np.array([1, 1, 1, 0], np.float32)
     x = np.random.default_rng(3).standard_normal((BATCH, 2 * CELLS, 2 * CELLS, 2)).astype(np.float32)
     with tf.GradientTape() as tape:
         answers = tf.cast(program.model(x, training=True), tf.float64)

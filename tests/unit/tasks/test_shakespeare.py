@@ -58,9 +58,11 @@ def test_an_example_is_the_text_before_its_character():
 
 def test_the_small_network_learns_to_write(tmp_path, monkeypatch, capsys):
     """After two epochs, it predicts most characters correctly, and the script in the documentation can write lines with it."""
-    built, data = load_or_build(Shakespeare()), Shakespeare().load()
+    built = load_or_build(Shakespeare())
+    data = Shakespeare().load()
     program = TrainingProgram(built.files["program.tflite"], built.spec)
-    before, rng = weights.decode(built.files["weights.safetensors"]), np.random.default_rng(0)
+    before = weights.decode(built.files["weights.safetensors"])
+    rng = np.random.default_rng(0)
     trained = program.train(
         before, data.x, {"y": data.y}, ClientSettings(epochs=2, learning_rate=0.2), rng, deadline=None
     )

@@ -27,7 +27,8 @@ def test_images_and_boxes_match_the_clients(tmp_path):
     file, folder = write(tmp_path / "set", large)
     (folder / "door/a.jpg").write_bytes(jpeg(8000, 4000))
     (folder / "door/b.jpg").write_bytes(jpeg(400, 200, exif=exif(6)))
-    federation, task = memory_federation(), get_task("detection").with_labels(("person", "dog"))
+    federation = memory_federation()
+    task = get_task("detection").with_labels(("person", "dog"))
     index = import_clients(federation, task, ImageSource(task, CocoFolder(file, folder, clients=1), HoldOut()))
 
     job = JobFolders(tmp_path / "job")
@@ -42,7 +43,8 @@ def test_images_and_boxes_match_the_clients(tmp_path):
         (channel / annotations.name).write_bytes(federation.data.get(annotations.key))
         for key in federation.data.keys(keys.images_prefix("detection")):
             (channel / "pictures" / key.rsplit("/", 1)[-1]).write_bytes(federation.data.get(key))
-        read, examples = read_channel(job, name, task), weights.decode(federation.data.get(client.key))
+        read = read_channel(job, name, task)
+        examples = weights.decode(federation.data.get(client.key))
         assert read.labels == ("person", "dog")
         np.testing.assert_array_equal(read.x, examples["x"])
         np.testing.assert_allclose(read.y, examples["y"], atol=1e-6)

@@ -101,7 +101,8 @@ def test_a_missing_library_is_found(tmp_path: Path) -> None:
 
     (tmp_path / "own").mkdir()
     build("own/libpart.so")
-    lost, led = build("lost.so", "-Lown", "-lpart"), build("led.so", "-Lown", "-lpart", "-Wl,-rpath,$ORIGIN/own")
+    lost = build("lost.so", "-Lown", "-lpart")
+    led = build("led.so", "-Lown", "-lpart", "-Wl,-rpath,$ORIGIN/own")
     assert find_outside_needs([lost, led])["libpart.so"] == [lost]
 
 

@@ -28,7 +28,8 @@ def make_images(folder, **more):
 @pytest.mark.parametrize("written", [arrays, make_images])
 def test_the_job_reads_the_sources_examples(tmp_path, written):
     options, task = written(tmp_path, test_share=0.5)
-    source, job = options.data(task, 0), JobFolders(tmp_path / "job")
+    source = options.data(task, 0)
+    job = JobFolders(tmp_path / "job")
     stale = [f"input/data/{name}/old.safetensors" for name in (TRAIN, "validation")]
     write_files(
         job.base, {"input/config/inputdataconfig.json": json.dumps({TRAIN: {}, TEST: {}})} | dict.fromkeys(stale, "")
@@ -36,7 +37,8 @@ def test_the_job_reads_the_sources_examples(tmp_path, written):
     assert write_channels(job, task, source) == [TRAIN, TEST]
     assert not job.channel("validation").exists()
     for name in (TRAIN, TEST):
-        read, parts = read_channel(job, name, task), [part for part in source if part.held_out == (name == TEST)]
+        read = read_channel(job, name, task)
+        parts = [part for part in source if part.held_out == (name == TEST)]
         assert read.labels == source.labels
         np.testing.assert_array_equal(read.x, np.concatenate([part.x[:] for part in parts]))
         np.testing.assert_array_equal(read.y, np.concatenate([part.y for part in parts]))

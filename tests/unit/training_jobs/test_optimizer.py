@@ -17,8 +17,11 @@ def test_matrices_follow_muon_if_it_is_chosen_and_all_else_follows_adam(muon):
     ours, plain = (
         {name: keras.Variable(np.zeros(shape, "f"), name=name) for name, shape in SHAPES.items()} for _ in "ab"
     )
-    optimizer, adam = Optimizer(0.1, [ours["pretrained"]], muon=muon), keras.optimizers.Adam(0.1)
-    rng, momenta, moved = np.random.default_rng(0), dict.fromkeys(SHAPES, 0), dict.fromkeys(SHAPES, 0)
+    optimizer = Optimizer(0.1, [ours["pretrained"]], muon=muon)
+    adam = keras.optimizers.Adam(0.1)
+    rng = np.random.default_rng(0)
+    momenta = dict.fromkeys(SHAPES, 0)
+    moved = dict.fromkeys(SHAPES, 0)
     for _ in range(3):
         gradients = {name: rng.standard_normal(shape).astype("f") for name, shape in SHAPES.items()}
         for stepping, variables in ((optimizer, ours), (adam, plain)):

@@ -77,7 +77,8 @@ def trained(job):
 
 
 def test_it_trains_with_its_own_defaults_and_computes_each_feature_once(own, monkeypatch, capsys):
-    computed, compute = [], Features._computed
+    computed = []
+    compute = Features._computed
 
     def counted(features, x, rows):
         computed.extend({(len(x), row) for row in rows})
@@ -111,9 +112,11 @@ def test_a_tuned_backbone_learns_slowly_and_fits_float16(own):
 
 
 def test_views_are_new_in_each_epoch_and_mosaics_end_early_and_show_only_training_rows(monkeypatch):
-    calls, rows = spied(monkeypatch, Views, "of"), np.array([0, 2, 3])
+    calls = spied(monkeypatch, Views, "of")
+    rows = np.array([0, 2, 3])
     computed = spied(monkeypatch, Features, "_computed")
-    x, y = np.random.default_rng(0).integers(0, 256, (5, 32, 32, 3), np.uint8), np.full((5, 16, 6), -1, np.float32)
+    x = np.random.default_rng(0).integers(0, 256, (5, 32, 32, 3), np.uint8)
+    y = np.full((5, 16, 6), -1, np.float32)
     learner = Learner(Tiny(), "tiny", x, y, rows, Hyperparameters(task="tiny", epochs=20, batch_size=3, views=True))
     for epoch in (17, 18, 17):
         learner.epoch(epoch)

@@ -73,7 +73,8 @@ def train(job, tmp_path, monkeypatch, layers):
 )
 def test_the_published_model_has_the_measured_loss(job, tmp_path, monkeypatch, capsys, layers, left_out):
     assert train(job, tmp_path, monkeypatch, layers) == 0, job.failure
-    data, folder = get_task("digits").load(), job.folders.model
+    data = get_task("digits").load()
+    folder = job.folders.model
     logits = answers_of((folder / keys.MODEL_FILE).read_bytes(), data.test_x[:50], "logits")
     losses = np.log(np.exp(logits).sum(1)) - logits[range(50), data.test_y[:50]]
     assert losses.mean() == pytest.approx(job.metrics["loss"], rel=1e-4)

@@ -20,7 +20,8 @@ pytestmark = pytest.mark.tensorflow
 
 X = np.random.default_rng(0).integers(0, 256, (9, 32, 32, 3), np.uint8)
 Y = np.zeros((9, 16, 6), np.float32)
-Y[:, 1:, 0], Y[:, 0] = -1, (0, 0.2, 0.3, 0.6, 0.7, 0)
+Y[:, 1:, 0] = -1
+Y[:, 0] = (0, 0.2, 0.3, 0.6, 0.7, 0)
 
 
 def build_model(second=round_features):
@@ -44,7 +45,8 @@ def test_trainings_and_clients_compute_only_new_images_and_learn_the_same_withou
     from edgetrain.tasks.compiler.frozen_prefix import halves_of
     from edgetrain.tasks.compiler.variables import program_weights
 
-    calls, lines = spied(monkeypatch, Features, "_computed"), []
+    calls = spied(monkeypatch, Features, "_computed")
+    lines = []
     monkeypatch.setenv(FEATURES_VARIABLE, str(tmp_path / "cache"))
 
     def count_computed():

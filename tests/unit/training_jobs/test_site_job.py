@@ -48,7 +48,8 @@ def test_a_job_that_fails_says_only_the_class_of_its_error(tmp_path: Path) -> No
     folders.hyperparameters.parent.mkdir(parents=True)
     parts = policy_parts(policy_of(POLICY, "policy"))
     folders.hyperparameters.write_text(json.dumps({"step": "work", "attempt": "a1", **parts}))
-    environment, root = {**os.environ, BASE_VARIABLE: str(tmp_path)}, Path(__file__).parents[3]
+    environment = {**os.environ, BASE_VARIABLE: str(tmp_path)}
+    root = Path(__file__).parents[3]
     done = subprocess.run([sys.executable, "-c", LEAKING], cwd=root, env=environment, capture_output=True, check=False)
     assert (done.returncode, done.stdout, done.stderr) == (1, b"", b"")
     assert folders.failure.read_text() == "KeyError"

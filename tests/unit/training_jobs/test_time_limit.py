@@ -16,7 +16,8 @@ class SlowEpochs:
     """Each epoch takes 40 seconds of the job's clock. `ended_in` is the epoch in which SageMaker signals the time limit."""
 
     def __init__(self, monkeypatch, ended_in=None):
-        self.now, train = time.time(), Learner.epoch
+        self.now = time.time()
+        train = Learner.epoch
 
         def epoch(job, number):
             self.now += 40

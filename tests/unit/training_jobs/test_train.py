@@ -50,7 +50,8 @@ def test_a_job_leaves_a_model_with_its_metrics(done_job):
 
 def test_the_measured_loss_is_the_mean_of_all_examples(tmp_path):
     task = get_task("digits")
-    data, wanted = task.load(), Hyperparameters(task="digits", epochs=1, batch_size=50)
+    data = task.load()
+    wanted = Hyperparameters(task="digits", epochs=1, batch_size=50)
     assert len(data.test_y) % wanted.batch_size, "the last batch is filled up"
     assert len(data.test_y) > 2 * LOSSES_AT_ONCE
     fitted = fitting.fit(task, "mlp", data, wanted, tmp_path, print)
@@ -64,7 +65,8 @@ def test_weights_count_in_training_and_validation_and_padding_nowhere(tmp_path):
 
     rng = np.random.default_rng(0)
     x = np.float32(rng.integers(1, 9, (40, 5)) * (np.arange(5) < rng.integers(1, 6, (40, 1))))
-    y, given = rng.integers(0, 3, x.shape), np.float32(rng.uniform(0, 3, (40, 1)) * np.ones(5))
+    y = rng.integers(0, 3, x.shape)
+    given = np.float32(rng.uniform(0, 3, (40, 1)) * np.ones(5))
     model = Sequential([Input((5,)), layers.Embedding(9, 4, "glorot_normal", mask_zero=True), layers.Dense(3)])
     task = task_of_model(model, "tags", class_weight={2: 5})
     wanted = Hyperparameters(task="tags", epochs=1, learning_rate=1e-9, validation_share=0.25)

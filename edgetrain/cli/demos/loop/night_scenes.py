@@ -82,7 +82,8 @@ def is_wrong(image: Sight, rows: Sequence[Sequence[float]]) -> bool:
 
 
 def _is_same(truth: Sequence[float], row: Sequence[float]) -> bool:
-    (label, *one), (found, _score, *other) = truth, row
+    label, *one = truth
+    found, _score, *other = row
     wide = max(0.0, min(one[2], other[2]) - max(one[0], other[0]))
     high = max(0.0, min(one[3], other[3]) - max(one[1], other[1]))
     both = sum((box[2] - box[0]) * (box[3] - box[1]) for box in (one, other)) - wide * high

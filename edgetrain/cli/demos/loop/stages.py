@@ -34,7 +34,9 @@ from edgetrain.tasks.registry import get_task
 STACKS: Final = ("EdgetrainFederated", "EdgetrainCentral", "EdgetrainEdge")
 NAME: Final = "porch"
 #: Numbers of images: sent by the device, corrected by the reviewer, and used for the scores before and after.
-FIRST_LOOK, CORRECTED, MEASURED = 80, 60, 100
+FIRST_LOOK = 80
+CORRECTED = 60
+MEASURED = 100
 SHOWN: Final = 5
 #: How far a new version may score below the live one on the other cameras' images.
 MARGIN: Final = 0.05
@@ -42,7 +44,8 @@ MARGIN: Final = 0.05
 
 def demonstrate(out: Path, scenes: int, epochs: int, batch_size: int) -> LoopDocument:
     """Run all steps. All processes end with it, also after an error."""
-    steps, machine = Steps(8), Device(out / NAME)
+    steps = Steps(8)
+    machine = Device(out / NAME)
     settings = {"epochs": epochs, "batch_size": batch_size}
     shutil.rmtree(machine.folder, ignore_errors=True)
     with ExitStack() as running:
@@ -58,7 +61,8 @@ def demonstrate(out: Path, scenes: int, epochs: int, batch_size: int) -> LoopDoc
         with steps.step("Enrol a device, and roll the version out to it") as say:
             _enrol(connection, machine, read_outputs(connection)["ApiUrl"])
             _roll_out(connection, first, say)
-        seen, measured = sights(0, FIRST_LOOK), sights(FIRST_LOOK, MEASURED)
+        seen = sights(0, FIRST_LOOK)
+        measured = sights(FIRST_LOOK, MEASURED)
         with steps.step("Detect objects on the device, which has a night camera, and upload the images") as say:
             version, found = machine.look(seen, send="all")
             _, before = machine.look(measured, send="none")

@@ -33,7 +33,8 @@ from edgetrain.errors import SiteInvalid
 
 #: The courier holds only some parts of a file. Its memory gives it the processor time to move them.
 COURIER_MB: Final = 1024
-COURIER_SECONDS, WAKE_SECONDS = limits.LAMBDA_TIMEOUT_SECONDS, 60
+COURIER_SECONDS = limits.LAMBDA_TIMEOUT_SECONDS
+WAKE_SECONDS = 60
 
 
 class Site(Construct):
@@ -71,7 +72,8 @@ class Site(Construct):
         rules = policy_of(policy, "policy") if isinstance(policy, Mapping) else read_policy(Path(policy))
         _check_stack(Stack.of(scope), rules)
         super().__init__(scope, construct_id)
-        self._target, self._application = resolve_target(self, architecture), application_dir()
+        self._target = resolve_target(self, architecture)
+        self._application = application_dir()
         layers = Layers(
             self,
             "Layers",

@@ -18,7 +18,8 @@ from edgetrain.deployment.constructs.network import JOB_VPC_ACTIONS, Network
 from edgetrain.deployment.constructs.sagemaker_role import JOBS_LOG_GROUP, SageMakerRole
 
 #: The Dockerfile's target, and the beginning of the jobs' names.
-TARGET, JOB_PREFIX = "site", "edgetrain-site-"
+TARGET = "site"
+JOB_PREFIX = "edgetrain-site-"
 
 
 class SiteTrainingJob(Construct):
@@ -36,7 +37,9 @@ class SiteTrainingJob(Construct):
         grants: Sequence[iam.PolicyStatement],
     ) -> None:
         super().__init__(scope, construct_id)
-        self._policy, self._bucket, self._network = policy, bucket, network
+        self._policy = policy
+        self._bucket = bucket
+        self._network = network
         self._image = ContainerImage.build(self, context, TARGET)
         self.role = SageMakerRole(
             self,
@@ -52,7 +55,8 @@ class SiteTrainingJob(Construct):
 
         `seconds` is the time limit: a number, or a JSONPath to one.
         """
-        is_path, network = isinstance(seconds, str), self._network
+        is_path = isinstance(seconds, str)
+        network = self._network
         parameters = {
             "TrainingJobName.$": f"States.Format('{JOB_PREFIX}{{}}-{step}', $.attempt)",
             "AlgorithmSpecification": {"TrainingImage": self._image.uri, "TrainingInputMode": "File"},

@@ -48,7 +48,9 @@ class SiteWorkflow(Construct):
         train: LeastPrivilegeFunction | SiteTrainingJob,
     ) -> None:
         super().__init__(scope, construct_id)
-        self._policy, self._courier, self._train = json.loads(policy.as_deployed()), courier, train
+        self._policy = json.loads(policy.as_deployed())
+        self._courier = courier
+        self._train = train
         functions = [one.function.function_arn for one in (courier, train) if isinstance(one, LeastPrivilegeFunction)]
         grants = [iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=functions)]
         if isinstance(train, SiteTrainingJob):

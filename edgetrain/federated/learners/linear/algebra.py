@@ -22,7 +22,8 @@ def multiply(left: Float64, right: Float64) -> Float64:
 
 def invert(matrix: Float64) -> Float64 | None:
     """Return the inverse of a symmetric matrix, by Gauss-Jordan elimination; None if it is not clearly positive definite."""
-    swept, least = matrix.copy(), NOISE * np.abs(matrix).max()
+    swept = matrix.copy()
+    least = NOISE * np.abs(matrix).max()
     for at in range(len(swept)):
         row = swept[at].copy()
         if not row[at] > least or np.abs(row).max() > least / NOISE**2:
@@ -41,15 +42,19 @@ class RidgeSystem:
     """
 
     def __init__(self, matrix: Float64, right: Float64) -> None:
-        rest, self._right = matrix.copy(), right.copy()
+        rest = matrix.copy()
+        self._right = right.copy()
         #: `_beside[i]` is the entry that joins the rows i - 1 and i.
-        self._diagonal, self._beside = np.zeros(len(rest)), np.zeros(len(rest) + 1)
+        self._diagonal = np.zeros(len(rest))
+        self._beside = np.zeros(len(rest) + 1)
         self._normals: list[Float64] = []
         noise = NOISE * rest.diagonal().sum()
         # Few examples give a low rank, and so an early end.
         while len(rest) and rest.diagonal().sum() > noise:
             at = len(self._normals)
-            self._diagonal[at], normal, rest = rest[0, 0], rest[0, 1:].copy(), rest[1:, 1:]
+            self._diagonal[at] = rest[0, 0]
+            normal = rest[0, 1:].copy()
+            rest = rest[1:, 1:]
             if length := np.sqrt((normal * normal).sum()):
                 self._beside[at + 1] = -np.copysign(length, normal[0])
                 normal[0] -= self._beside[at + 1]
@@ -64,7 +69,9 @@ class RidgeSystem:
         Elimination gives right · x and the determinant. Their derivatives by the penalty give |x|² and the inverse's trace.
         """
         penalty = penalties[:, None]
-        pivot, pivot_slope, freedom = np.ones_like(penalty), np.zeros_like(penalty), np.zeros_like(penalty)
+        pivot = np.ones_like(penalty)
+        pivot_slope = np.zeros_like(penalty)
+        freedom = np.zeros_like(penalty)
         row, row_slope, explained = np.zeros((3, len(penalty), self._right.shape[1]))
         for diagonal, beside, right in zip(self._diagonal, self._beside, self._right, strict=False):
             factor = beside / pivot
@@ -97,7 +104,8 @@ def _reflect(columns: Float64, normal: Float64) -> None:
 
 def _reflect_both_sides(upper: Float64, normal: Float64) -> None:
     """Reflect a symmetric matrix's rows and columns. Only its upper triangle is read, and valid afterwards."""
-    image, starts = np.zeros(len(upper)), range(0, len(upper), BLOCK)
+    image = np.zeros(len(upper))
+    starts = range(0, len(upper), BLOCK)
     mask = np.triu(np.ones((BLOCK, BLOCK)))
     for at in starts:
         rows = upper[at : at + BLOCK, at:]

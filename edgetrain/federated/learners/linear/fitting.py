@@ -51,7 +51,8 @@ def fit_ridge(
     If it `is_exact`, it has the same bits on every processor.
     """
     make_system = RidgeSystem if is_exact else SpectralSystem
-    own, fits = covariance.diagonal(), []
+    own = covariance.diagonal()
+    fits = []
     # The second scaling does not inflate features that hardly ever vary, such as the pixels of a margin.
     floors = [0.0, float(own.mean())] if 1 < len(own) <= MAX_SCALED_TWICE else [0.0]
     ratio = len(own) / examples
@@ -80,9 +81,12 @@ def calibrate(ridge: Ridge, shares: Float64, priors: Float64, *, is_series: bool
     In a series, an example that is left out still has similar neighbours. Other recordings add about half the leverage to the error.
     """
     present = np.flatnonzero(shares > 0)
-    kernel, bias = np.zeros((len(ridge.kernel), 1)), np.zeros(1)
+    kernel = np.zeros((len(ridge.kernel), 1))
+    bias = np.zeros(1)
     if len(present) > 1:
-        pairs, own, leverage = np.ix_(present, present), shares[present], ridge.leverage[0]
+        pairs = np.ix_(present, present)
+        own = shares[present]
+        leverage = ridge.leverage[0]
         means = ridge.cross[pairs] / own[:, None]
         within = (ridge.covariance[pairs] - multiply(means, ridge.cross[pairs])) / np.square(1 - leverage)
         means = (means - leverage * (np.eye(len(own)) - own)) / (1 - leverage)
@@ -90,8 +94,10 @@ def calibrate(ridge: Ridge, shares: Float64, priors: Float64, *, is_series: bool
             means, within, own, compute_log(priors[present]), ridge.examples, leverage / 2 if is_series else 0
         )
         kernel = multiply(ridge.kernel.T[present], mixing)
-    kernels, biases = np.zeros(ridge.kernel.shape), np.full(len(shares), -compute_log(np.array(ridge.examples + 1)))
-    kernels[:, present], biases[present] = kernel - kernel.mean(1, keepdims=True), bias - bias.mean()
+    kernels = np.zeros(ridge.kernel.shape)
+    biases = np.full(len(shares), -compute_log(np.array(ridge.examples + 1)))
+    kernels[:, present] = kernel - kernel.mean(1, keepdims=True)
+    biases[present] = bias - bias.mean()
     return kernels, biases
 
 
@@ -102,7 +108,8 @@ def _discriminate(
 
     `drift` is a further error of new scores, as a share of the labels' variance. It lowers the confidence, and changes no prediction.
     """
-    count, labels = len(shares), np.eye(len(shares)) - shares
+    count = len(shares)
+    labels = np.eye(len(shares)) - shares
     slope = min((shares * means.diagonal()).sum() / (shares * (1 - shares)).sum(), 1)
     if slope <= 0 or examples < count + 1:  # nothing shows that the scores hold for new examples
         return np.eye(count), log_priors

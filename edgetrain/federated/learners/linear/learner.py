@@ -20,7 +20,9 @@ from edgetrain.federated.learners.linear.relative import REFERENCES, compute_tar
 from edgetrain.federated.learners.trees.arithmetic import draw_uniform, to_float32
 
 #: Labels and a few features, which may be a table's raw columns, get twice the digits of a backbone's many features.
-LONG, SHORT, MAX_LONG_FEATURES = 4, 2, 256
+LONG = 4
+SHORT = 2
+MAX_LONG_FEATURES = 256
 #: Numbers are refused if even the largest has fewer steps.
 MIN_STEPS: Final = 64
 ROWS_AT_ONCE: Final = 2048
@@ -31,10 +33,13 @@ CONSTANT: Final = 1e-13
 class LinearLearner(Learner):
     """Solves a kernel and a bias. Too many features are folded: several are added with fixed signs, and share a weight."""
 
-    max_term, rounds, max_rounds = MAX_LIMB, 1, 1
+    max_term = MAX_LIMB
+    rounds = 1
+    max_rounds = 1
 
     def __init__(self, spec: TaskSpec, settings: Mapping[str, Any]) -> None:
-        self._spec, self._settings = spec, RescaledLinear.model_validate(settings)
+        self._spec = spec
+        self._settings = RescaledLinear.model_validate(settings)
         features = spec.seen.size - REFERENCES if self._settings.is_relative else spec.seen.size
         targets = len(spec.labels)
         _check_task(spec, features)
@@ -55,7 +60,8 @@ class LinearLearner(Learner):
 
     def compute_sums(self, model: Model, batch: Batch, step: Step) -> BatchSums:  # noqa: ARG002 (it starts anew)
         """See `Learner.compute_sums`. Each factor includes the root of its example's weight."""
-        sums, lower = np.zeros(self.sums, np.int64), np.tri(self._width, dtype=bool)
+        sums = np.zeros(self.sums, np.int64)
+        lower = np.tri(self._width, dtype=bool)
         of_features, of_both, of_labels = self._split_parts(sums)
         weights = self._find_sample_weights(batch)[:, None]
         inputs = batch.x.reshape(len(weights), -1)
@@ -73,7 +79,8 @@ class LinearLearner(Learner):
             labels = outputs[rows]
             is_class = self._spec.kind == "classification"
             targets = roots * (labels == np.arange(len(self._spec.labels)) if is_class else labels)
-            x, y = split_digits(features[rows], self._digits), split_digits(np.hstack([roots, targets]), LONG)
+            x = split_digits(features[rows], self._digits)
+            y = split_digits(np.hstack([roots, targets]), LONG)
             squared = split_digits(np.hstack([weights[rows], targets]), LONG)
             means, squares = np.hsplit(of_labels, 2)
             add_products(of_features, x, x, lambda one, other: (one.T @ other)[lower])
@@ -107,7 +114,8 @@ class LinearLearner(Learner):
             kernel, bias = self._solve(of_features / weight, of_both / weight, of_labels / weight, weight)
             kernel = kernel[np.arange(len(self._signs)) % self._width] * self._signs[:, None]
             if self._spec.weights[1].size < len(bias):  # one logit for two classes
-                kernel, bias = np.diff(kernel), np.diff(bias)
+                kernel = np.diff(kernel)
+                bias = np.diff(bias)
             layer = kernel / self._settings.scale, (bias - self._settings.offset) / self._settings.scale
         return {one.name: to_float32(np.nan_to_num(new)) for one, new in zip(self._spec.weights, layer, strict=True)}
 
@@ -115,20 +123,27 @@ class LinearLearner(Learner):
         self, of_features: Float64, of_both: Float64, of_labels: Float64, weight: float
     ) -> tuple[Float64, Float64]:
         """Return the kernel for folded features, and the bias, from means of products and the total weight."""
-        products, lower = np.zeros((self._width, self._width)), np.tri(self._width, dtype=bool)
+        products = np.zeros((self._width, self._width))
+        lower = np.tri(self._width, dtype=bool)
         products[lower] = products.T[lower] = of_features
         centre, cross = np.hsplit(of_both.reshape(self._width, -1), [1])
-        (_, squared_weight), (means, squares) = of_labels.reshape(2, -1)[:, 0], of_labels.reshape(2, -1)[:, 1:]
+        _, squared_weight = of_labels.reshape(2, -1)[:, 0]
+        means, squares = of_labels.reshape(2, -1)[:, 1:]
         examples = max(1.0, weight / squared_weight)  # Kish's effective sample size
-        covariance, cross, kind = products - centre * centre.T, cross - centre * means, self._spec.kind
+        covariance = products - centre * centre.T
+        cross = cross - centre * means
+        kind = self._spec.kind
         rounding = CONSTANT * products.diagonal() + np.square(compute_range(self._digits)[0]) * examples / weight
         used = np.flatnonzero(covariance.diagonal() > rounding)
-        covariance, variances = covariance[np.ix_(used, used)], squares - means * means
-        independent, is_series = max(1.0, examples / (self._settings.repeats or 1)), bool(self._settings.is_series)
+        covariance = covariance[np.ix_(used, used)]
+        variances = squares - means * means
+        independent = max(1.0, examples / (self._settings.repeats or 1))
+        is_series = bool(self._settings.is_series)
         ridge = fit_ridge(
             covariance, cross[used], variances, independent, is_joint=kind == "classification", is_exact=self.is_exact
         )
-        solved, bias = ridge.kernel, means
+        solved = ridge.kernel
+        bias = means
         if kind == "classification":
             priors = np.ones(len(means)) if self._spec.class_weight == "balanced" else means * self._class_weights
             solved, bias = calibrate(ridge, means, priors, is_series=is_series)
@@ -138,7 +153,8 @@ class LinearLearner(Learner):
                 *(calibrate(ridge.select_label(at), one, one, is_series=is_series) for at, one in enumerate(pairs)),
                 strict=True,
             )
-            solved, bias = np.hstack([*map(np.diff, kernels)]), np.hstack([*map(np.diff, biases)])
+            solved = np.hstack([*map(np.diff, kernels)])
+            bias = np.hstack([*map(np.diff, biases)])
         kernel = np.zeros(cross.shape)
         kernel[used] = solved
         return kernel, bias - multiply(centre, kernel)[0]
@@ -167,7 +183,8 @@ def _check_task(spec: TaskSpec, features: int) -> None:
 
 def _check_range(values: Array, digits: int, name: str, remedy: str) -> None:
     """Refuse numbers that would be clipped or rounded away. The message may leave the client, so it has none of them."""
-    (step, most), largest = compute_range(digits), np.abs(values).max()
+    step, most = compute_range(digits)
+    largest = np.abs(values).max()
     if largest and not MIN_STEPS * step <= largest <= most:
         raise DataInvalid(
             f"the {name} are too {'small' if largest < most else 'large'} for Linear: expected the largest magnitude between "

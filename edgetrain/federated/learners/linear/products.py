@@ -25,7 +25,8 @@ def compute_range(digits: int) -> tuple[float, float]:
 
 def split_digits(x: Float64, count: int) -> list[Float64]:
     """Round numbers within the range of `count` digits, and return their digits."""
-    rest, digits = np.rint(x / compute_range(count)[0]), []
+    rest = np.rint(x / compute_range(count)[0])
+    digits = []
     for _ in range(count - 1):
         higher = np.rint(rest / (1 << DIGIT_BITS))
         digits.append(rest - higher * (1 << DIGIT_BITS))
@@ -60,7 +61,8 @@ def carry(limbs: Int64) -> None:
 
 def read_sums(total: Int64) -> Float64:
     """Return the values of added limbs."""
-    limbs, values = total.copy(), np.zeros(total.shape[1])
+    limbs = total.copy()
+    values = np.zeros(total.shape[1])
     carry(limbs)
     for limb in limbs[::-1]:
         values = values * float(1 << LIMB_BITS) + limb

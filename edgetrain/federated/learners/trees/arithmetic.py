@@ -12,7 +12,9 @@ from edgetrain.federated.learners.base import Step
 from edgetrain.federated.learners.trees.forest import MAX_FLOAT
 
 #: `frexp` gives float32 the exponents -148 to 128, and mantissas of 24 bits.
-MIN_EXPONENT, EXPONENTS, MANTISSA = -148, 277, 24
+MIN_EXPONENT = -148
+EXPONENTS = 277
+MANTISSA = 24
 #: The length of `sum_moments`.
 MOMENTS: Final = 1 + 3 * EXPONENTS
 
@@ -62,7 +64,8 @@ def draw_uniform(step: Step, purpose: str, *shape: int) -> Float64:
 def sum_moments(x: Float32) -> Int64:
     """Return the count and the exact sums of x and x², for numbers of any scale: each exponent has separate sums."""
     fractions, exponents = np.frexp(x.astype(np.float64))
-    whole, sums = (fractions * 2**MANTISSA).astype(np.int64), np.zeros((3, EXPONENTS), np.int64)
+    whole = (fractions * 2**MANTISSA).astype(np.int64)
+    sums = np.zeros((3, EXPONENTS), np.int64)
     for row, terms in zip(sums, (whole, *np.divmod(whole * whole, 2**MANTISSA)), strict=True):
         np.add.at(row, exponents - MIN_EXPONENT, terms)
     return np.append(len(x), sums)
@@ -70,7 +73,8 @@ def sum_moments(x: Float32) -> Int64:
 
 def read_moments(total: Int64) -> tuple[float, float]:
     """Return the mean and the standard deviation from a total of `sum_moments`."""
-    count, unit = max(int(total[0]), 1), 2 ** (MANTISSA - MIN_EXPONENT)
+    count = max(int(total[0]), 1)
+    unit = 2 ** (MANTISSA - MIN_EXPONENT)
     rows = [*enumerate(total[1:].reshape(3, EXPONENTS).T.tolist())]
     mean = Fraction(sum(plain << at for at, (plain, _, _) in rows), count * unit)
     square = Fraction(sum(((high << MANTISSA) + low) << 2 * at for at, (_, high, low) in rows), count * unit**2)

@@ -94,7 +94,8 @@ def _read_features(graph: _Graph, features: Sequence[Feature]) -> tuple[Tensor, 
         own = [*reversed(range(one.input, one.input + one.categories))]
         if one.mark >= 0:
             own.append(one.mark)
-        places[row, : len(own)], ranks[row, : len(own)] = own, range(1, len(own) + 1)
+        places[row, : len(own)] = own
+        ranks[row, : len(own)] = range(1, len(own) + 1)
     flat = graph.input.shape[1:]
     x = graph.apply(Operator.RESHAPE, [graph.input, graph.integers(flat)], flat)
     is_set = graph.is_set(graph.gather(x, graph.integers(places)))
@@ -109,9 +110,11 @@ def _tabulate_splits(forest: Forest, features: Sequence[Feature]) -> tuple[Array
     """Return a table that is 1 for the cases that go right, where each node's cases begin in it, and each node's threshold."""
     categories = np.array([one.categories for one in features])[forest.feature]
     # The first entries serve numbers whose gaps go right, and the zeros after them the other numbers and the leaves.
-    turns, begins = [0, 1, *[0] * forest.subsets.shape[1]], np.where(forest.missing_right & (categories == 0), 0, 2)
+    turns = [0, 1, *[0] * forest.subsets.shape[1]]
+    begins = np.where(forest.missing_right & (categories == 0), 0, 2)
     for node in np.flatnonzero((categories > 0) & (forest.left != np.arange(len(begins)))):
-        codes, subset = np.array([0, *range(categories[node], 0, -1), categories[node] + 1]), forest.subset[node]
+        codes = np.array([0, *range(categories[node], 0, -1), categories[node] + 1])
+        subset = forest.subset[node]
         begins[node] = len(turns)
         turns += (forest.subsets[subset, codes] if subset else codes > forest.threshold[node]).tolist()
     threshold = np.where(categories > 0, MAX_FLOAT, forest.threshold).astype(np.float32)

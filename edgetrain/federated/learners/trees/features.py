@@ -36,10 +36,12 @@ def list_features(spec: TaskSpec) -> tuple[Feature, ...]:
     if table is None:
         names = spec.preprocessing.get(INPUT_NAMES) or [f"input {at + 1}" for at in range(spec.x.size)]
         return tuple(Feature(name, at) for at, name in enumerate(names))
-    features, begin = list[Feature](), 0
+    features = list[Feature]()
+    begin = 0
     for column in table["columns"]:
         scale = column.get("mean") or 0.0, column.get("deviation", 1.0)
-        scales, categories = [scale], len(column.get("values", ()))
+        scales = [scale]
+        categories = len(column.get("values", ()))
         if column["kind"] == "date":
             scales = [one for part in column["parts"] for one in ([scale] if part == "year" else [(0.0, 1.0)] * 2)]
         elif column["kind"] == "category" and not categories:

@@ -74,7 +74,8 @@ class Forest:
         """
         tensors = read_tensors(model, LAYOUT, {"K": outputs, "C": _count_codes(features)})
         forest = cls(**tensors, linear=read_linear_part(model, linear_part.LINEAR, len(features), outputs))
-        nodes, left = np.arange(len(forest.left)), forest.left
+        nodes = np.arange(len(forest.left))
+        left = forest.left
         stays = (forest.threshold == MAX_FLOAT) & (forest.missing_right == 0) & (forest.subset == 0)
         require_valid(
             roots=len(forest.roots) > 0 and is_within(forest.roots, len(nodes)),
@@ -96,9 +97,11 @@ class Forest:
 
     def measure_depth(self) -> int:
         """Return the most splits between a root and a leaf."""
-        nodes, depth = self.roots, 0
+        nodes = self.roots
+        depth = 0
         while len(left := self.left[nodes][self.left[nodes] != nodes]):
-            nodes, depth = np.union1d(left, left + 1), depth + 1
+            nodes = np.union1d(left, left + 1)
+            depth = depth + 1
         return depth
 
     def find_trees(self, nodes: Array) -> Array:
@@ -182,7 +185,8 @@ def read_tensors(
     Raises:
         DataInvalid: one is missing, has another type or shape, or is not finite.
     """
-    known, tensors = dict(sizes), dict[str, Array]()
+    known = dict(sizes)
+    tensors = dict[str, Array]()
     for name, (kind, axes) in layout.items():
         one = model.get(prefix + name)
         if (

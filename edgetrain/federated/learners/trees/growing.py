@@ -24,9 +24,12 @@ CATEGORY_SMOOTHING: Final = 10.0
 #: What each further category adds to `min_gain`: the best of many subsets gains more by chance than a threshold does.
 CATEGORY_COST: Final = 0.5
 #: After the fast rounds, the rate falls towards a half for a small table, and towards a tenth if the labels are mere noise.
-FAST_ROUNDS, SMALL_TABLE, NOISE_BRAKE = 4, 1000, 0.9
+FAST_ROUNDS = 4
+SMALL_TABLE = 1000
+NOISE_BRAKE = 0.9
 #: The default of `min_examples`, and the leaves for which a small table gets a lower one, down to `min_group`.
-MIN_EXAMPLES, MIN_LEAVES = 15, 20
+MIN_EXAMPLES = 15
+MIN_LEAVES = 20
 #: The most that chance takes from a histogram's gains, so that trees which grow together differ.
 RANDOMNESS: Final = 0.5
 #: What remains of a leaf's potential after its histograms have shown no split.
@@ -56,7 +59,8 @@ class Newton:
 
     def compute_gains(self, channels: Array) -> Float64:
         """Return twice the reduction of the loss by these steps, for sums like a bin's."""
-        gradient, hessian = channels[..., 1::2].astype(np.float64), np.maximum(channels[..., 2::2], 0)
+        gradient = channels[..., 1::2].astype(np.float64)
+        hessian = np.maximum(channels[..., 2::2], 0)
         steps = self.compute_steps(gradient, hessian)
         return sum_in_order(-steps * (2 * gradient + (hessian + self.l2) * steps))
 
@@ -122,14 +126,17 @@ class Grower:
         steps = newton.compute_steps(by_leaf[:, 1::3], by_leaf[:, 2::3])
         # If clients are missing, a leaf may have so few examples that its step would show their labels.
         steps *= by_leaf[:, :1] >= min(min_examples, self.step.min_group)
-        parent, sides = np.repeat(splits.leaf, 2), splits.sides.reshape(-1, by_bin.shape[1])
+        parent = np.repeat(splits.leaf, 2)
+        sides = splits.sides.reshape(-1, by_bin.shape[1])
         child_steps = steps[parent]
         np.put_along_axis(child_steps, plan.scores[parent], newton.compute_steps(sides[:, 1::2], sides[:, 2::2]), 1)
         # The other trees seldom make the same split, so its effect counts almost twice.
         child_steps += (1 - share[parent]) * (child_steps - steps[parent])
 
         grown, places = forest.add_leaves(trees[parent])
-        leaves, children, before = places[plan.leaves], places[len(forest.left) :], forest.value[plan.leaves]
+        leaves = places[plan.leaves]
+        children = places[len(forest.left) :]
+        before = forest.value[plan.leaves]
         grown.value[leaves] = to_float32(before + rate * steps)
         grown.value[children] = to_float32(before[parent] + rate[parent] * child_steps)
         relative = scale.astype(np.float64) / forest.deviation
@@ -142,7 +149,8 @@ class Grower:
 
     def _choose_rate(self, examples: float) -> float:
         """Return the round's learning rate. It starts high, so that a few rounds give a usable model."""
-        early, size = min(1, FAST_ROUNDS / self.step.round), examples / (examples + SMALL_TABLE)
+        early = min(1, FAST_ROUNDS / self.step.round)
+        size = examples / (examples + SMALL_TABLE)
         return (
             self.settings.learning_rate
             * (size + (1 - size) * early * early)
@@ -154,7 +162,8 @@ class Grower:
     ) -> tuple[Splits, float | None]:
         """Return the best split of each leaf that has one whose gain stands out from the `noise`, and the new evidence."""
         histogram, within = enumerate_repeats(plan.bins)
-        leaf, feature = enumerate_repeats(plan.histograms)[0][histogram], plan.feature[histogram]
+        leaf = enumerate_repeats(plan.histograms)[0][histogram]
+        feature = plan.feature[histogram]
         first = np.arange(len(within)) - within
         last = first + plan.bins[histogram] - 1
         is_category = np.array([one.categories > 0 for one in self.features])[feature]
@@ -189,7 +198,8 @@ class Grower:
         merit *= 1 - RANDOMNESS * draw_uniform(self.step, "splits", len(plan.bins))[histogram[place]]
         best = allowed[_find_largest(merit[allowed], leaf[place[allowed]], len(by_leaf))]
 
-        at, right_is_larger = place[best], right[best, 0] > left[best, 0]
+        at = place[best]
+        right_is_larger = right[best, 0] > left[best, 0]
         bins = np.minimum(first[at, None] + np.arange(codes), last[at, None])
         goes_right = np.where(by_bin[bins, 0] > 0, np.argsort(order)[bins] > at[:, None], right_is_larger[:, None])
         splits = Splits(
@@ -250,12 +260,12 @@ def _estimate_potential(
 
 def _write_splits(forest: Forest, nodes: Array, left: Array, splits: Splits) -> Forest:
     """Turn leaves into inner nodes, in place, and return the forest with their subsets."""
-    forest.left[nodes], forest.feature[nodes], forest.threshold[nodes] = left, splits.feature, splits.threshold
-    forest.missing_right[nodes], forest.value[nodes], forest.gain[nodes] = (
-        splits.missing_right,
-        0,
-        to_float32(splits.gain),
-    )
+    forest.left[nodes] = left
+    forest.feature[nodes] = splits.feature
+    forest.threshold[nodes] = splits.threshold
+    forest.missing_right[nodes] = splits.missing_right
+    forest.value[nodes] = 0
+    forest.gain[nodes] = to_float32(splits.gain)
     has_subset = splits.codes.any(1)
     forest.subset[nodes[has_subset]] = len(forest.subsets) + np.arange(has_subset.sum())
     return replace(forest, subsets=np.concatenate([forest.subsets, splits.codes[has_subset]]))

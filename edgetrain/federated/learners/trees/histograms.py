@@ -26,10 +26,13 @@ def convert_cells(feature: Feature, edges: Float32, counts: Int64, min_group: in
     counts = counts.clip(0, MAX_CELL_COUNT)
     if counts.sum() < min_group:
         return None
-    scale, filled = abs(feature.deviation) or 1.0, np.flatnonzero(counts)
+    scale = abs(feature.deviation) or 1.0
+    filled = np.flatnonzero(counts)
     places = RESOLUTION * np.arcsinh((np.append(-MAX_FLOAT, edges.astype(np.float64)) - feature.mean) / scale)
     places = places.clip(-limits.MAX_BIN, limits.MAX_BIN)
-    low, high, counts = places[filled], places[filled + 1], counts[filled]
+    low = places[filled]
+    high = places[filled + 1]
+    counts = counts[filled]
     is_wide = high - low > MAX_CELL_BINS
     if is_wide.all() or (is_wide & (counts > MAX_TAIL_GROUPS * min_group))[[0, -1]].any():
         return None

@@ -12,17 +12,20 @@ class Kernels:
     """Works on a forest and plans that their `read` has checked. All arrays are in C order, and `values` are `encode_features`'s."""
 
     def __init__(self, forest: Forest, is_category: Array) -> None:
-        self.forest, self.is_category = forest, is_category
+        self.forest = forest
+        self.is_category = is_category
 
     def walk(self, starts: Array, values: Float32, scores: Float64) -> Array:
         """Add some trees to the `scores` in order, and return the leaves that the examples reach: int32 [trees, examples].
 
         `starts` has the trees' roots, or [trees, examples] the node at which each example continues.
         """
-        forest, rows = self.forest, np.arange(len(values)) * values.shape[1]
+        forest = self.forest
+        rows = np.arange(len(values)) * values.shape[1]
         nodes = spread_starts(starts, len(values))
         while ((left := forest.left.take(nodes)) != nodes).any():
-            value, subset = values.take(rows + forest.feature.take(nodes)), forest.subset.take(nodes)
+            value = values.take(rows + forest.feature.take(nodes))
+            subset = forest.subset.take(nodes)
             right = np.where(np.isnan(value), forest.missing_right.take(nodes), value > forest.threshold.take(nodes))
             has_subset = subset > 0
             right[has_subset] = forest.subsets[subset[has_subset], value[has_subset].astype(np.intp)]
@@ -34,15 +37,19 @@ class Kernels:
     def add_terms(self, plan: Plan, reached: Array, values: Float32, terms: Int64, sums: Int64) -> None:
         """Add each example's terms to the leaves that it has `reached`, and to their histograms."""
         by_leaf, by_bin = plan.divide_sums(sums, len(self.forest.bias))
-        first_histogram, first_bin = plan.histograms.cumsum() - plan.histograms, plan.bins.cumsum() - plan.bins
+        first_histogram = plan.histograms.cumsum() - plan.histograms
+        first_bin = plan.bins.cumsum() - plan.bins
         channels = np.insert((3 * plan.scores[:, :, None] + [1, 2]).reshape(len(plan.leaves), -1), 0, 0, axis=1)
         for leaves in plan.leaves.searchsorted(reached):
             for total, term in zip(by_leaf.T, terms.T, strict=True):
                 np.add.at(total, leaves, term)
             rows, within = enumerate_repeats(plan.histograms[leaves])
             histogram = first_histogram[leaves][rows] + within
-            feature, first = plan.feature[histogram], first_bin[histogram]
-            value, last, place = values[rows, feature], first + plan.bins[histogram] - 1, first.copy()
+            feature = plan.feature[histogram]
+            first = first_bin[histogram]
+            value = values[rows, feature]
+            last = first + plan.bins[histogram] - 1
+            place = first.copy()
             for step in (MAX_BINS >> level for level in range(1, MAX_BINS.bit_length())):
                 place += step * ~(value <= plan.edges[np.minimum(place + step - 1, last)])
             coded = self.is_category[feature]

@@ -34,7 +34,8 @@ from edgetrain.federated.learners.trees.walking import Walker
 USUAL_SUMS: Final = 124_000
 MAX_DEFAULT_SUMS: Final = 2_000_000
 #: The features and terms that are worked on at once, and the trees that are walked at once.
-CHUNK_NUMBERS, CHUNK_TREES = 2**18, 32
+CHUNK_NUMBERS = 2**18
+CHUNK_TREES = 32
 #: Fewer examples walk the forest faster than its digest is computed.
 MIN_CACHED_EXAMPLES: Final = 1000
 #: The `WORK` tensors besides the plan's.
@@ -53,7 +54,8 @@ class TreesLearner(StandaloneLearner):
     In version 2, the `LINEAR_ROUNDS` learn the linear part instead, unless the run has begun with splits.
     """
 
-    max_term, rounds = MAX_TERM, 60
+    max_term = MAX_TERM
+    rounds = 60
     #: A host that has the engine in C replaces this.
     kernels: type[Kernels] = Kernels
 
@@ -63,7 +65,9 @@ class TreesLearner(StandaloneLearner):
                 f"task {spec.task!r} has inputs of the shape {list(spec.x.shape)}: trees expect a table's rows, each with a class, "
                 "labels or numbers; train a network instead"
             )
-        self.settings, self.features, self.objective = Trees(**settings), list_features(spec), Objective(spec)
+        self.settings = Trees(**settings)
+        self.features = list_features(spec)
+        self.objective = Objective(spec)
         self._inputs = spec.x.size
         self._last_read: tuple[Model, Forest | None] = {}, None
         self._is_category = np.array([one.categories > 0 for one in self.features])
@@ -83,8 +87,10 @@ class TreesLearner(StandaloneLearner):
 
     def _choose_sizes(self, task: str) -> tuple[int, int]:
         """Return the number of sums, and the cells of a feature's grid."""
-        objective, counted = self.objective, len(self._counted)
-        (leaves, split), channels = count_leaves(self.settings.depth), count_channels(objective.outputs)
+        objective = self.objective
+        counted = len(self._counted)
+        leaves, split = count_leaves(self.settings.depth)
+        channels = count_channels(objective.outputs)
         bins = [one.categories + 2 if one.categories else MAX_BINS for one in self.features]
         fixed = objective.label_sums + max(leaves * count_terms(objective.outputs), objective.first_sums)
         least = fixed + counted * quantiles.MIN_CELLS + self.settings.depth * max(bins) * channels
@@ -120,7 +126,8 @@ class TreesLearner(StandaloneLearner):
 
     def sum_gains(self, model: Model) -> dict[str, float]:
         """Return each column's share of the gain of all splits; all are 0 without a split."""
-        forest, shares = self.read_forest(model), defaultdict[str, float](float)
+        forest = self.read_forest(model)
+        shares = defaultdict[str, float](float)
         gains = np.bincount(forest.feature, forest.gain, len(self.features))
         if forest.linear is not None:
             gains += np.bincount(forest.linear.feature, forest.linear.gain, len(self.features))
@@ -160,12 +167,15 @@ class TreesLearner(StandaloneLearner):
 
     def compute_sums(self, model: Model, batch: Batch, step: Step) -> BatchSums:
         """See `Learner`. Examples with the weight 0 count nowhere."""
-        forest, objective, sums = self.read_forest(model), self.objective, np.zeros(self.sums, np.int64)
+        forest = self.read_forest(model)
+        objective = self.objective
+        sums = np.zeros(self.sums, np.int64)
         labels, counts, rest = self._divide_sums(sums, step.round)
         wanted = self._read_terms(model, step, rest)
         plan = None if step.round == 1 or wanted else Plan.read(model, forest, len(self.features), len(rest))
         finished = len(forest.roots) - (0 if plan is None else len(plan.rounds_left))
-        kernels, values = self.kernels(forest, self._is_category), encode_features(self.features, batch.x)
+        kernels = self.kernels(forest, self._is_category)
+        values = encode_features(self.features, batch.x)
         cache = batch.cache if len(values) >= MIN_CACHED_EXAMPLES else None
         walker = Walker(kernels, values, finished, cache)
         scores = self._compute_scores(walker, finished, cache)
@@ -173,11 +183,16 @@ class TreesLearner(StandaloneLearner):
         weights = np.ones(len(y), np.float32) if batch.weights is None else batch.weights.reshape(len(y))
         if not weights.all():
             kept = weights > 0
-            values, scores, y, weights = values[kept], scores[kept], y[kept], weights[kept]
+            values = values[kept]
+            scores = scores[kept]
+            y = y[kept]
+            weights = weights[kept]
             walker = Walker(kernels, values)  # the cache has the positions of all rows
-        (scales, grid, _), loss = self._read_work(model, step), 0.0
+        scales, grid, _ = self._read_work(model, step)
+        loss = 0.0
         for rows in self._cut_chunks(len(y)):
-            scaled, current = objective.scale_weights(scales, y[rows], weights[rows]), scores[rows].copy()
+            scaled = objective.scale_weights(scales, y[rows], weights[rows])
+            current = scores[rows].copy()
             labels += objective.sum_labels(y[rows], scaled)
             if counts.size:
                 counts += quantiles.count_cells(values[rows], self._counted, grid)
@@ -212,7 +227,8 @@ class TreesLearner(StandaloneLearner):
             if wanted is not None and counted.examples >= step.min_group:
                 forest = replace(forest, linear=self._start.solve(forest, wanted, rest, counted))
             tensors |= self._start.choose_terms(rest, counted).to_tensors(WORK + LINEAR)
-        grid, candidates = grid.copy(), candidates.copy()
+        grid = grid.copy()
+        candidates = candidates.copy()
         for row, at in enumerate(self._counted[: len(counts)]):
             grid[row], candidates[at] = quantiles.refine(grid[row], candidates[at], counts[row], step)
 
@@ -323,7 +339,8 @@ class TreesLearner(StandaloneLearner):
         if cache and done <= trees and cache["digest"].tobytes() == forest.hash_trees(done):
             scores: Float64 = cache["scores"].copy()
         else:
-            scores, done = np.tile(forest.bias.astype(np.float64), (len(values), 1)), 0
+            scores = np.tile(forest.bias.astype(np.float64), (len(values), 1))
+            done = 0
             if forest.linear is not None:
                 for rows in self._cut_chunks(len(values)):
                     forest.linear.add_scores(values[rows], scores[rows])

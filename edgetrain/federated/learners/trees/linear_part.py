@@ -20,9 +20,12 @@ LAYOUT: Final = {
     "gain": ("float32", "D"),
 }
 #: The `code` of a term that is 1 for all examples, of a number's value, and of a number's gap. Those of categories are positive.
-CONSTANT, NUMBER, GAP = -2, -1, 0
+CONSTANT = -2
+NUMBER = -1
+GAP = 0
 #: Within these bounds, float32 holds a range's width and its inverse.
-MIN_WIDTH, MAX_BOUND = 1e-30, 1e30
+MIN_WIDTH = 1e-30
+MAX_BOUND = 1e30
 
 
 @dataclass(frozen=True)

@@ -32,7 +32,9 @@ MIN_CURVATURE: Final = 1 / 4
 FEW_CATEGORIES: Final = 8
 #: How often the penalties are estimated, their first value, and their bounds. A penalty counts as so many examples.
 ESTIMATES: Final = 4
-FIRST_PENALTY, MIN_PENALTY, MAX_PENALTY = 20.0, 0.1, 1e7
+FIRST_PENALTY = 20.0
+MIN_PENALTY = 0.1
+MAX_PENALTY = 1e7
 #: A regression drops its terms if they gain less than this share of what the first trees gain. Later trees would have to undo them.
 MIN_GAIN: Final = 1 / 3
 #: A range leaves out a small group at each end, which is much of a small table. So it is widened by a share of its width: the share
@@ -111,7 +113,8 @@ class LinearStart:
             high = inner_high + margin * (inner_high - inner_low)
             if max(abs(low), abs(high)) <= MAX_BOUND / 2 and high - low >= 2 * MIN_WIDTH:
                 rows.append((at, NUMBER, low, min(max(self.features[at].mean, low), high), high))
-        codes, (counts, _) = self._codes, self._divide_sums(total)
+        codes = self._codes
+        counts, _ = self._divide_sums(total)
         frequent = np.argsort(-counts.astype(np.float64), kind="stable")[: (counts >= counted.min_group).sum()]
         rows += [(*codes[at], 0.0, 0.0, 1.0) for at in frequent]
         return LinearPart.from_rows(rows[: self.count_room(total)], self.objective.outputs)
@@ -132,7 +135,8 @@ class LinearStart:
         squares = float(sum_in_order(centred.diagonal()[size:])) if self.objective.has_numbers else None
         solved = _fit_ridge(matrix, right, squares, groups, counted.examples, hessian / counted.examples)
 
-        weight, gain = np.zeros(terms.weight.shape), np.zeros(size)
+        weight = np.zeros(terms.weight.shape)
+        gain = np.zeros(size)
         gain[kept] = np.maximum(sum_in_order(solved * right), 0) / (counted.examples * self.objective.outputs)
         if self.objective.has_numbers and gain.cumsum()[-1] < MIN_GAIN * forest.gain.cumsum()[-1]:
             kept = kept[:0]
@@ -145,7 +149,8 @@ class LinearStart:
     def _read_products(self, total: Int64, terms: int) -> tuple[Float64, Float64, float]:
         """Return the means of the terms and targets, the sums of products around these means, and the sum of the weights."""
         size = terms + self.objective.outputs
-        products, upper = np.zeros((size, size)), np.triu_indices(size)
+        products = np.zeros((size, size))
+        upper = np.triu_indices(size)
         products[upper] = products.T[upper] = self._divide_sums(total)[1][: len(upper[0])] / UNIT**2
         weight = max(float(products[0, 0]), 1 / UNIT)
         means = products[0] / weight
@@ -192,7 +197,8 @@ def _fit_ridge(
 
     `squares` is the sum of the squared targets, or None for classes, whose noise is known. `hessian` is an example's mean weight.
     """
-    penalties, solved = np.full(len(groups), FIRST_PENALTY * hessian), np.zeros(right.shape)
+    penalties = np.full(len(groups), FIRST_PENALTY * hessian)
+    solved = np.zeros(right.shape)
     for _ in range(ESTIMATES if len(groups) else 0):
         inverse = invert(matrix + np.diag(penalties))
         if inverse is None:  # the sums are false

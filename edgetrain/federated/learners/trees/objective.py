@@ -44,13 +44,15 @@ class Objective:
     """
 
     def __init__(self, spec: TaskSpec) -> None:
-        self.has_classes, self.has_numbers = spec.kind == "classification", spec.kind == "regression"
+        self.has_classes = spec.kind == "classification"
+        self.has_numbers = spec.kind == "regression"
         self.labels = len(spec.labels) if self.has_classes else spec.y[0].size
         self.is_binary = self.has_classes and self.labels == 2
         self.outputs = 1 if self.is_binary else self.labels
         self._class_weight = spec.class_weight
         #: The lengths of `sum_labels` and of `sum_first_moments`.
-        self.label_sums, self.first_sums = 2 + self.labels, MOMENTS * (1 + self.outputs * self.has_numbers)
+        self.label_sums = 2 + self.labels
+        self.first_sums = MOMENTS * (1 + self.outputs * self.has_numbers)
 
     def sum_labels(self, y: Float32, weights: Float64) -> Int64:
         """Return the number of examples, their scaled weight, and the examples of each class or label."""
@@ -68,8 +70,11 @@ class Objective:
     def start(self, forest: Forest, labels: Int64, moments: Int64) -> tuple[Forest, Scales]:
         """Return the forest with its bias, and the first scales."""
         means, deviations = np.array([*map(read_moments, moments[: self.first_sums].reshape(-1, MOMENTS))]).T
-        counts, scale, bias = np.maximum(labels[2:], 0.5), np.ones(self.outputs), forest.bias.astype(np.float64)
-        is_new, class_scale = not forest.deviation.any(), self._measure_classes(labels)
+        counts = np.maximum(labels[2:], 0.5)
+        scale = np.ones(self.outputs)
+        bias = forest.bias.astype(np.float64)
+        is_new = not forest.deviation.any()
+        class_scale = self._measure_classes(labels)
         if self.has_numbers:
             bias += means[1:]
             scale = np.where(deviations[1:] > 0, deviations[1:], np.where(bias == 0, 1, np.abs(bias)))
@@ -127,7 +132,8 @@ class Objective:
             gradient = scores - y
             return gradient, np.ones_like(scores), float(np.square(gradient).sum()) / self.outputs
         if self.has_classes and not self.is_binary:
-            powers, wanted = compute_exp(scores - scores.max(1, keepdims=True)), y == np.arange(self.labels)
+            powers = compute_exp(scores - scores.max(1, keepdims=True))
+            wanted = y == np.arange(self.labels)
             chance = powers / sum_in_order(powers)[:, None]
             return chance - wanted, chance * (1 - chance), -float(np.log(chance[wanted]).sum())
         chance = 1 / (1 + compute_exp(-scores))

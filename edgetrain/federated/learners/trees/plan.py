@@ -65,7 +65,8 @@ class Plan:
 
     def divide_sums(self, sums: Int64, outputs: int) -> tuple[Int64, Int64]:
         """Return views of the sums by leaf and of those by bin."""
-        terms, channels = count_terms(outputs), count_channels(outputs)
+        terms = count_terms(outputs)
+        channels = count_channels(outputs)
         middle = len(self.leaves) * terms
         end = middle + len(self.edges) * channels
         return sums[:middle].reshape(-1, terms), sums[middle:end].reshape(-1, channels)

@@ -21,7 +21,8 @@ from edgetrain.federated.learners.trees.quantiles import enumerate_repeats
 MAX_SPLITS: Final = 32
 MIN_BINS: Final = 6
 #: The weight of earlier gains, relative to chance, in the choice of features and of thresholds.
-FEATURE_FOCUS, THRESHOLD_FOCUS = 1.0, 0.5
+FEATURE_FOCUS = 1.0
+THRESHOLD_FOCUS = 0.5
 RECENT_SPLITS: Final = 1000
 
 
@@ -45,10 +46,12 @@ class Planner:
     def plan(self, growth: Growth, room: int, new_trees: int) -> tuple[Forest, Plan]:
         """Return the forest with new roots, and a plan of at most `room` sums."""
         forest, _ = growth.forest.add_leaves(len(growth.forest.roots) + np.arange(new_trees))
-        leaves, outputs = list_leaves(forest, self.settings.depth), len(forest.bias)
+        leaves = list_leaves(forest, self.settings.depth)
+        outputs = len(forest.bias)
         potential = np.concatenate([growth.potential, np.tile(growth.overall, (new_trees, 1))])[leaves]
         scores = self._draw_order("scores", potential * potential)[:, :MAX_SCORES]
-        promise, trees = sum_in_order(potential), forest.find_trees(leaves)
+        promise = sum_in_order(potential)
+        trees = forest.find_trees(leaves)
         ranks = np.argsort(np.lexsort((-promise, trees))) - trees.searchsorted(trees)
         chosen = np.flatnonzero((ranks < MAX_SPLITS) & (promise > 0))
         max_bins = (room - len(leaves) * count_terms(outputs)) // count_channels(outputs)
@@ -68,12 +71,10 @@ class Planner:
         weights = 1 + FEATURE_FOCUS * len(gains) * gains / (gains.cumsum()[-1] or 1)
         owner, rank = enumerate_repeats(np.ceil(self.settings.column_share * is_useful.sum(1)).astype(np.int64))
         feature = self._draw_order("features", is_useful * weights)[owner, rank]
-        low, high, categories, has_gaps = (
-            low[owner, feature],
-            high[owner, feature],
-            categories[feature],
-            has_gaps[feature],
-        )
+        low = low[owner, feature]
+        high = high[owner, feature]
+        categories = categories[feature]
+        has_gaps = has_gaps[feature]
         available = np.maximum(high - low, 0)
         # If room is short, there are first fewer bins, and then fewer features, most of all in leaves that promise little.
         for size in range(MAX_BINS, MIN_BINS - 1, -1):

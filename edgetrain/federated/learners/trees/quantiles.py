@@ -15,9 +15,12 @@ from edgetrain.federated.learners.trees.features import Feature
 from edgetrain.federated.learners.trees.forest import MAX_FLOAT
 from edgetrain.federated.small_groups import select_cuts
 
-MIN_CELLS, MAX_CELLS, CELLS_PER_CANDIDATE = 32, 1024, 4
+MIN_CELLS = 32
+MAX_CELLS = 1024
+CELLS_PER_CANDIDATE = 4
 #: The first rounds refine the grid. Later counts are for clients that were missing until then.
-FIRST_COUNTS, COUNT_EVERY = 4, 4
+FIRST_COUNTS = 4
+COUNT_EVERY = 4
 #: The most edges that a cell gets for each `min_group` of its examples, with its own two.
 EDGES_PER_GROUP: Final = 5
 MIN_NORMAL: Final = float(np.finfo(np.float32).tiny)
@@ -89,7 +92,8 @@ def _merge_sparse_cells(edges: Float32, running: Float64, min_group: int) -> tup
     half_widths = middles & -middles  # the lowest bit that is set
     in_part = below[np.minimum(middles + half_widths, len(edges))] - below[middles - half_widths]
     is_kept = np.append(in_part >= min_group, True)
-    edges, running = edges[is_kept], running[is_kept]
+    edges = edges[is_kept]
+    running = running[is_kept]
     occupied = subtract_previous(running).nonzero()[0]
     return np.append(np.float32(-MAX_FLOAT), edges)[occupied], edges[occupied], running[occupied]
 
@@ -101,7 +105,8 @@ def _find_candidates(low: Float32, high: Float32, below: Float64, below_old: Flo
     """
     order = np.argsort(low[:-1].astype(np.float64) - high[1:], kind="stable")
     # After the first rounds, most cells are too close to an earlier candidate. Leaving them out here is much faster.
-    borders, counts = np.concatenate([[0], below_old, below[-1:]]), below[order]
+    borders = np.concatenate([[0], below_old, below[-1:]])
+    counts = below[order]
     following = borders.searchsorted(counts)
     order = order[np.minimum(counts - borders[following - 1], borders[following] - counts) >= min_group]
     cells = order[select_cuts(below[order].tolist(), float(below[-1]), min_group, below_old.tolist())]
@@ -116,7 +121,8 @@ def _divide_cells(low: Float32, high: Float32, below: Float64, room: int, min_gr
         parts = np.minimum(parts, EDGES_PER_GROUP * (counts // min_group))
     parts = parts.astype(np.int64)
     cell, within = enumerate_repeats(parts)
-    first, last = _to_ranks(low)[cell], _to_ranks(high)[cell]
+    first = _to_ranks(low)[cell]
+    last = _to_ranks(high)[cell]
     return _from_ranks(last - (last - first) * within // np.maximum(parts[cell] - 1, 1))
 
 

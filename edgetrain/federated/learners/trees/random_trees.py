@@ -43,7 +43,9 @@ def add_random_trees(forest: Forest, values: Float32, targets: Float64, rng: np.
         feature.flat[places[splits.leaf]] = splits.feature
         threshold.flat[places[splits.leaf]] = splits.threshold
         goes_on = threshold[tree, node] < MAX_FLOAT
-        tree, row, node = tree[goes_on], row[goes_on], node[goes_on]
+        tree = tree[goes_on]
+        row = row[goes_on]
+        node = node[goes_on]
         if not len(row):
             break
         node = 2 * node + (values[row, feature[tree, node]] > threshold[tree, node])
@@ -56,7 +58,8 @@ def _choose_splits(
     """Return the best of each leaf's random splits, if it reduces the squared error. Each `row` has reached that `leaf`."""
     sizes = np.bincount(leaf)
     order = np.argsort(leaf, kind="stable")
-    row, starts = row[order], sizes.cumsum() - sizes
+    row = row[order]
+    starts = sizes.cumsum() - sizes
     feature = varying[rng.integers(len(varying), size=(len(sizes), TRIES))]
     pairs = row[starts[:, None] + rng.integers(sizes[:, None], size=(2, len(sizes), TRIES))]
     threshold = (values[pairs, feature] / 2).sum(0)

@@ -106,7 +106,8 @@ def assess_answers(
             for name, one in split_heads(spec, labels, answers).items()
         }
         return with_head_results(whole, by_head)
-    found, count = _assess_examples(spec, metrics, labels, answers, counted), len({*clients})
+    found = _assess_examples(spec, metrics, labels, answers, counted)
+    count = len({*clients})
     if x is not None and spec.kind == "regression" and counted is None and len(x) == len(labels):
         naive = score_naive_answers(spec, found.metric, compute_naive_answers(spec, x), labels)
         timeline = _make_timeline(spec, x, labels, answers, owners)
@@ -119,7 +120,8 @@ def assess_answers(
     if not count and not is_forecast(spec):
         return found
     units = np.asarray(clients) if count else _number_periods(owners or [""] * len(labels))
-    kept, intervals = slice(None) if counted is None else counted, {}
+    kept = slice(None) if counted is None else counted
+    intervals = {}
     groups = np.repeat(units, math.prod(answers.shape[1:-1])).reshape(answers.shape[:-1])[kept].ravel()
     for name, score in _make_scorers(spec, labels[kept], answers[kept]).items() if np.ptp(groups) else ():
         ends = compute_client_interval(score, groups, math.inf if spec.kind == "regression" else 1.0)
@@ -182,7 +184,8 @@ def score_clients(
         signed = add_up(errors) if answers.shape[-1] == 1 else None
         return MAE, average_by_client(owners, add_up(np.abs(errors).mean(-1)), counts, signed)
     answered = answers_of(kind, labels, answers, thresholds)
-    given, raw = answered.given, answered.raw
+    given = answered.given
+    raw = answered.raw
     right = ((raw > 0) == given.round()).mean(1) if kind == "multilabel" else given == answered.decided
     return "accuracy", average_by_client(owners, add_up(right), counts)
 
@@ -191,7 +194,8 @@ def _make_scorers(spec: TaskSpec, labels: Array, answers: Array) -> dict[str, Ca
     """Return the functions that compute the usual metrics on a mask of the rows."""
     if spec.kind == "regression":
         errors = (answers.astype(np.float64) - labels.reshape(answers.shape)).reshape(-1, answers.shape[-1])
-        sizes, squares = np.abs(errors).mean(1), (errors**2).mean(1)
+        sizes = np.abs(errors).mean(1)
+        squares = (errors**2).mean(1)
         return {MAE: lambda rows: sizes[rows].mean(), RMSE: lambda rows: math.sqrt(squares[rows].mean())}
     answered = answers_of(spec.kind, labels, answers, spec.thresholds)
     if spec.kind == "multilabel":
@@ -201,7 +205,8 @@ def _make_scorers(spec: TaskSpec, labels: Array, answers: Array) -> dict[str, Ca
     is_right = truth == answered.decided
 
     def balance(rows: Array) -> float:
-        right, true = np.bincount(truth[rows], is_right[rows]), np.bincount(truth[rows])
+        right = np.bincount(truth[rows], is_right[rows])
+        true = np.bincount(truth[rows])
         return float(np.mean(right[true > 0] / true[true > 0]))
 
     return {"accuracy": lambda rows: is_right[rows].mean(), "balanced_accuracy": balance}
@@ -210,8 +215,10 @@ def _make_scorers(spec: TaskSpec, labels: Array, answers: Array) -> dict[str, Ca
 def _assess_examples(
     spec: TaskSpec, metrics: Mapping[str, float], labels: Array, answers: Array, counted: Array | None
 ) -> Assessment:
-    known, kept = assess_metrics(spec, metrics, len(labels)), slice(None) if counted is None else counted
-    labels, answers = labels[kept], answers[kept]
+    known = assess_metrics(spec, metrics, len(labels))
+    kept = slice(None) if counted is None else counted
+    labels = labels[kept]
+    answers = answers[kept]
     is_one_row_each = counted is None and not spec.steps and answers.ndim == 2  # examples, labels
     if spec.kind == "regression":
         width = answers.shape[-1]
@@ -224,11 +231,13 @@ def _assess_examples(
     names = _name_columns(spec, answered.raw.shape[1])
     if spec.kind == "multilabel":
         return assess_counts(known, spec.kind, names, answered.counts, len(answered.raw))
-    truth, chosen = answered.given.astype(np.int64), answered.decided
+    truth = answered.given.astype(np.int64)
+    chosen = answered.decided
     counts = np.stack([np.bincount(one, minlength=len(names)) for one in (truth[truth == chosen], truth, chosen)])
     found: dict[str, Any] = {"confusion": _count_confusion(names, truth, chosen, counts)}
     if is_one_row_each:
-        own, wrong = answered.log_chances[np.arange(len(truth)), truth], np.flatnonzero(truth != chosen)
+        own = answered.log_chances[np.arange(len(truth)), truth]
+        wrong = np.flatnonzero(truth != chosen)
         found["worst"] = tuple(
             WorstExample(row=row, truth=names[truth[row]], answer=names[chosen[row]])
             for row in wrong[np.argsort(own[wrong], kind="stable")][:WORST_EXAMPLES].tolist()
@@ -249,13 +258,15 @@ def assess_counts(known: Assessment, kind: Kind, names: Sequence[str], counts: A
     never = tuple(name for name, one in classes.items() if one.examples >= MIN_MISSED_EXAMPLES and not one.answers)
     found: dict[str, Any] = {"classes": classes, "never_given": never}
     if kind == "multilabel":
-        wrong, wrong_if_constant = (true + chosen - 2 * right).sum(), np.minimum(true, rows - true).sum()
+        wrong = (true + chosen - 2 * right).sum()
+        wrong_if_constant = np.minimum(true, rows - true).sum()
         scores, baseline = ({"accuracy": float(1 - one / rows / len(names))} for one in (wrong, wrong_if_constant))
         return known.model_copy(update={**found, "scores": scores, "baseline": baseline})
     if not true.any():
         return known
     # The steps of one example depend on each other, so they count as one for the intervals.
-    recalls, sizes = right[true > 0] / true[true > 0], true[true > 0] * min(1, known.examples / rows)
+    recalls = right[true > 0] / true[true > 0]
+    sizes = true[true > 0] * min(1, known.examples / rows)
     accuracy = float(right.sum() / true.sum())
     intervals = {
         "accuracy": compute_wilson_interval(accuracy, sizes.sum()),
@@ -271,9 +282,11 @@ def assess_errors(known: Assessment, numbers: Mapping[str, NumberErrors]) -> Ass
     squares, variances = (
         np.array([getattr(one, name) for one in numbers.values()]) ** 2 for name in ("rmse", "deviation")
     )
-    scores, baseline = {RMSE: math.sqrt(squares.mean())}, {RMSE: math.sqrt(variances.mean())}
+    scores = {RMSE: math.sqrt(squares.mean())}
+    baseline = {RMSE: math.sqrt(variances.mean())}
     if variances.all():
-        scores["r2_score"], baseline["r2_score"] = float(np.mean(1 - squares / variances)), 0.0
+        scores["r2_score"] = float(np.mean(1 - squares / variances))
+        baseline["r2_score"] = 0.0
     ranked = sorted(numbers.items(), key=lambda item: -item[1].rmse / (item[1].deviation or math.inf))
     return known.model_copy(update={"scores": scores, "baseline": baseline, "numbers": dict(ranked)})
 
@@ -281,7 +294,8 @@ def assess_errors(known: Assessment, numbers: Mapping[str, NumberErrors]) -> Ass
 def compute_wilson_interval(share: float, examples: float) -> Interval:
     """Return the 95 % confidence interval of a share of so many examples (E. B. Wilson, 1927)."""
     pull = Z**2 / examples
-    centre, half = share + pull / 2, math.sqrt(pull * (share * (1 - share) + pull / 4))
+    centre = share + pull / 2
+    half = math.sqrt(pull * (share * (1 - share) + pull / 4))
     return float(max(0, (centre - half) / (1 + pull))), float(min(1, (centre + half) / (1 + pull)))
 
 
@@ -307,7 +321,8 @@ def _assess_numbers(
         )
         for name, true, own in zip(names, truth.T, errors.T, strict=True)
     }
-    found, sizes = assess_errors(known, numbers), np.abs(errors).mean(1)
+    found = assess_errors(known, numbers)
+    sizes = np.abs(errors).mean(1)
     low, high = _estimate_mean(np.mean(errors**2, 1), known.examples)
     intervals = {MAE: _estimate_mean(sizes, known.examples), RMSE: (math.sqrt(low), math.sqrt(high))}
     worst = (

@@ -36,8 +36,10 @@ def find_miscalibration(
     sums = probabilities.sum(0)[first:], is_true.sum(0)[first:]
     if (shifted := find_shifted_class(spec, *sums, examples, effects[first:])) is not None:
         return shifted
-    is_wrong, doubts = probabilities.argmax(1) != truth, 1 - probabilities.max(1)
-    errors, expected = float(is_wrong.mean()), float(doubts.mean())
+    is_wrong = probabilities.argmax(1) != truth
+    doubts = 1 - probabilities.max(1)
+    errors = float(is_wrong.mean())
+    expected = float(doubts.mean())
     if errors < max(MIN_ERROR_FACTOR * expected, expected + MIN_EXTRA_ERRORS):
         return None
     (effect,) = _estimate_design_effects(is_wrong[:, None], doubts[:, None], clients)
@@ -56,9 +58,11 @@ def find_shifted_class(
     """
     if examples < limits.MIN_GROUP:
         return None
-    labels, found = spec.labels[-len(expected) :], []
+    labels = spec.labels[-len(expected) :]
+    found = []
     for at, label in enumerate(labels):
-        mean, share = float(expected[at]) / examples, float(observed[at]) / examples
+        mean = float(expected[at]) / examples
+        share = float(observed[at]) / examples
         if not 0 < share < 1:  # a test set that lacks a class was not drawn like the training data
             continue
         factor = _compute_odds(mean) / _compute_odds(share)
@@ -69,7 +73,9 @@ def find_shifted_class(
         return None
     _, _, label, mean, share = max(found)
     if len(spec.labels) == 2 and share > 1 / 2:  # the rare class shows the factor
-        label, mean, share = spec.labels[0], 1 - mean, 1 - share
+        label = spec.labels[0]
+        mean = 1 - mean
+        share = 1 - share
     is_weighted = spec.class_weight is not None
     return Miscalibration(label=label, mean_probability=mean, share=share, has_class_weight=is_weighted)
 
@@ -88,7 +94,8 @@ def _is_beyond_chance(share: float, mean: float, examples: float, *, tests: int)
 
     This is Chernoff's bound (W. Hoeffding, 1963, theorem 1), which also holds for few examples with unequal probabilities.
     """
-    share, mean = _keep_inside(share), _keep_inside(mean)
+    share = _keep_inside(share)
+    mean = _keep_inside(mean)
     divergence = share * math.log(share / mean) + (1 - share) * math.log((1 - share) / (1 - mean))
     return examples * divergence > math.log(tests / FALSE_ALARM_RATE)
 

@@ -290,7 +290,8 @@ def _area(has: Flags, chances: Float64) -> float:
 
 def _margins(answers: Answers) -> Float64:
     """Return by how much each label misses a margin of 1. Two classes are treated as one label, the second class."""
-    truth, logits = answers.truth[:, answers.counted], answers.logits[:, answers.counted]
+    truth = answers.truth[:, answers.counted]
+    logits = answers.logits[:, answers.counted]
     if answers.counted.start:
         logits = logits - answers.logits[:, :1]
     return np.maximum(1 - np.where(truth, 1, -1) * logits, 0)

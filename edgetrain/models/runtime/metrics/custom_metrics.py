@@ -14,7 +14,8 @@ def own_metrics(
     run: Callable[..., dict[str, Array]], spec: TaskSpec, labels: Array, answers: Array, counted: Array | None
 ) -> dict[str, float]:
     """Return the mean of each metric over the labels that are `counted`, or over all; `run` calls the signature `measure`."""
-    size, (y,) = spec.program_batch, spec.y
+    size = spec.program_batch
+    (y,) = spec.y
     whole = {y.name: labels, signatures.LOGITS: answers, signatures.MASK: np.ones(len(labels))}
     if spec.weighted:
         whole[SAMPLE_WEIGHT] = weighting_of(labels, spec.steps, counted).of(np.arange(len(labels)))

@@ -77,7 +77,8 @@ def _of_trainer(
     only_defined: bool,
 ) -> dict[str, float]:
     """Return a trainer's metrics. All its answers are held at once, which a tally avoids."""
-    spec, own = program.spec, evaluated(program, weights, x, y)
+    spec = program.spec
+    own = evaluated(program, weights, x, y)
     if (found := join_pieces([*predicted(program, weights, x, y, for_loss="loss" not in own)])) is not None:
         own = {"loss": found.loss, **scores_of(spec, found.answers, found.labels, only_defined=only_defined), **own}
     return {name: own[name] for name in ("loss", *spec.metrics) if math.isfinite(own.get(name, math.nan))}
@@ -87,7 +88,8 @@ def join_pieces(pieces: Sequence[Tested]) -> Tested | None:
     """Return the pieces of `predicted` as one, or None if there are none."""
     if not pieces:
         return None
-    answers, labels = np.concatenate([one.answers for one in pieces]), np.concatenate([one.labels for one in pieces])
+    answers = np.concatenate([one.answers for one in pieces])
+    labels = np.concatenate([one.labels for one in pieces])
     return Tested(labels, answers, None, math.fsum(one.loss * len(one.labels) for one in pieces) / len(labels))
 
 
@@ -122,12 +124,14 @@ def tested(
     program: TrainingProgram, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]
 ) -> Tested | None:
     """Run the model on test examples; return None if it masks all of them as padding. For the errors see `evaluate`."""
-    x, (tensor,) = as_array(x), program.spec.y
+    x = as_array(x)
+    (tensor,) = program.spec.y
     labels = y.get(tensor.name)
     if labels is None or labels.shape != (len(x), *tensor.shape) or not len(x):
         raise DataInvalid(f"{len(x)} examples: expected at least one, each with a label in {tensor.name}")
     CHECKS[program.spec.kind](tensor.name, labels, program.classes)
-    answers, counted = program.infer(weights, x), program.counted(x)
+    answers = program.infer(weights, x)
+    counted = program.counted(x)
     if counted is not None and not counted.any():
         return None
     loss = compute_loss(

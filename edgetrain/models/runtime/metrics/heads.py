@@ -41,7 +41,8 @@ def split_heads(spec: TaskSpec, labels: Array, answers: Array) -> dict[str, Head
     for head, place in locate_heads(spec.heads):
         if not head.has_loss:
             continue
-        truth, own = labels[:, place], answers[:, place]
+        truth = labels[:, place]
+        own = answers[:, place]
         if head.kind == "classification":
             truth = truth.reshape(-1, *head.shape)
             truth = truth.argmax(-1) if head.is_one_hot else (truth[..., 0] >= 0.5).astype(np.int64)

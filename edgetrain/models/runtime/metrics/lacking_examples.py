@@ -47,8 +47,10 @@ def correct_assessment(
     known: Assessment, metrics: Mapping[str, float], factors: Mapping[str, float], wrong: int
 ) -> Assessment:
     """Return the assessment with `wrong` further examples. `metrics` are corrected already."""
-    examples, scores = known.examples + wrong, correct_metrics(known.scores, factors)
-    values, intervals = {**metrics, **scores}, dict(known.intervals)
+    examples = known.examples + wrong
+    scores = correct_metrics(known.scores, factors)
+    values = {**metrics, **scores}
+    intervals = dict(known.intervals)
     for name in intervals.keys() & factors.keys():
         if name == BALANCED:
             intervals[name] = intervals[name][0] * factors[name], intervals[name][1] * factors[name]

@@ -40,7 +40,8 @@ def noisy_tally_of(
     noise: float,
 ) -> Tally:
     """Return a classifier's tally with noise of this standard deviation. An answer that is not finite is wrong, and not an error."""
-    spec, right = program.spec, 0
+    spec = program.spec
+    right = 0
     if len(x):
         answers = program.infer(weights, x).reshape(len(x), -1)
         with np.errstate(invalid="ignore"):
@@ -50,7 +51,8 @@ def noisy_tally_of(
     if noise:
         counts += discrete_gaussian(secrets.token_bytes(32), 0, 2, noise)
     tally = np.zeros(tally_size(spec), np.int64)
-    tally[EXAMPLES], tally[ROWS] = counts.sum(), -math.ceil(noise**2 * FRACTION) * UNIT
+    tally[EXAMPLES] = counts.sum()
+    tally[ROWS] = -math.ceil(noise**2 * FRACTION) * UNIT
     return with_sum(spec, tally, find_noisy_metric(spec) or "", int(counts[0]))
 
 
@@ -62,8 +64,10 @@ def has_noise(spec: TaskSpec, tally: Tally) -> bool:
 
 def noisy_accuracy_of(spec: TaskSpec, total: Tally) -> NoisyAccuracy | None:
     """Return the accuracy of a sum that has noise; None if it has no examples or no number."""
-    name, examples = find_noisy_metric(spec) or "", int(total[EXAMPLES])
+    name = find_noisy_metric(spec) or ""
+    examples = int(total[EXAMPLES])
     if examples < 1 or not math.isfinite(share := mean_in(spec, total, name, examples)):
         return None
-    share, variance = min(max(share, 0.0), 1.0), -(int(total[ROWS]) // UNIT) / FRACTION
+    share = min(max(share, 0.0), 1.0)
+    variance = -(int(total[ROWS]) // UNIT) / FRACTION
     return NoisyAccuracy({name: share}, math.sqrt(variance * (share**2 + (1 - share) ** 2)) / examples)

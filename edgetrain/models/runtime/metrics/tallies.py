@@ -111,7 +111,8 @@ def tally_of(
         ModelDiverged: the loss or an answer is not finite, or is too large for a tally.
     """
     layout = _layout_of(program.spec, constant_box, detailed)
-    tally, examples = np.zeros(layout.size, np.int64), len(x)
+    tally = np.zeros(layout.size, np.int64)
+    examples = len(x)
     if not examples:
         return tally
     if isinstance(program, SelfTrainingProgram):
@@ -255,7 +256,8 @@ def assess_tally(spec: TaskSpec, tally: Tally, *, detailed: bool = False) -> Ass
     Raises:
         DataInvalid: it is not a tally of this task.
     """
-    sums, rows = _sums(spec, _layout_of(spec, constant_box=False, detailed=detailed), tally), int(tally[ROWS])
+    sums = _sums(spec, _layout_of(spec, constant_box=False, detailed=detailed), tally)
+    rows = int(tally[ROWS])
     known = assess_metrics(spec, metrics_of(spec, tally, detailed=detailed), examples_of(tally))
     by_head = {}
     for head in filter(lambda one: one.has_loss, spec.heads):
@@ -363,11 +365,13 @@ def _sums(spec: TaskSpec, layout: _Layout, tally: Tally) -> dict[str, Tally]:
 
 def _layout_of(spec: TaskSpec, constant_box: bool, detailed: bool = False) -> _Layout:
     """Take the metrics in their order, as far as they fit, and share the remaining room among their histograms."""
-    parts, metrics = dict[str, Part](), dict[str, tuple[Part, Formula]]()
+    parts = dict[str, Part]()
+    metrics = dict[str, tuple[Part, Formula]]()
     for metric in ("loss", *(("ap50", "ap") if spec.kind == "detection" else spec.metrics)):
         part, formula = find_head_recipe(spec, metric) or recipe_of(spec, metric)
         if _size({**parts, part.name: part}.values(), MIN_BINS) <= limits.TALLY_NUMBERS:
-            parts[part.name], metrics[metric] = part, (part, formula)
+            parts[part.name] = part
+            metrics[metric] = (part, formula)
     for part in list_verdict_parts(spec):
         if _size({**parts, part.name: part}.values(), MIN_BINS) <= limits.TALLY_NUMBERS:
             parts[part.name] = part
@@ -375,7 +379,8 @@ def _layout_of(spec: TaskSpec, constant_box: bool, detailed: bool = False) -> _L
         room = limits.TALLY_NUMBERS - _size(parts.values(), MIN_BINS)
         part, formula = constant_recipe(spec, min(room, CONSTANT_NUMBERS))
         if part.fixed <= room:
-            parts[part.name], metrics[part.name] = part, (part, formula)
+            parts[part.name] = part
+            metrics[part.name] = (part, formula)
     if names := name_naive_forecasts(spec):
         moments, _ = recipe_of(spec, "r2_score")
         parts |= {part.name: part for part in (moments, make_naive_part(names))}

@@ -61,9 +61,12 @@ class Sample:
 
     def __init__(self, spec: TaskSpec, tested: Tested, measure: Measure | None = None, x: Array | None = None) -> None:
         self.x = x
-        self._measure, self._tested, self.spec = measure, tested, spec
+        self._measure = measure
+        self._tested = tested
+        self.spec = spec
         kept = slice(None) if tested.counted is None else tested.counted
-        self.labels, self.answers = tested.labels[kept], tested.answers[kept]
+        self.labels = tested.labels[kept]
+        self.answers = tested.answers[kept]
         #: The weight of a site's mean: its examples, or their steps that count.
         self.rows = self.labels.size if spec.kind == "classification" else len(self.labels)
         if spec.has_shaped_numbers:
@@ -136,7 +139,8 @@ def recipe_of(spec: TaskSpec, metric: str) -> tuple[Part, Formula]:
     """Return what sites count for a metric, and its formula."""
     if metric in spec.evaluated:  # a value, without answers to count
         return _mean_part(metric), _mean
-    name, width = SHORT_METRICS.get(metric, metric), len(spec.labels)
+    name = SHORT_METRICS.get(metric, metric)
+    width = len(spec.labels)
     first = int(spec.kind == "classification" and width == 2)  # see `Answers.counted`
     foreground = slice(int(spec.kind == "classification"), None)  # see `Answers.foreground`
     by_label = Part("labels", lambda sample, _: sample.classes.counts, 3 * width)

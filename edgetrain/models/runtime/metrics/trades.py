@@ -81,7 +81,8 @@ def _list_rare_classes(thresholds: Sequence[float], sizes: Sequence[int]) -> lis
         is_unequal = min(sizes) < RARE * max(sizes)  # then the rare class stays the same, whatever its threshold
         rare = [sizes.index(min(sizes))] if is_unequal else rarest_first[:1]
     else:
-        largest, highest = max(sizes), max(thresholds)
+        largest = max(sizes)
+        highest = max(thresholds)
         rare = [at for at in rarest_first if sizes[at] < RARE * largest or thresholds[at] < RARE * highest]
     return [at for at in rare if sizes[at] > 0][:MAX_TRADES]
 

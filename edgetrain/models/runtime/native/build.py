@@ -80,7 +80,8 @@ def build(system: str, machine: str, folder: Path = FOLDER, level: str | None = 
         (there / "matrices.h").write_text(matrices.header())
         commands = dict[str, list[str]]()
         for (suffix, processor), source in product(processors.items(), sources()):
-            made, named = str(there / f"{source.stem}{suffix}.o"), [f"-DSUFFIX={suffix}"] if suffix else []
+            made = str(there / f"{source.stem}{suffix}.o")
+            named = [f"-DSUFFIX={suffix}"] if suffix else []
             files = [f"-I{there}", "-c", str(source), "-o", made]
             commands[made] = _compiler(target, *FLAGS, f"-mcpu={processor}", *named, *files)
         with ThreadPoolExecutor(os.cpu_count()) as pool:
@@ -155,7 +156,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--all", action="store_true", help="for every system and machine that there is one for")
     parser.add_argument("--cache", type=Path, metavar="DIR", help="keep libraries here, and reuse them")
     parser.add_argument("--this-processor", action="store_true", help="leave out the builds for other processors")
-    options, own = parser.parse_args(arguments), library_file()
+    options = parser.parse_args(arguments)
+    own = library_file()
     targets = list(TARGETS) if options.all else [t for t in TARGETS if own and file_name(*t) == own.name]
     if not targets:
         sys.stderr.write("edgetrain: there is no engine in C for this machine: programs run in LiteRT\n")

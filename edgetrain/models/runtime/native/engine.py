@@ -54,7 +54,9 @@ class NativeEngine:
         last = steps[-1].shapes.result
         if answer is not None and prod(answer) != last.size:
             raise ProgramInvalid(f"the plan in task.json ends with {last}: the program's output is {list(answer)}")
-        self._library, self._batch, self._label = library, spec.program_batch, spec.y[0].name
+        self._library = library
+        self._batch = spec.program_batch
+        self._label = spec.y[0].name
         self._room = room = _room(steps, spec)
         self._about = about = structures.described(steps, spec, room, threads)
         size = library.network_bytes(ctypes.byref(about))
@@ -65,8 +67,10 @@ class NativeEngine:
         addresses = (ctypes.c_void_p * (4 + len(steps)))()
         library.network_make(self._at, ctypes.byref(about), addresses)
         labels, factors, noise, x, *results = (address or 0 for address in addresses)
-        self._x, self._y = self._view(x, room, *spec.seen.shape), self._view(labels, self._batch, spec.y[0].size)
-        self._factors, self._noise = self._view(factors, self._batch, about.factor_size), self._view(noise, spec.noise)
+        self._x = self._view(x, room, *spec.seen.shape)
+        self._y = self._view(labels, self._batch, spec.y[0].size)
+        self._factors = self._view(factors, self._batch, about.factor_size)
+        self._noise = self._view(noise, spec.noise)
         self._answer = self._view(results[-1], room, *(answer or (last.size,)))
         for laid, result in zip(steps, results, strict=True):
             if laid.step.operator == "constant":
@@ -78,7 +82,8 @@ class NativeEngine:
         self._gradient_scale = spec.plan[-1].gradient_scale
         self._has_statistics = bool(spec.statistics)
         self._has_ids = any(laid.step.operator == "embedding" for laid in steps)
-        self._rule, self._rule_in_c = NO_RULE, about.rule.contents
+        self._rule = NO_RULE
+        self._rule_in_c = about.rule.contents
         #: The arrays of the latest rules, with their addresses. Clients that train in turn share an optimiser's.
         self._located: dict[tuple[int, str], tuple[weakref.ref[Float32], int]] = {}
         self._copies = list[Array]()
@@ -192,11 +197,16 @@ class NativeEngine:
     def _follow(self, rule: Rule, addresses: Mapping[tuple[int, str], int | None]) -> None:
         for (place, name), address in addresses.items():
             setattr(self._weights_in_c[place], name, address)
-        self._rule, own, settings = rule, self._rule_in_c, {} if rule.optimizer is None else rule.optimizer.settings
+        self._rule = rule
+        own = self._rule_in_c
+        settings = {} if rule.optimizer is None else rule.optimizer.settings
         own.optimizer = structures.OPTIMIZERS.index(None if rule.optimizer is None else rule.optimizer.name)
-        own.pull, own.longest = rule.proximal_mu, rule.clip_norm or 0
-        own.momentum, own.nesterov = settings.get("momentum", 0), bool(settings.get("nesterov"))
-        own.first_share, own.second_share = 1 - settings.get("beta_1", 0), 1 - settings.get("beta_2", 0)
+        own.pull = rule.proximal_mu
+        own.longest = rule.clip_norm or 0
+        own.momentum = settings.get("momentum", 0)
+        own.nesterov = bool(settings.get("nesterov"))
+        own.first_share = 1 - settings.get("beta_1", 0)
+        own.second_share = 1 - settings.get("beta_2", 0)
         own.epsilon = settings.get("optimizer_epsilon", 0)
 
     def _set_rate(self, learning_rate: float) -> None:

@@ -43,7 +43,10 @@ def laid_out(spec: TaskSpec) -> list[LaidStep]:
         ProgramInvalid: the plan does not match the task's weights, its input, its random numbers or its loss.
     """
     _check_sizes(spec)
-    results, numbers, steps, noise = [image_of(spec.seen.shape)], [0], list[LaidStep](), 0
+    results = [image_of(spec.seen.shape)]
+    numbers = [0]
+    steps = list[LaidStep]()
+    noise = 0
     for place, step in enumerate(spec.plan, 1):
         try:
             shapes = _shapes(step, results, spec)
@@ -51,7 +54,8 @@ def laid_out(spec: TaskSpec) -> list[LaidStep]:
             raise ProgramInvalid(f"step {place} of the plan in task.json ({step.operator}): {error}") from None
         results.append(shapes.result)
         if step.operator not in VIEWS:
-            sources, images = tuple(numbers[i] for i in step.sources), tuple(results[i] for i in step.sources)
+            sources = tuple(numbers[i] for i in step.sources)
+            images = tuple(results[i] for i in step.sources)
             steps.append(LaidStep(step, sources, images, shapes, noise))
             noise += shapes.noise * spec.program_batch
         numbers.append(numbers[step.sources[0]] if step.operator in VIEWS else len(steps))

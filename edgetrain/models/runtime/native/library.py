@@ -37,17 +37,22 @@ class Library:
         if level == 0:
             raise OSError("this processor has no AVX2")
         suffix = "" if level is None else f"_v{level}"
-        pointer, description = ctypes.c_void_p, ctypes.POINTER(Description)
+        pointer = ctypes.c_void_p
+        description = ctypes.POINTER(Description)
 
         def function(name: str, result: Any, *arguments: Any) -> Any:
             try:
                 exported = getattr(loaded, name + suffix)
             except AttributeError as error:
                 raise LibraryOutdated(f"{path} has no {name}") from error
-            exported.restype, exported.argtypes = result, arguments
+            exported.restype = result
+            exported.argtypes = arguments
             return exported
 
-        number, single, whole, small = ctypes.c_double, ctypes.c_float, ctypes.c_int64, ctypes.c_int
+        number = ctypes.c_double
+        single = ctypes.c_float
+        whole = ctypes.c_int64
+        small = ctypes.c_int
         if function("network_format", whole)() != FORMAT:
             raise LibraryOutdated(f"{path} has another format")
         self.network_bytes = function("network_bytes", whole, description)
@@ -78,7 +83,8 @@ def file_name(system: str, machine: str) -> str:
 
 def library_file() -> Path | None:
     """Return the path of this machine's library, which may not exist; None if the machine is not supported."""
-    system, machine = SYSTEMS.get(sys.platform), MACHINES.get(platform.machine().lower())
+    system = SYSTEMS.get(sys.platform)
+    machine = MACHINES.get(platform.machine().lower())
     return None if system is None or machine is None else FOLDER / file_name(system, machine)
 
 

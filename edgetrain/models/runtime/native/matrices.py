@@ -20,7 +20,9 @@ def minimal_filtering(kernel: int, tile: int) -> tuple[Matrix, Matrix, Matrix]:
     """Return A [tile, results], G [tile, kernel] and B [tile, tile]."""
     points = POINTS[: tile - 1]
     inverse = _inverse(_powers(points, tile))
-    results, filters, images = _powers(points, tile + 1 - kernel), _powers(points, kernel), _turned(inverse)
+    results = _powers(points, tile + 1 - kernel)
+    filters = _powers(points, kernel)
+    images = _turned(inverse)
     # Move a factor between rows of two matrices: rounding errors are smallest if both have the same size.
     for i in range(tile):
         size = sum(map(abs, images[i])) / sum(map(abs, filters[i]))

@@ -63,7 +63,8 @@ class SecretNoise:
             raise ValueError(f"sigma is {sigma!r}: expected a number above 0 and at most 2^52")
         library = load_library() if STRIPS_IN_SIGMA <= sigma < TOO_WIDE else None
         self._in_c = None if library is None else (library.noise_fill, tables_of(sigma))
-        self._sigma, self._unused = sigma, np.empty(0, np.int64)
+        self._sigma = sigma
+        self._unused = np.empty(0, np.int64)
 
     def fill(self, out: Int64, key: bytes | None = None, threads: int = 1) -> None:
         """Overwrite `out` with new noise. Every call takes a new key from the operating system; `key` replaces it in tests.
@@ -128,11 +129,14 @@ def _curve(curvature: Fraction, count: int) -> list[int]:
     """Return exp(-curvature k^2) for k below `count`, in units of 2^-PRECISION. Each ratio of neighbours follows from the last one."""
     digits = Context(prec=60)
     first = digits.exp(digits.divide(Decimal(-curvature.numerator), Decimal(curvature.denominator)))
-    value, ratio = 1 << PRECISION, int(Fraction(first) * 2**PRECISION)
-    factor, values = ratio * ratio >> PRECISION, []
+    value = 1 << PRECISION
+    ratio = int(Fraction(first) * 2**PRECISION)
+    factor = ratio * ratio >> PRECISION
+    values = []
     for _ in range(count):
         values.append(value)
-        value, ratio = value * ratio >> PRECISION, ratio * factor >> PRECISION
+        value = value * ratio >> PRECISION
+        ratio = ratio * factor >> PRECISION
     return values
 
 

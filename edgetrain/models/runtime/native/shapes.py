@@ -9,10 +9,12 @@ from edgetrain.contracts import PlannedOperator, PlanStep
 from edgetrain.contracts.plans import MAX_SOURCES, CellKind
 
 Dimensions = tuple[int, ...]
-RANK_OF_IMAGE, RANK_OF_KERNEL = 3, 4
+RANK_OF_IMAGE = 3
+RANK_OF_KERNEL = 4
 GATES: Final[Mapping[CellKind, int]] = {"simple": 1, "lstm": 4, "gru": 3, "gru_reset_before": 3}
 #: Of `recurrent.c`: the most numbers that it keeps for a unit and a step, and the most by which it lengthens a row.
-KEPT_OF_UNIT, ROW_PADDING = 6, 32
+KEPT_OF_UNIT = 6
+ROW_PADDING = 32
 
 
 class Misfit(Exception):
@@ -87,7 +89,8 @@ def _expect(found: Sequence[Dimensions], *wanted: Sequence[float]) -> None:
 
 def _moved(source: Image, window: Window, padding: str) -> tuple[Image, Window]:
     """Return a window's positions in an image, and the window with its zeros before the first, as in Keras."""
-    places, zeros = list[int](), list[int]()
+    places = list[int]()
+    zeros = list[int]()
     for extent, size, stride, apart in zip(source[:2], window[:2], window[2:4], window[6:], strict=True):
         reach = (size - 1) * apart + 1
         places.append((extent - reach) // stride + 1 if padding == "valid" else -(-extent // stride))
@@ -96,7 +99,8 @@ def _moved(source: Image, window: Window, padding: str) -> tuple[Image, Window]:
 
 
 def _convolution(step: PlanStep, sources: Sequence[Image], weights: Sequence[Dimensions]) -> Shapes:
-    (source,), kernel = sources, weights[0]
+    (source,) = sources
+    kernel = weights[0]
     if len(kernel) not in (RANK_OF_IMAGE, RANK_OF_KERNEL):
         raise Misfit(f"its kernel is {list(kernel)}")
     height, width, _, last = (1, *kernel)[-RANK_OF_KERNEL:]
@@ -113,7 +117,8 @@ def _convolution(step: PlanStep, sources: Sequence[Image], weights: Sequence[Dim
         * (source.width + width * window.apart_right + window.right)
         * source.channels
     )
-    pooled, computed = Image(places[0] // step.size[0], places[1] // step.size[1], filters), Image(*places[:2], filters)
+    pooled = Image(places[0] // step.size[0], places[1] // step.size[1], filters)
+    computed = Image(*places[:2], filters)
     return Shapes(pooled, computed, window, max(bordered, computed.size))
 
 
@@ -141,7 +146,8 @@ def _same(step: PlanStep, sources: Sequence[Image], _: Sequence[Dimensions]) -> 
 
 
 def _upsampling(step: PlanStep, sources: Sequence[Image], _: Sequence[Dimensions]) -> Shapes:
-    ((height, width, channels),), (down, right) = sources, step.size
+    ((height, width, channels),) = sources
+    down, right = step.size
     return Shapes(Image(height * down, width * right, channels), window=Window(down, right))
 
 
@@ -179,7 +185,8 @@ def _crop(step: PlanStep, sources: Sequence[Image], _: Sequence[Dimensions]) -> 
 
 def _normalization(step: PlanStep, sources: Sequence[Image], weights: Sequence[Dimensions]) -> Shapes:
     """Lay out a normalisation. A second source is added before the activation."""
-    source, statistics = sources[0], 2 * (step.operator == "batch_normalization")
+    source = sources[0]
+    statistics = 2 * (step.operator == "batch_normalization")
     _expect(weights, *[(source.channels,)] * len(weights))
     if len(weights) - statistics not in ((0, 1) if step.unscaled else (1, 2)):
         raise Misfit(f"it has {len(weights)} weights, and unscaled is {step.unscaled}")
@@ -207,10 +214,12 @@ def _embedding(_: PlanStep, sources: Sequence[Image], weights: Sequence[Dimensio
 
 
 def _recurrent(step: PlanStep, sources: Sequence[Image], weights: Sequence[Dimensions]) -> Shapes:
-    (series, mask, *factors), cell = sources, step.cell
+    series, mask, *factors = sources
+    cell = step.cell
     if cell is None:
         raise Misfit("it has no cell")
-    gates, units = GATES[cell.kind], (*weights[1], 1)[0]
+    gates = GATES[cell.kind]
+    units = (*weights[1], 1)[0]
     bias = (2, gates * units) if cell.kind == "gru" else (gates * units,)
     _expect(weights, (series.channels, gates * units), (units, gates * units), bias)
     if series.height > 1 or mask.size != series.width:

@@ -94,16 +94,20 @@ def described(steps: Sequence[LaidStep], spec: TaskSpec, batch: int, threads: in
 
 
 def _in_c(laid: LaidStep) -> Step:
-    step, shapes = laid.step, laid.shapes
+    step = laid.step
+    shapes = laid.shapes
     is_activation = step.operator in ("relu", "sigmoid")
     activation = step.operator if is_activation else "relu" if step.relu else step.activation
     first, other, *_ = (*laid.images, shapes.result, shapes.result)
-    learned, statistics = step.weights, (-1, -1)
+    learned = step.weights
+    statistics = (-1, -1)
     if step.operator == "batch_normalization":
-        learned, statistics = step.weights[:-2], (step.weights[-2], step.weights[-1])
+        learned = step.weights[:-2]
+        statistics = (step.weights[-2], step.weights[-1])
     recurrent = -1
     if step.operator == "recurrent":
-        learned, recurrent = step.weights[::2], step.weights[1]
+        learned = step.weights[::2]
+        recurrent = step.weights[1]
     missing_scale = [-1] if step.unscaled else []
     weight, bias, *_ = (*missing_scale, *learned, -1, -1)
     pool = (1, 1) if shapes.computed is None else step.size

@@ -35,7 +35,8 @@ class NativeKernels(Kernels):
         if self._library is None:
             super().add_terms(plan, reached, values, terms, sums)
             return
-        places, outputs = np.zeros(len(self._nodes), np.int32), len(self.forest.bias)
+        places = np.zeros(len(self._nodes), np.int32)
+        outputs = len(self.forest.bias)
         places[plan.leaves] = np.arange(len(plan.leaves))
         firsts = np.append(0, plan.histograms).cumsum(dtype=np.int32)
         fields = plan.feature, plan.bins.cumsum() - plan.bins, plan.bins - 1, self.is_category[plan.feature]

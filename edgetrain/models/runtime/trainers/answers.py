@@ -92,13 +92,17 @@ def _numbers(what: str, given: Any) -> Array:
 
 def _rows(spec: TaskSpec, given_answers: Any, given_labels: Any) -> Rows:
     """Return a batch as rows, without the ignored ones. Axes of length 1 do not matter."""
-    answers, labels, width = _numbers("answers", given_answers), _numbers("labels", given_labels), len(spec.labels)
-    found, wanted = _sides(answers.shape), _sides(labels.shape)
+    answers = _numbers("answers", given_answers)
+    labels = _numbers("labels", given_labels)
+    width = len(spec.labels)
+    found = _sides(answers.shape)
+    wanted = _sides(labels.shape)
     shapes = f"predict returns the answers {list(answers.shape)} for the labels {list(labels.shape)}"
     if spec.kind != "classification":
         if found != wanted or (width > 1 and labels.shape[-1:] != (width,)):
             raise Misused(f"{shapes}: expected both in one shape, whose last axis has the file's {width} `labels`")
-        answers, labels = answers.reshape(-1, width), labels.reshape(-1, width)
+        answers = answers.reshape(-1, width)
+        labels = labels.reshape(-1, width)
     else:
         is_single = found == wanted and (width == 2 or answers.dtype.kind != "f")  # no, yes
         if not is_single and found != (*wanted, width):
@@ -110,11 +114,13 @@ def _rows(spec: TaskSpec, given_answers: Any, given_labels: Any) -> Rows:
             )
         if is_single and _are_one_hot(answers, labels):
             raise Misused(f"{shapes}, which have a column for each class: expected class numbers, labels.argmax(-1)")
-        answers, labels = answers.reshape(-1, 1 if is_single else width), labels.reshape(-1)
+        answers = answers.reshape(-1, 1 if is_single else width)
+        labels = labels.reshape(-1)
         if not is_single and answers.dtype.kind != "f":
             answers = answers.astype(np.float32)
         if labels.dtype.kind in "fi" and (ignored := labels == IGNORED).any():
-            answers, labels = answers[~ignored], labels[~ignored]
+            answers = answers[~ignored]
+            labels = labels[~ignored]
     try:
         CHECKS[spec.kind]("one", labels, width)
     except DataInvalid as error:
@@ -135,7 +141,9 @@ def _sides(shape: tuple[int, ...]) -> tuple[int, ...]:
 
 def _regrouped(batches: Iterable[Rows], size: int) -> Iterator[Rows]:
     """Yield copies of the rows in pieces of `size`; the last has the rest."""
-    held, count, forms = list[Rows](), 0, set[tuple[int, bool]]()
+    held = list[Rows]()
+    count = 0
+    forms = set[tuple[int, bool]]()
     for answers, labels in batches:
         forms.add((answers.shape[1], answers.dtype.kind == "f"))
         if len(forms) > 1:
@@ -147,7 +155,8 @@ def _regrouped(batches: Iterable[Rows], size: int) -> Iterator[Rows]:
             count += len(held[-1][1])
             if count == size:
                 yield _concatenated(held)
-                held, count = [], 0
+                held = []
+                count = 0
     if held:
         yield _concatenated(held)
 

@@ -52,7 +52,8 @@ def pad_detections(spec: TaskSpec, returned: Any, images: int) -> Array:
     Raises:
         Misused: they are for another number of images, or see `read_predictions`.
     """
-    rows, count = np.full((images, limits.MAX_DETECTIONS, OBJECT_NUMBERS), -1.0), 0
+    rows = np.full((images, limits.MAX_DETECTIONS, OBJECT_NUMBERS), -1.0)
+    count = 0
     try:
         for count, candidates in enumerate(read_predictions(spec, returned), 1):
             if count <= images and (found := select_detections(candidates, 0.0, limits.MAX_DETECTIONS)):

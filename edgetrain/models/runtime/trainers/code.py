@@ -143,7 +143,8 @@ class Code:
     def run(self) -> ModuleType:
         """Execute the main file as a new module, which can import the other files. Raises whatever the code raises."""
         _FINDER.make_latest(path.removesuffix(".py").replace("/", ".") for path in self.files)
-        _FINDER.files, _FINDER.folder = self.files, self.folder()
+        _FINDER.files = self.files
+        _FINDER.folder = self.folder()
         # For code that puts its folder on `sys.path`: Python's own finder would hide those modules from `make_latest`.
         sys.path_importer_cache[str(_FINDER.folder)] = cast("Any", _FINDER)
         spec = _FINDER.spec_of(self._module_name, self.main)
@@ -205,7 +206,8 @@ class _Loader(SourceFileLoader):
 
     def __init__(self, module: str, folder: Path, name: str, body: bytes) -> None:
         super().__init__(module, str(folder / name))
-        self._name, self._body = name, body
+        self._name = name
+        self._body = body
 
     def get_code(self, _module: str) -> CodeType:
         lines = decode_source(self._body).splitlines(keepends=True)

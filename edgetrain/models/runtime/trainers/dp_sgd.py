@@ -30,7 +30,8 @@ EXPECTED: Final = (
 #: The words of a Mersenne Twister.
 WORDS: Final = 624
 #: The bytes of the state of PyTorch's generator, and where its words begin. Each takes eight.
-TORCH_STATE, TORCH_WORDS = 5056, 24
+TORCH_STATE = 5056
+TORCH_WORDS = 24
 
 
 @dataclass(frozen=True)
@@ -122,7 +123,8 @@ def check_declared(declared: Declared, settings: ClientSettings, takes: Collecti
 
 def _options_for(declared: Declared) -> str:
     """Return the options of a run whose rounds allow these steps."""
-    noise, rate = min(one.noise_multiplier for one, _ in declared), max(one.sampling_rate for one, _ in declared)
+    noise = min(one.noise_multiplier for one, _ in declared)
+    rate = max(one.sampling_rate for one, _ in declared)
     return f"--example-noise-multiplier {noise} --sampling-rate {rate} --steps {sum(steps for _, steps in declared)}"
 
 

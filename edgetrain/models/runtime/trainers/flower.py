@@ -71,7 +71,8 @@ def from_flower(
             f"the client is a {type(client).__name__}: expected a ClientApp with run_config, overrides, node_config or metrics=None"
         )
     else:
-        (train, evaluate), supplied = _of_numpy_client(client, of_train, of_evaluate, names), Supplied(own)
+        train, evaluate = _of_numpy_client(client, of_train, of_evaluate, names)
+        supplied = Supplied(own)
 
     def initial_weights() -> Any:
         first = initial()

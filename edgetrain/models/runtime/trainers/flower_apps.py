@@ -50,7 +50,10 @@ class App:
         self._flower: Any = sys.modules.get("flwr.app")
         if not hasattr(self._flower, "ArrayRecord"):
             raise Misused("the ClientApp is from a Flower without flwr.app.ArrayRecord: expected flwr 1.21 or later")
-        self._app, self._run_config, self.overrides, self._node_config = app, run_config, overrides, node_config
+        self._app = app
+        self._run_config = run_config
+        self.overrides = overrides
+        self._node_config = node_config
         self._has_client_fn = getattr(app, "_call", None) is not None
 
     def call(self, kind: str, weights: Mapping[str, Array], node: Node, config: Config, settings: Values) -> Reply:
@@ -59,7 +62,8 @@ class App:
         Raises:
             Misused: the app misses an entry of a configuration, keeps a state, or replies with an error or without its examples.
         """
-        flower, node_id = self._flower, zlib.crc32(node.name.encode())
+        flower = self._flower
+        node_id = zlib.crc32(node.name.encode())
         tuned = {name: value for name, value in settings.items() if name in self._run_config and name not in PARAMETERS}
         of_run = overridden(self._run_config, self.overrides.values(settings, {**self._run_config, **tuned})) | tuned
         of_node = node_config_of(node.folder, node.number, node.count, self._node_config)

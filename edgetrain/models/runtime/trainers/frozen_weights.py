@@ -65,7 +65,8 @@ class FrozenWeights:
         """
         if trainer.frozen is None:
             return cls()
-        file, other = trainer.frozen.file, ProgramInvalid("the frozen weights are not those that task.json describes")
+        file = trainer.frozen.file
+        other = ProgramInvalid("the frozen weights are not those that task.json describes")
         try:
             arrays = safetensors.numpy.load(
                 b"".join(verified(delivery.pieces(file.sha256), file.size, file.sha256, other))

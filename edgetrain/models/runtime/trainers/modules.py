@@ -30,7 +30,8 @@ def anew(code: Code) -> Iterator[ModuleType]:
     Afterwards its modules are emptied, which frees a model that they hold. So none of its functions or objects may outlive the block.
     """
     paths = {path.removesuffix(".py").removesuffix("/__init__").replace("/", "."): path for path in code.files}
-    earlier, main = _take_modules(code, paths), None
+    earlier = _take_modules(code, paths)
+    main = None
     with _garbage_collected(), code.before_originals(), code.importable_by_children(), _starting_processes():
         try:
             with seeded(0):
@@ -70,8 +71,10 @@ def _starting_processes() -> Iterator[None]:
 
     Then they do not run this program's main module again: a user's script may have no `__main__` guard.
     """
-    before, main = multiprocessing.get_start_method(allow_none=True), sys.modules["__main__"]
-    spec, main.__spec__ = getattr(main, "__spec__", None), ModuleSpec("__main__", None)
+    before = multiprocessing.get_start_method(allow_none=True)
+    main = sys.modules["__main__"]
+    spec = getattr(main, "__spec__", None)
+    main.__spec__ = ModuleSpec("__main__", None)
     multiprocessing.set_start_method("fork", force=True)
     try:
         yield

@@ -28,7 +28,8 @@ def declared(source: bytes) -> tuple[str, ...] | None:
     node = found[0] if len(found) == 1 else None
     if not isinstance(node, ast.Assign | ast.AnnAssign) or not isinstance(node.value, ast.List | ast.Tuple):
         return None
-    targets, entries = node.targets if isinstance(node, ast.Assign) else [node.target], node.value.elts
+    targets = node.targets if isinstance(node, ast.Assign) else [node.target]
+    entries = node.value.elts
     texts = [one.value for one in entries if isinstance(one, ast.Constant) and isinstance(one.value, str)]
     is_literal = len(texts) == len(entries) and all(isinstance(target, ast.Name) for target in targets)
     return tuple(texts) if is_literal and FILES not in globals_read(source) else None
@@ -49,9 +50,11 @@ def named_files(file: Path, source: bytes) -> dict[str, Path]:
     Raises:
         TaskInvalid: an entry is outside the folder or has no files, or there are too many.
     """
-    folder, found = file.parent, dict[str, Path]()
+    folder = file.parent
+    found = dict[str, Path]()
     for entry in declared(source) or ():
-        where, name = f"{file}: files has {entry!r}", PurePosixPath(entry).as_posix()
+        where = f"{file}: files has {entry!r}"
+        name = PurePosixPath(entry).as_posix()
         if not is_inside(name):
             raise TaskInvalid(
                 f"{where}: expected a file or subfolder in the trainer's folder. For one elsewhere, put a symbolic link there"
@@ -59,7 +62,8 @@ def named_files(file: Path, source: bytes) -> dict[str, Path]:
         places = [name] if os.path.lexists(folder / name) else sorted(glob.glob(name, root_dir=folder, recursive=True))  # noqa: PTH207
         count = 0
         for path in (path for place in places for path in _files_at(folder / place, where)):
-            found[path.relative_to(folder).as_posix()], count = path, count + 1
+            found[path.relative_to(folder).as_posix()] = path
+            count = count + 1
             if len(found) > limits.MAX_TRAINER_FILES:
                 raise TaskInvalid(
                     f"{where}, which makes more than {limits.MAX_TRAINER_FILES} files: name only what clients need, or pack small files "

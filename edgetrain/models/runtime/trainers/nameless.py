@@ -48,7 +48,8 @@ def _rows(arrays: Sequence[Array]) -> Iterator[tuple[int, int]]:
     """Yield the start and the end of each row of float vectors with the same length."""
     end = 0
     for length, row in groupby(array.size if array.ndim == 1 and array.dtype.kind == "f" else 0 for array in arrays):
-        first, end = end, end + len(list(row))
+        first = end
+        end = end + len(list(row))
         if length:
             yield first, end
 

@@ -50,7 +50,8 @@ class OwnFolder:
     def _tidy(self, folder: Path, names: Collection[str], folders: Collection[str]) -> Iterable[str]:
         """Remove what does not belong below a folder, and yield the files that stay."""
         for path in list(folder.iterdir()):
-            name, is_folder = path.relative_to(self.path).as_posix(), path.is_dir() and not path.is_symlink()
+            name = path.relative_to(self.path).as_posix()
+            is_folder = path.is_dir() and not path.is_symlink()
             if is_folder and name in folders:
                 yield from self._tidy(path, names, folders)
             elif is_folder:

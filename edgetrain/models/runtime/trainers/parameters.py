@@ -64,8 +64,11 @@ class Batches:
     def __init__(
         self, examples: int, settings: ClientSettings, rng: np.random.Generator, is_late: Callable[[], bool]
     ) -> None:
-        self._rows, self._is_late, self._is_begun = batches(examples, settings, rng), is_late, False
-        self.taken, self.stopped = 0, False
+        self._rows = batches(examples, settings, rng)
+        self._is_late = is_late
+        self._is_begun = False
+        self.taken = 0
+        self.stopped = False
 
     def __iter__(self) -> Iterator[Rows]:
         if self._is_begun:

@@ -59,12 +59,15 @@ class TrainerProgram:
         code = self._code = Code.of_program(body, trainer, delivery)
         code.folder()  # here, because a failed delivery is not the code's fault
         self._frozen = FrozenWeights.delivered(trainer, delivery)
-        self.spec, self._trainer, self._files = spec, trainer, (code.main, *code.files)
+        self.spec = spec
+        self._trainer = trainer
+        self._files = (code.main, *code.files)
         # This also imports the packages, which may draw random numbers, before the first call.
         with self._module(ProgramInvalid) as module, blamed("its import", None, self._files, ProgramInvalid):
             self.reads_splits = trainer.reads and SPLIT in read_parameters(module.read)
             # From the code, because an owner may have allowed only its hash, and not that of task.json.
-            self._tunable, self._train_metrics = read_tunable(module), read_train_metrics(module)
+            self._tunable = read_tunable(module)
+            self._train_metrics = read_train_metrics(module)
             self._is_of_flower = hasattr(module.train, SUPPLIED)
 
     def read(self, folders: Mapping[str, Path], reader: Reader) -> list[OwnData]:
@@ -118,7 +121,8 @@ class TrainerProgram:
             raise DataInvalid(f"task {self.spec.task!r} has a trainer, which cannot share moments")
         if (reason := find_dp_sgd_obstacle(self.spec, settings)) is not None:
             raise DataInvalid(reason)
-        takes, arguments = self._trainer.takes, self._arguments(base, x, y)
+        takes = self._trainer.takes
+        arguments = self._arguments(base, x, y)
         if SAMPLE_WEIGHT in y and SAMPLE_WEIGHT not in takes:
             raise DataInvalid(f"the examples have {SAMPLE_WEIGHT}: expected this parameter in the trainer's train")
         seed = int(rng.spawn(1)[0].integers(SEEDS))  # spawned, so that the batches are those of a built program
@@ -160,7 +164,8 @@ class TrainerProgram:
 
     def _read_figures(self, report: Mapping[str, Any]) -> tuple[dict[str, float], tuple[str, ...]]:
         """Return the declared figures in the report of `train`, and notes about those that are left out."""
-        figures, notes = {}, []
+        figures = {}
+        notes = []
         for name, value in report.items():
             if name in self._train_metrics and math.isfinite(number := _number("train", name, value)):
                 figures[name] = number
@@ -242,7 +247,8 @@ class TrainerProgram:
             if not isinstance(x, OwnData) or not len(x):
                 raise DataInvalid(f"task {spec.task!r} reads its own data: expected examples from the trainer's read")
             return given, x
-        x, (tensor,) = as_array(x), spec.y
+        x = as_array(x)
+        (tensor,) = spec.y
         labels = y.get(tensor.name)
         if not len(x) or x.shape[1:] != spec.x.shape or labels is None or labels.shape != (len(x), *tensor.shape):
             raise DataInvalid(f"x is {list(x.shape)}: expected examples {list(spec.x.shape)}, each with its label")
@@ -259,7 +265,8 @@ def _parts_of(returned: Any, advice: str) -> tuple[Any, float | None, int]:
     report = returned[1] if len(returned) == 2 else None  # weights, report
     if not isinstance(report, Mapping):
         raise Misused('train returns another tuple: expected weights, or weights, {"loss": ..., "steps": ...}')
-    loss, steps = _number("train", "loss", report["loss"]) if "loss" in report else None, report.get("steps")
+    loss = _number("train", "loss", report["loss"]) if "loss" in report else None
+    steps = report.get("steps")
     if loss is not None and not math.isfinite(loss):
         raise Misused(f"train returns the loss {loss}: expected a number{advice}")
     if steps is not None and (not isinstance(steps, Integral) or int(steps) < 1):

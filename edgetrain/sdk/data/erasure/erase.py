@@ -48,7 +48,8 @@ def erase_client(
     retired = retire_datasets(federation, indexes, client)
     _check_idle(federation, task)  # one may have started on a data set before that was retired
     delete_notes(federation.data, task, client)
-    objects, runs = delete_examples(federation.data, task, client), _list_runs(federation, task)
+    objects = delete_examples(federation.data, task, client)
+    runs = _list_runs(federation, task)
     objects += sum(delete_updates(federation.runs, row.run_id, client, time.time()) for row in runs)
     states = [version for row in runs for version in federation.data.versions(keys.client_states(client, row.run_id))]
     federation.data.delete(states)

@@ -31,7 +31,8 @@ def retire_datasets(federation: Federation, indexes: Sequence[DataIndex], client
 
     The replaced index stays for the reports of earlier runs. It loses its counts of labels, whose difference would be the client's.
     """
-    data, retired = federation.data, []
+    data = federation.data
+    retired = []
     current = find_index(data, indexes[0].task) if indexes else None
     for index in indexes:
         if client not in index.erased:
@@ -62,7 +63,8 @@ def delete_notes(data: ObjectStore, task: str, client: str) -> None:
 
 def delete_examples(data: ObjectStore, task: str, client: str) -> int:
     """Delete the client's objects, and the common files and images that only retired data sets have. Returns the number of objects."""
-    indexes, stored = read_indexes(data, task), list(data.versions(keys.datasets_prefix(task)))
+    indexes = read_indexes(data, task)
+    stored = list(data.versions(keys.datasets_prefix(task)))
     used = {key for index in indexes if not index.is_retired for key in index.file_keys}
     unused = {version.key for version in stored if keys.COMMON_DATA.fullmatch(version.key)} - used
     images = list_images(data, task, unused)

@@ -43,7 +43,8 @@ def store_successor(federation: Federation, index: DataIndex, client: str) -> Da
     Raises:
         DataInvalid: a stored object does not match the index.
     """
-    data, task = federation.data, index.task
+    data = federation.data
+    task = index.task
     clients = tuple(member for member in index.clients if member.client != client)
     test = _tensors(data, index.test)
     tested = _other_test_rows(data, index, client, test)
@@ -111,7 +112,9 @@ def _subtract_labels(data: ObjectStore, index: DataIndex, client: str) -> tuple[
 
 def _store_remaining_images(federation: Federation, index: DataIndex, client: str, dataset_id: str) -> PictureData:
     """Store the COCO files and manifests without the client's images."""
-    data, bucket, files = federation.data, federation.outputs.data_bucket, {}
+    data = federation.data
+    bucket = federation.outputs.data_bucket
+    files = {}
     for part in PARTS:
         coco = _coco(data, index, part)
         images = [image for image in coco["images"] if _owner(image) != client]

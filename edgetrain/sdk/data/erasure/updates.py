@@ -8,7 +8,8 @@ from edgetrain.storage.base import ObjectStore, StoredVersion, find_record
 
 def _find_updates(runs: ObjectStore, run_id: str, client: str) -> dict[int, RoundContent]:
     """Return what is left of the client in each round. A partial sum minus the other updates would be the client's update."""
-    found, begun = {}, list_erased_rounds(runs, run_id, client)
+    found = {}
+    begun = list_erased_rounds(runs, run_id, client)
     for number, content in content_of(runs, run_id).items():
         own = [version for version in content.updates if keys.sender_of(version.key) == client]
         if own or (number in begun and content.sums):

@@ -29,7 +29,8 @@ def erase_in_versions(
     found = map(keys.VERSION_EXAMPLES.fullmatch, models.keys(keys.models_prefix(task)))
     with_examples = {int(match["version"]) for match in found if match}
     with_reference = {version for _, version in list_versions_with_references(models, task)}
-    changed, damaged = [], []
+    changed = []
+    damaged = []
     for version in sorted(with_examples | with_reference):
         key = partial(keys.model_file, task, version)
         manifest = find_record(models, key(keys.MANIFEST_FILE), Manifest)

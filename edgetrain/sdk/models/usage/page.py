@@ -33,7 +33,8 @@ def describe_usage(spec: TaskSpec, files: ModelFiles, owner: str | None = None) 
 
 def _describe_column_graph(facts: Facts, parts: Sequence[AnswerPart]) -> Iterator[str]:
     """Yield the section on a `model.onnx` that takes the columns."""
-    columns, outputs = facts["columns"], facts["onnx_outputs"]
+    columns = facts["columns"]
+    outputs = facts["onnx_outputs"]
     kinds = {column["kind"] for column in columns}
     yield f"## {keys.ONNX_FILE} takes your columns"
     if kinds <= {"number", "category"}:

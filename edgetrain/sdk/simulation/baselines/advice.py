@@ -89,7 +89,8 @@ def advise_trees(trees: Baseline, spec: TaskSpec, task: str, options: Mapping[st
 def _approach_pooled(
     found: Baselines, run: RunRecord, spec: TaskSpec, given: Collection[str], *, can_regenerate: bool
 ) -> tuple[str, Changes]:
-    start, defaults = "To come closer to pooled data, try", spec.run_defaults
+    start = "To come closer to pooled data, try"
+    defaults = spec.run_defaults
     if can_regenerate and not spec.has_fedsgd:
         name = next(
             one for one in (f"{run.task[:50]}{number}" for number in count(2)) if not Path(f"{one}.py").exists()

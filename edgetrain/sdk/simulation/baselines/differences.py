@@ -23,8 +23,10 @@ MIN_EXAMPLES: Final = 30
 
 def compare_tallies(spec: TaskSpec, pairs: Sequence[Pair]) -> Baseline:
     """Return both models' metrics over all groups. The margin of their difference comes from leaving out one group at a time."""
-    name, tallies = spec.score, np.array(pairs)
-    metric, (own, run) = metric_of(name), (metrics_of(spec, total) for total in tallies.sum(0))
+    name = spec.score
+    tallies = np.array(pairs)
+    metric = metric_of(name)
+    own, run = (metrics_of(spec, total) for total in tallies.sum(0))
     if name not in own or name not in run:
         return Baseline(reason=f"{name} cannot be computed over these test examples")
 
@@ -32,7 +34,8 @@ def compare_tallies(spec: TaskSpec, pairs: Sequence[Pair]) -> Baseline:
         first, second = (metrics_of(spec, total).get(name, math.nan) for total in tallies[groups].sum(0))
         return second - first if metric.is_error else first - second
 
-    examples, lead = examples_of(tallies[:, 0].sum(0)), compute_lead(np.arange(len(pairs)))
+    examples = examples_of(tallies[:, 0].sum(0))
+    lead = compute_lead(np.arange(len(pairs)))
     is_enough = len(pairs) > 1 and examples >= MIN_EXAMPLES
     margin = compute_margin(compute_lead, np.arange(len(pairs))) if is_enough else math.nan
     small = SMALL_ERROR * abs(run[name]) if metric.is_error and not metric.is_share else SMALL_SCORE
@@ -85,7 +88,8 @@ def _weigh_rarest_example(spec: TaskSpec, tally: Tally) -> float:
 
 def mark_loss_from_size(spec: TaskSpec, new: Baseline, known: Sequence[Pair]) -> Baseline:
     """Return the row of new clients, marked if its models also lose on `known` clients: they have had fewer examples than the run."""
-    name, control = spec.score, compare_tallies(spec, known)
+    name = spec.score
+    control = compare_tallies(spec, known)
     if new.outcome != "worse" or control.reason is not None:
         return new
     of_new, of_known = (metric_of(name).worsening(row.metrics[name], row.federated[name]) for row in (new, control))
@@ -94,7 +98,8 @@ def mark_loss_from_size(spec: TaskSpec, new: Baseline, known: Sequence[Pair]) ->
 
 def count_gains(spec: TaskSpec, clients: Sequence[Sequence[Pair]]) -> dict[str, int]:
     """Return for how many clients the run's model is the better one, and the worse one. Ties and undefined metrics are neither."""
-    name, losses = spec.score, []
+    name = spec.score
+    losses = []
     for pairs in clients:
         own, run = (metrics_of(spec, total, only_defined=True).get(name, math.nan) for total in np.sum(pairs, axis=0))
         losses.append(metric_of(name).worsening(run, own))

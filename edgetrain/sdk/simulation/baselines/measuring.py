@@ -59,7 +59,8 @@ class FinishedRun:
 
         The task's `fedsgd` adds up gradients, so it differs only by rounding and by its soft bound on them.
         """
-        record, defaults = self.facts.record, self.facts.spec.run_defaults
+        record = self.facts.record
+        defaults = self.facts.spec.run_defaults
         if self.has_refusals or record.is_protected or not has_all_clients(record):
             return False
         if record.learner is not None:
@@ -125,7 +126,8 @@ def _build_table(run: FinishedRun, reporter: Reporter, *, has_all_rows: bool) ->
     wanted = [name for name, row in found.items() if row is not NOT_ASKED]
     against_alone = None
     caveats = [*_list_caveats(run)]
-    is_personal, for_trees = False, list[Advice]()
+    is_personal = False
+    for_trees = list[Advice]()
     try:
         reporter.note(
             "The model is finished. Training baselines to compare it with; Ctrl-C or --no-baselines skips them."
@@ -211,7 +213,8 @@ def _list_caveats(run: FinishedRun) -> Iterator[str]:
 
 def _advise(run: FinishedRun, table: Baselines) -> Iterator[Advice]:
     """Yield the advice with its commands. If a run would refuse one because of another option, its text says so."""
-    spec, origin = run.facts.spec, run.task.task_origin
+    spec = run.facts.spec
+    origin = run.task.task_origin
     can_regenerate = run.has_owners and spec.has_table_defaults and origin is not None and origin.kind == "clients"
     given = [name for name, value in run.options.items() if value is not None]
     for text, changes in list_advice(table, run.facts.record, spec, given, can_regenerate=can_regenerate):

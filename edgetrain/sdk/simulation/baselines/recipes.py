@@ -24,7 +24,8 @@ def choose_alone(run: RunRecord, spec: TaskSpec, rounds: int) -> Recipe:
 
 def list_pooled(run: RunRecord, spec: TaskSpec, rounds: int, examples: int) -> list[Recipe]:
     """Return the recipes for this many pooled examples, among which validation examples choose."""
-    own, cohort = _follow_run(run, spec, rounds), run.input.clients_per_round
+    own = _follow_run(run, spec, rounds)
+    cohort = run.input.clients_per_round
     if spec.has_table_defaults:
         lengths = sorted({1, min(MAX_EPOCHS, ceil(ROUND_EXAMPLES / examples))})
         settings = (

@@ -53,7 +53,8 @@ MAX_ALONE_LEARNERS: Final = 100
 NEARLY_ALL: Final = 0.8
 #: A third to a fifth of the clients is left out at a time, until this many have been new, or all.
 MIN_NEW: Final = 12
-MIN_FOLDS, MAX_FOLDS = 3, 5
+MIN_FOLDS = 3
+MAX_FOLDS = 5
 #: Test examples are measured in about this many groups, whose spread gives the margin.
 GROUPS: Final = 30
 #: One in this many pooled training examples chooses among recipes.
@@ -91,8 +92,14 @@ class Rows:
         self._has_folds = has_folds
         self._is_pooled = is_pooled
         self._is_thorough = is_thorough
-        self._side, self._weights, self._own, self._rounds, self._has_owners = side, weights, own, rounds, has_owners
-        self._run, self._spec, self._index = side.run, side.spec, side.index
+        self._side = side
+        self._weights = weights
+        self._own = own
+        self._rounds = rounds
+        self._has_owners = has_owners
+        self._run = side.run
+        self._spec = side.spec
+        self._index = side.index
         self._members = {member.client: member for member in side.index.clients}
         self._tests = [test for test in side.index.client_tests if test.client in self._members]
         self._test_part = TEST_HALF if side.run.divides_test_set else slice(None)
@@ -168,9 +175,12 @@ class Rows:
             return Baseline(reason=str(error))
         if program.learner.sums > MAX_TREE_SUMS:
             return Baseline(reason="the table has too many columns or classes")
-        members, spec, seed = self._index.clients, self._spec, self._run.input.seed
+        members = self._index.clients
+        spec = self._spec
+        seed = self._run.input.seed
         share = MAX_TREE_NUMBERS / (sum(one.num_examples for one in members) * (spec.x.size + len(spec.labels)))
-        rng, first = np.random.default_rng(seed), program.learner.make_initial_model()
+        rng = np.random.default_rng(seed)
+        first = program.learner.make_initial_model()
         x, y = join_examples(
             [select_rows(self._side.read(one), rng.random(one.num_examples) < share) for one in members]
         )
@@ -183,7 +193,8 @@ class Rows:
             return self._measure_alone_on_test_clients()
         if (reason := self._explain_missing_tests()) is not None:
             return Baseline(reason=reason)
-        recipe, found = choose_alone(self._run, self._spec, self._rounds), self._of_alone
+        recipe = choose_alone(self._run, self._spec, self._rounds)
+        found = self._of_alone
         tests, groups = self._sample_alone(self._tests)
         for_others: list[Tally] = []
         for test in tests:
@@ -302,7 +313,8 @@ class Rows:
             return Baseline(reason="with test clients, the rows above are already those of new clients")
         if (reason := self._explain_missing_tests() or self._explain_no_folds()) is not None:
             return Baseline(reason=reason)
-        recipe, found = Recipe(self._run.input, self._run.client, self._rounds), dict[str, list[Pair]]()
+        recipe = Recipe(self._run.input, self._run.client, self._rounds)
+        found = dict[str, list[Pair]]()
         known = list[Pair]()
         order = np.random.default_rng(self._run.input.seed).permutation(len(self._tests))
         for fold in np.array_split(order, min(len(order), MAX_FOLDS, max(MIN_FOLDS, len(order) // MIN_NEW))):
@@ -366,15 +378,14 @@ class Rows:
         held = self._mark_validation()
         if len(recipes) == 1 or held.all() or not held.any():
             return recipes[-1]
-        kept, validation = select_rows(examples, ~held), select_rows(examples, held)
+        kept = select_rows(examples, ~held)
+        validation = select_rows(examples, held)
         return min(recipes, key=lambda recipe: self._rank(validation, self._side.train(recipe, "pooled", kept)))
 
     def _mark_validation(self) -> Array:
         """Hold out pooled training examples as the test set was: whole clients, each client's last ones, or random ones."""
-        sizes, rng = (
-            [member.num_examples for member in self._index.clients],
-            np.random.default_rng(self._run.input.seed),
-        )
+        sizes = [member.num_examples for member in self._index.clients]
+        rng = np.random.default_rng(self._run.input.seed)
         if self._index.test_row_clients:
             return np.repeat(rng.permutation(len(sizes)) % VALIDATION == 0, sizes)
         if (self._index.source.get("hold_out") or {}).get("last"):

@@ -55,7 +55,10 @@ class SideRuns:
     """Reads a run's examples, and trains on any of them. If frozen layers make examples smaller, they are applied only once."""
 
     def __init__(self, stores: RoundStores, run: RunRecord, program: Program) -> None:
-        self._stores, self.run, self.spec, self.index = stores, run, program.spec, read_run_index(stores, run)
+        self._stores = stores
+        self.run = run
+        self.spec = program.spec
+        self.index = read_run_index(stores, run)
         self._first = stores.models.get(locate_first_weights(run))
         shrinks = self.spec.kind != "detection" and self.spec.seen.size < self.spec.x.size
         self._backbone = program if shrinks and isinstance(program, TrainingProgram) else None
@@ -105,7 +108,8 @@ class SideRuns:
 
     def federate(self, recipe: Recipe, clients: Iterable[tuple[str, Examples]]) -> Tensors:
         """Return the global model of these clients, which the steps of a run compute in a temporary folder."""
-        run_id, programs = self.run.run_id, HoldingCache(lambda *_: self.program)
+        run_id = self.run.run_id
+        programs = HoldingCache(lambda *_: self.program)
         with tempfile.TemporaryDirectory(prefix="edgetrain-") as folder:
             runs = TidyFolder(Path(folder, "runs"))
             stores = folder_stores(Path(folder), MemoryStateTable(), is_private=True)
@@ -113,7 +117,8 @@ class SideRuns:
             self._start(stores, recipe, [self._store(stores, *client) for client in clients])
 
             def train(cohort: SelectedCohort, batches: Sequence[ClientBatch]) -> None:
-                (batch,), deadline = join_batches(batches, 1), time.time() + PATIENCE_SECONDS
+                (batch,) = join_batches(batches, 1)
+                deadline = time.time() + PATIENCE_SECONDS
                 request = TrainClientRequest(run_id=run_id, round=cohort.round, batch=batch, deadline=deadline)
                 train_client(SharedStores(stores), programs, request)
 

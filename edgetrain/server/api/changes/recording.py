@@ -38,7 +38,8 @@ class Recorder:
         name, declared = next((name, one) for name, one in self.routes.items() if one.key == request.route)
         if not declared.is_recorded:
             return route(request)
-        now, caller = self.now(), _caller(request)
+        now = self.now()
+        caller = _caller(request)
         change = Change(
             id=new_position(now),
             at=utc(now),

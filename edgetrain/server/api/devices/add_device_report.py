@@ -25,7 +25,8 @@ def add_device_report(
     """
     parameters(request)
     report = read_body(request, DeviceReport, limits.MESSAGE_BYTES + limits.MAX_COUNTS_BYTES)
-    part, report = report.counts, report.model_copy(update={"counts": None})
+    part = report.counts
+    report = report.model_copy(update={"counts": None})
     if part and part.counts and (size := len(part.counts.model_dump_json().encode())) > limits.MAX_COUNTS_BYTES:
         raise RequestRefused(
             f"the counts have {size} bytes: expected at most {limits.MAX_COUNTS_BYTES}", code="body_invalid"
@@ -57,7 +58,8 @@ def _count(
 
     The threshold follows the task's devices as they are now: some may have joined or left since the roll-out began.
     """
-    task, first = current.ordered.task, current.first_order.sequence
+    task = current.ordered.task
+    first = current.first_order.sequence
     is_news, failed = devices.fail(task, device, failure.model_copy(update={"sequence": first}))
     if is_news:
         measures.add("AddDeviceReportFailed")

@@ -28,10 +28,12 @@ def add_site_answer(rounds: Rounds, sites: SiteStore, devices: DeviceStore, requ
     """
     parameters(request)
     check_not_suspended(request)
-    site, answer = site_of(request), read_body(request, SiteAnswer, limits.SITE_ANSWER_BYTES)
+    site = site_of(request)
+    answer = read_body(request, SiteAnswer, limits.SITE_ANSWER_BYTES)
     body = _inline(answer)
     changing(devices, request)
-    job, reply = _own(answer, sites.job(site, answer.run_id)), UpdateReply(counted=False)
+    job = _own(answer, sites.job(site, answer.run_id))
+    reply = UpdateReply(counted=False)
     if answer.offer is not None:
         opened = _round_of(job, rounds.now())
         try:

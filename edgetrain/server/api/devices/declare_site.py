@@ -15,7 +15,8 @@ def declare_site(sites: SiteStore, devices: DeviceStore, request: Request) -> Re
         RequestRefused: the caller is not a site, or the body is not a declaration.
     """
     parameters(request)
-    site, declared = site_of(request), read_body(request, SiteDeclaration, limits.SITE_DECLARATION_BYTES)
+    site = site_of(request)
+    declared = read_body(request, SiteDeclaration, limits.SITE_DECLARATION_BYTES)
     device = changing(devices, request)
 
     def with_it(row: SiteRow | None) -> SiteRow:

@@ -74,7 +74,9 @@ def _choose_pace(
     pace: Pace, request: Request, rollout: Rollout | None, now: float
 ) -> tuple[int | None, dict[str, str]]:
     """Count the poll. Return the device's pause in seconds, or None if its own is long enough, and the headers about its reports."""
-    task, every, reporting = request.path["task"], read_poll_seconds(request), {}
+    task = request.path["task"]
+    every = read_poll_seconds(request)
+    reporting = {}
     if rollout is not None and rollout.stages is not None and rollout.is_staged:
         seconds = compute_stage_report_seconds(rollout.stages.plan.wait_seconds, pace.count_clients(now))
         reporting = {"X-Staged": "yes", "X-Report-Seconds": str(seconds)}

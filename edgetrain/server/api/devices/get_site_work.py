@@ -30,7 +30,9 @@ def get_site_work(rounds: Rounds, sites: SiteStore, request: Request) -> Respons
     Raises:
         RequestRefused: the caller is not a site, or a parameter is wrong.
     """
-    site, run_id, now = site_of(request), read_query(request, SiteWorkQuery).run, rounds.now()
+    site = site_of(request)
+    run_id = read_query(request, SiteWorkQuery).run
+    now = rounds.now()
     jobs = sites.jobs_of(site) if run_id is None else filter(None, [sites.job(site, run_id)])
     named = {name.strip() for name in request.headers.get(FEATURES_HEADER.lower(), "").split(",")}
     features = (FEATURES - {THRESHOLDS}) | named

@@ -105,7 +105,8 @@ def _device(fleet: Fleet, request: Request) -> DeviceRow:
 def _read_fleet(request: Request) -> tuple[str, str | None]:
     """Return the name of a request's fleet, and the id after which it continues."""
     check_operator(request, "fleet")
-    name, query = request.path["fleet"], read_query(request, FleetChangeQuery)
+    name = request.path["fleet"]
+    query = read_query(request, FleetChangeQuery)
     if not is_id(name):
         raise RequestRefused(f"the fleet is {shown(name)}: expected the name of its code", code="parameter_invalid")
     return name, query.next

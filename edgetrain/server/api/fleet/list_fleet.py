@@ -12,7 +12,8 @@ from edgetrain.server.api.http import Request, Response, fresh, read_query, show
 from edgetrain.server.api.queries import DevicesQuery, FleetQuery
 
 #: What separates name and id in a sort key, and in `next`, where it needs no escape.
-IN_KEY, IN_URL = row_keys.dynamo_device_name("", ""), "~"
+IN_KEY = row_keys.dynamo_device_name("", "")
+IN_URL = "~"
 
 
 def list_devices(fleet: Fleet, request: Request) -> Response:

@@ -103,7 +103,8 @@ class Fleet:
         """
         by_device = groupby(self.devices.reports_after(after), lambda row: row.device)
         page = {device: list(reports) for device, reports in islice(by_device, limits.FLEET_SEARCHED_DEVICES + 1)}
-        assess, found = self._make_assessor(chain.from_iterable(page.values())), list[str]()
+        assess = self._make_assessor(chain.from_iterable(page.values()))
+        found = list[str]()
         since = utc(self.now() - MEMBER_SECONDS, "seconds")  # a device that is silent for longer has left its task
 
         def is_wanted(row: ReportRow) -> bool:

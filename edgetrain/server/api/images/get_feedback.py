@@ -36,7 +36,8 @@ def found_feedback(store: FeedbackStore, request: Request) -> Feedback:
     Raises:
         RequestRefused: there is none.
     """
-    task, feedback_id = checked_task(request.path["task"]), request.path["id"]
+    task = checked_task(request.path["task"])
+    feedback_id = request.path["id"]
     try:
         if is_id(feedback_id):
             return store.get(task, feedback_id)

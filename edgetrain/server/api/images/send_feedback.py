@@ -78,7 +78,9 @@ def correction_of(body: dict[str, Any], expected: str = EXPECTED) -> Correction:
             'the body has neither "picture" nor "file": expected the X-Picture-Id of a response, or the image itself',
             code="file_missing",
         )
-    task, version, image_id = body["task"], body["version"], body.get("picture")
+    task = body["task"]
+    version = body["version"]
+    image_id = body.get("picture")
     if not isinstance(version, str) and (number := whole_of(version)) is not None:
         version = str(number)
     if not isinstance(task, str) or not isinstance(version, str) or not isinstance(image_id, str | None):
@@ -101,7 +103,8 @@ def add_feedback(
         RequestRefused: there is no such version or image, or the objects do not fit the image.
         PictureInvalid: the bytes are not an accepted image.
     """
-    task, version = correction.task, correction.version
+    task = correction.task
+    version = correction.version
     catalogue.manifest_bytes(task, version)
     labels = catalogue.labels(task, version)
     objects = checked_objects(correction.objects, labels)

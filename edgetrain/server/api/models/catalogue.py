@@ -32,7 +32,9 @@ class Catalogue:
     """The versions in one bucket."""
 
     def __init__(self, store: VersionStore, clock: Callable[[], float] = time.time) -> None:
-        self._store, self._clock, self._cleared_at = store, clock, clock()
+        self._store = store
+        self._clock = clock
+        self._cleared_at = clock()
         self._cached = lru_cache(REMEMBERED)(store.get)
 
     def _stored(self, key: str) -> bytes:

@@ -33,7 +33,8 @@ def compare_versions(stores: Stores, catalogue: Catalogue, find_site: places.Fin
     """
     check_admin(request)
     parameters(request)
-    task, wanted = request.path["task"], read_body(request, ComparisonRequest)
+    task = request.path["task"]
+    wanted = read_body(request, ComparisonRequest)
     new = catalogue.manifest(task, wanted.version)
     old = catalogue.manifest(task, wanted.beside)
     known = catalogue.compare(new, old)

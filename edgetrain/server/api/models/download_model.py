@@ -28,7 +28,8 @@ def download_model(
         RequestRefused: there is no such task, version or file, or the version is closed and the caller is no operator.
     """
     file = read_query(request, DownloadQuery).file
-    task, version = request.path["task"], checked_version(request.path["version"])
+    task = request.path["task"]
+    version = checked_version(request.path["version"])
     manifest = catalogue.with_attached(task, version)
     catalogue.refuse_deleted(task, version)
     if not belongs(request, [OPERATORS], "release") and not is_open(manifest, store.get, get_run):

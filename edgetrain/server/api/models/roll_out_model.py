@@ -17,7 +17,8 @@ def roll_out_model(rollouts: Rollouts | None, catalogue: Catalogue, request: Req
     Raises:
         RequestRefused: the caller is not an operator, the API may not sign, or the version is missing, unfit or damaged.
     """
-    allowed, wanted = _allowed(rollouts, request), read_body(request, RolloutRequest)
+    allowed = _allowed(rollouts, request)
+    wanted = read_body(request, RolloutRequest)
     manifest = catalogue.manifest(request.path["task"], wanted.version)
     catalogue.refuse_deleted(manifest.task, manifest.version)
     try:
@@ -34,7 +35,8 @@ def roll_back_model(rollouts: Rollouts | None, request: Request) -> Response:
     Raises:
         RequestRefused: the caller is not an operator, the API may not sign, or the roll-out is another one or has no previous version.
     """
-    allowed, wanted = _allowed(rollouts, request), read_body(request, RollbackRequest)
+    allowed = _allowed(rollouts, request)
+    wanted = read_body(request, RollbackRequest)
     try:
         return fresh(allowed.roll_back(checked_task(request.path["task"]), wanted.sequence))
     except RolloutChanged as error:

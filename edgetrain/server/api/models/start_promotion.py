@@ -36,7 +36,8 @@ def start_promotion(
     """
     check_operator(request, "release")
     parameters(request)
-    task, wanted = checked_task(request.path["task"]), read_body(request, PromotionRequest)
+    task = checked_task(request.path["task"])
+    wanted = read_body(request, PromotionRequest)
     if (endpoint := endpoints.get(task, shared)) is None:
         raise no_endpoint(task)
     manifest = catalogue.usable(task, wanted.version)
@@ -70,7 +71,8 @@ def get_promotion(executions: Executions, request: Request) -> Response:
     """
     check_operator(request, "release")
     parameters(request)
-    task, name = request.path["task"], request.path["id"]
+    task = request.path["task"]
+    name = request.path["id"]
     execution = executions.named(name) if is_id(name) else None
     promotion = None if execution is None else VersionPromotion.model_validate_json(execution.input or "")
     if execution is None or promotion is None or promotion.task != task:

@@ -23,7 +23,8 @@ def set_schedule(
     checker: RunChecker, store: ScheduleStore, clock: Callable[[], datetime], request: Request
 ) -> Response:
     """Set or replace a schedule. It keeps its stages, which only a function that may sign can change."""
-    task, now = read_scheduled_task(request), clock()
+    task = read_scheduled_task(request)
+    now = clock()
     wanted = read_body(request, NewSchedule, limits.STATE_PAYLOAD_BYTES)
     try:
         if wanted.input.get("task", task) != task:

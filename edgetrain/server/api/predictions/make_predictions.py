@@ -34,7 +34,8 @@ def make_predictions(endpoints: Endpoints, request: Request) -> Response:
         RequestRefused: the query or the input is invalid, or no version of the task has been promoted.
         ServiceBusy: the endpoint does not answer.
     """
-    query, body = read_query(request, PredictionQuery), request.body
+    query = read_query(request, PredictionQuery)
+    body = request.body
     if len(body) > limits.PREDICTION_BYTES:
         raise RequestRefused(
             f"the body has {len(body):,} bytes: expected at most {limits.PREDICTION_BYTES:,}; "

@@ -31,7 +31,8 @@ def add_evaluation(rounds: Rounds, devices: DeviceStore, request: Request) -> Re
 
 
 def _count(rounds: Rounds, held: Held, ticket: str, tally: Tally) -> None:
-    opened, client = held.open_round(rounds.now()).round, held.row.client
+    opened = held.open_round(rounds.now()).round
+    client = held.row.client
     stored = store_tally(rounds, opened, client, tally)
     receipt = Receipt(
         run_id=opened.run_id,

@@ -64,9 +64,12 @@ def get_next_task(rounds: Rounds, request: Request) -> Response:
 
 def _next_task(rounds: Rounds, request: Request) -> Response:
     query = parameters(request, *BrowserWorkQuery.model_fields)
-    sender, task = sender_of(request), checked_task(query.get("task", ""))
-    client, availability = _client(sender, query.get("browser")), _availability(query)
-    features, now = _features(request, query), rounds.now()
+    sender = sender_of(request)
+    task = checked_task(query.get("task", ""))
+    client = _client(sender, query.get("browser"))
+    availability = _availability(query)
+    features = _features(request, query)
+    now = rounds.now()
     if (
         sender.kind == "browser"
     ):  # any user may claim features, and a learner's global model shows more than its version
@@ -82,7 +85,9 @@ def _next_task(rounds: Rounds, request: Request) -> Response:
         data_changed_at=read_number(request, "X-Data-Changed", 0, MAX_FILE_TIME),
     )
     known = _check_in(rounds, task, sender, seen)
-    openings, held, done = rounds.tickets.openings(task), find_reason_to_wait(availability), False
+    openings = rounds.tickets.openings(task)
+    held = find_reason_to_wait(availability)
+    done = False
     shown_to_it = [opened for opened in openings if METRICS in features or not opened.round.is_evaluation]
     able = [opened for opened in shown_to_it if features.issuperset(list_required_features(opened.round))]
     declines = find_declines(request, client, features, openings) if sender.kind == "device" else {}
@@ -158,7 +163,8 @@ def _availability(query: dict[str, str]) -> Availability:
 
 def _check_in(rounds: Rounds, task: str, sender: Sender, seen: CheckIn) -> CheckIn:
     """Return the client's row in the registry, and update it with what is `seen` now if it is out of date; most requests only read it."""
-    client, now = seen.client, seen.seen_at
+    client = seen.client
+    now = seen.seen_at
     row = rounds.tickets.checked_in(task, client)
     if row is None and sender.kind == "browser":
         new = rounds.tickets.add_browser(sender.name, client, now, now + NEW_SECONDS)
@@ -193,7 +199,8 @@ def _updated(seen: CheckIn, row: CheckIn | None) -> CheckIn:
 
 def _ticket(rounds: Rounds, opened: Opened, known: CheckIn, now: float) -> TicketRow | None:
     """Return the client's ticket for this round, or None if the client gets none. A private round charges it for the ticket."""
-    row, client = opened.round, known.client
+    row = opened.round
+    client = known.client
     if not known.may_join(row.run_id, row.round, row.device_rounds):
         return None
     if row.only_devices is not None and client not in row.only_devices:
@@ -216,7 +223,8 @@ def _ticket(rounds: Rounds, opened: Opened, known: CheckIn, now: float) -> Ticke
 
 def _charge(rounds: Rounds, opened: Opened, known: CheckIn) -> None:
     """Charge a client for a private round, in its own row and in the task's index."""
-    row, tickets = opened.round, rounds.tickets
+    row = opened.round
+    tickets = rounds.tickets
     charged = tickets.check_in(row.task, known.client, lambda stored: (stored or known).charged(row.run_id, row.round))
     is_first = row.round == 1 and not row.is_evaluation and not opened.given
     tickets.private_rounds.add(row.task, charged, new_run=row.run_id if is_first else None)
@@ -277,7 +285,8 @@ def _pause(
 
     `every` is the interval between runs, if the device's owner has chosen one.
     """
-    now, paced = seen.seen_at, rounds.pace.pause(group, seen.seen_at)
+    now = seen.seen_at
+    paced = rounds.pace.pause(group, seen.seen_at)
     idle_for = min((now - opened.round.deadline for opened in openings), default=math.inf)
     if idle_for < limits.LIVE_SECONDS:
         least = limits.LIVE_PAUSE_SECONDS

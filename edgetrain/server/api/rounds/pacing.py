@@ -12,7 +12,8 @@ from edgetrain.server.api.http import Request, read_number
 from edgetrain.server.state.fleet.pollers import Pollers
 
 #: The copy is read again after this time. A large sample is kept longer, so that a function reads this many rows a second on average.
-FRESH_SECONDS, ROWS_A_SECOND = 5, 20
+FRESH_SECONDS = 5
+ROWS_A_SECOND = 20
 #: It is also read again after the function has added this fraction of its rows, and at least this number: the fleet may be growing.
 GROWTH: Final = 0.1
 MIN_GROWTH: Final = 10
@@ -30,10 +31,13 @@ class Pace:
 
     def __init__(self, pollers: Pollers, idle_seconds: int | None = None) -> None:
         """`idle_seconds` is the pause of idle devices, if the deployment fixes it."""
-        self._pollers, self._census = pollers, Census()
-        self._fresh_until, self._writes_left = -math.inf, 0.0
+        self._pollers = pollers
+        self._census = Census()
+        self._fresh_until = -math.inf
+        self._writes_left = 0.0
         self._idle_seconds = idle_seconds
-        self._appointments, self._appointments_until = list[Appointment](), -math.inf
+        self._appointments = list[Appointment]()
+        self._appointments_until = -math.inf
 
     def count_clients(self, now: float) -> float:
         """Estimate the number of clients that poll."""

@@ -20,7 +20,9 @@ def continue_upload(
     URLs are valid until the round's deadline, but not longer than other presigned URLs.
     """
     key, prefix = (name(opened.run_id, opened.round, client) for name in (keys.update, keys.update_parts))
-    part_bytes, offsets, now = _part_bytes(request), range(0), rounds.now()
+    part_bytes = _part_bytes(request)
+    offsets = range(0)
+    now = rounds.now()
     if part_bytes is not None and offer.size > part_bytes:
         parts = StoredParts(rounds.runs, prefix)
         if len(parts) >= offer.size and (joined := _join(rounds, key, prefix, parts, offer)) is not None:
@@ -57,7 +59,8 @@ def _part_bytes(request: Request) -> int | None:
     text = request.headers.get("x-part-bytes")
     if text is None:
         return None
-    least, most = limits.MIN_PART_BYTES, limits.TRANSFER_PART_BYTES
+    least = limits.MIN_PART_BYTES
+    most = limits.TRANSFER_PART_BYTES
     if not (text.isascii() and text.isdecimal() and len(text) <= len(str(most)) and least <= int(text) <= most):
         raise RequestRefused(f"X-Part-Bytes is {shown(text)}: expected {least} to {most}", code="parameter_invalid")
     return int(text) // least * least

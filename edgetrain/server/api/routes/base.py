@@ -16,7 +16,10 @@ DETECT_MB: Final = limits.LAMBDA_VCPU_MB
 SMALL_MB: Final = 512
 
 # Variables that name stores. A name grants nothing.
-DATA, RUNS, MODELS, STATE_TABLE = "DATA_BUCKET", "RUNS_BUCKET", "MODELS_BUCKET", "LEDGER_TABLE"
+DATA = "DATA_BUCKET"
+RUNS = "RUNS_BUCKET"
+MODELS = "MODELS_BUCKET"
+STATE_TABLE = "LEDGER_TABLE"
 MACHINE: Final = "STATE_MACHINE_ARN"
 
 #: Functions that accept changes record the token: `edgetrain.server.api.callers`.

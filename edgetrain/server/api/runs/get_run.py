@@ -17,7 +17,9 @@ def get_run(runs: Runs, rounds: WatchedRounds, request: Request) -> Response:
     """
     after = read_query(request, RunQuery).after or 0
     state = runs.state(request.path["run"])
-    row, done, admin = state.row, measured_rounds(state.row), is_admin(request)
+    row = state.row
+    done = measured_rounds(state.row)
+    admin = is_admin(request)
     finished = rounds.finished(row.run_id, range(after + 1, min(after + limits.ROUNDS_PAGE, done) + 1), admin=admin)
     last = after + len(finished)
     entry = rounds.described(runs.entry(state, runs.find_number(row), admin=admin), done, admin=admin)

@@ -39,12 +39,14 @@ class RunCosts:
     """The costs of runs. Finished rounds never change, so each is read once, and a long run over several requests."""
 
     def __init__(self, stores: Stores, clock: Callable[[], float] = time.time) -> None:
-        self._stores, self._clock = stores, clock
+        self._stores = stores
+        self._clock = clock
         self._counted: Callable[[str, str], list[CountedRound]] = lru_cache(REMEMBERED)(lambda *_: [])
 
     def of(self, run: RunRecord, done: int, model_bytes: int) -> RunCost:
         """Return the cost of a run's first `done` rounds as in its report, or of as many as there was time to read."""
-        counted, began = self._counted(run.run_id, run.created_at), self._clock()
+        counted = self._counted(run.run_id, run.created_at)
+        began = self._clock()
         with ThreadPoolExecutor(AT_ONCE) as pool:
             while len(counted) < done and self._clock() - began < READING_SECONDS:
                 numbers = range(len(counted) + 1, min(len(counted) + AT_ONCE, done) + 1)
@@ -65,7 +67,8 @@ def get_run_details(
         RequestRefused: there is no such run, or it has no record yet.
     """
     parameters(request)
-    run_id, admin = request.path["run"], is_admin(request)
+    run_id = request.path["run"]
+    admin = is_admin(request)
     run = find_record(stores.runs, keys.run_record(run_id), RunRecord) if is_id(run_id) else None
     if run is None:
         raise RequestRefused(f"there is no run {shown(run_id)} that has started", code="run_not_found")

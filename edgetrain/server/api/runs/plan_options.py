@@ -88,7 +88,9 @@ def get_plan_options(
 
 
 def _task(stores: Stores, task: str, spec: TaskSpec, sites: list[SiteRow], devices: int) -> StartableTask:
-    index, budget, limit = find_index(stores.data, task), stores.state_table.privacy_budget(task), None
+    index = find_index(stores.data, task)
+    budget = stores.state_table.privacy_budget(task)
+    limit = None
     if budget.epsilon is not None:
         spent = compute_spent_epsilon(budget, charged_devices(stores.tickets, budget))
         limit = TaskBudget(epsilon=budget.epsilon, spent=spent, delta=budget.delta)
@@ -114,7 +116,8 @@ def _task(stores: Stores, task: str, spec: TaskSpec, sites: list[SiteRow], devic
 
 
 def _defaults(spec: TaskSpec) -> TaskDefaults:
-    given, client = RunInput(task=spec.task), spec.client
+    given = RunInput(task=spec.task)
+    client = spec.client
     own = given.defaults_for(spec, DataIndex.without_data(spec.task))
     usual = given.fitted_to(None, own)
     is_one_step = client.full_batch or spec.has_fedsgd

@@ -33,7 +33,8 @@ class KnownExecutions:
     """Remembers what `describe` has returned, so that callers who poll do not exhaust the quota of Step Functions."""
 
     def __init__(self, describe: Callable[[str], Execution | None], clock: Callable[[], float] = time.time) -> None:
-        self._describe, self._clock = describe, clock
+        self._describe = describe
+        self._clock = clock
         #: ARN -> the execution, and the time until which this entry is valid.
         self._known: dict[str, tuple[Execution | None, float]] = {}
 
@@ -57,7 +58,9 @@ class Runs:
     def __init__(
         self, state_table: StateTable, executions: Executions, *, clock: Callable[[], float] = time.time
     ) -> None:
-        self._state_table, self._executions, self._clock = state_table, executions, clock
+        self._state_table = state_table
+        self._executions = executions
+        self._clock = clock
         self._describe = KnownExecutions(executions.describe, clock).describe
         self.index = state_table.run_index
         self._numbered: dict[tuple[str, str], RunPlace] = {}
@@ -91,7 +94,8 @@ class Runs:
 
     def statuses(self, rows: Sequence[RunRow]) -> dict[str, Status]:
         """Return the status of many runs, without reading a row again. Runs for whose executions there is no time are left out."""
-        found, began = dict[str, Status](), self._clock()
+        found = dict[str, Status]()
+        began = self._clock()
         for row in rows:
             if row.status != "RUNNING":
                 found[row.run_id] = row.status
@@ -132,7 +136,8 @@ class Runs:
 
     def entry(self, state: RunState, place: RunPlace | None, *, admin: bool) -> RunEntry:
         """Return the public view of a run. Only administrators get the names of clients, which its error and its promotion may have."""
-        row, ended = state.row, state.status != "RUNNING"
+        row = state.row
+        ended = state.status != "RUNNING"
         execution = self._describe(row.execution_arn) if ended else None
         failed = ended and state.status != "SUCCEEDED"
         promotion = row.promotion

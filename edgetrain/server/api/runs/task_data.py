@@ -33,7 +33,8 @@ def describe_task_data(stores: Stores, task: str, after: str | None) -> TaskData
     has_counts = index.is_counted and not is_private
     if has_counts and index.examples_per_label and _has_run_with_example_privacy(stores, task):
         # As in such a run's report: sizes are public, but counts by class would show an example's label.
-        index, is_private = index.model_copy(update={"examples_per_label": (), "labels_by_client": {}}), True
+        index = index.model_copy(update={"examples_per_label": (), "labels_by_client": {}})
+        is_private = True
     return TaskData(
         stored_at=None if seconds is None else datetime.fromtimestamp(seconds, UTC).isoformat(),
         is_changed=not index.source.keys().isdisjoint({"erased", "feedback", "held_out"}),
@@ -55,7 +56,8 @@ def _count(index: DataIndex, after: str | None) -> DataCounts:
     training, test = ({one.client: one.num_examples for one in part} for part in (index.clients, index.client_tests))
     largest_first = sorted(training | test, key=lambda name: (-training.get(name, 0), name))
     page, following = page_after({name: name for name in largest_first}, after, limits.CLIENTS_PAGE)
-    labels, totals = () if index.encoding is None else index.encoding.labels, index.examples_per_label
+    labels = () if index.encoding is None else index.encoding.labels
+    totals = index.examples_per_label
     order = sorted(range(min(len(labels), len(totals))), key=lambda at: -totals[at])[: limits.MAX_DESCRIBED_CLASSES]
 
     def select(counts: Sequence[int]) -> tuple[int, ...]:

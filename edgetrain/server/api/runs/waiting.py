@@ -26,7 +26,8 @@ def _for_sites(run: RunRecord, number: int, sites: SiteStore, now: float) -> Wai
     deadline = max((job.deadline for job in jobs), default=now)
     if now >= deadline:
         return None
-    places, until = len(run.input.sites), utc(deadline)
+    places = len(run.input.sites)
+    until = utc(deadline)
     if run.input.privacy is not None:
         return Waiting(kind="site", places=places, received=None, until=until)
     ended = {job.outcome.site for job in jobs if job.outcome.has_ended}

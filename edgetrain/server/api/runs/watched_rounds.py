@@ -69,7 +69,10 @@ class WatchedRounds:
         *,
         clock: Callable[[], float] = time.time,
     ) -> None:
-        self._records, self._tickets, self._sites, self._clock = records, tickets, sites, clock
+        self._records = records
+        self._tickets = tickets
+        self._sites = sites
+        self._clock = clock
         self._history = PublicHistory(records, state_table, tickets)
         self._finished = lru_cache(FINISHED)(self._read)
         self._looked_at = lru_cache(LIVE)(self._look)
@@ -99,7 +102,8 @@ class WatchedRounds:
 
     def results(self, rows: Sequence[RunRow]) -> dict[str, RowResult | None]:
         """Return the results of runs. If a row lacks its result, the round is read once; runs for which there is no time are left out."""
-        found, lacking = dict[str, RowResult | None](), list[tuple[str, int]]()
+        found = dict[str, RowResult | None]()
+        lacking = list[tuple[str, int]]()
         for row in rows:
             done = measured_rounds(row)
             if row.result is not None and (row.result.round == done or not row.rounds):
@@ -124,7 +128,8 @@ class WatchedRounds:
 
     def finished(self, run_id: str, numbers: range, *, admin: bool = False) -> list[WatchedRound | None]:
         """Return finished rounds by their numbers, at least the first ones; None for a round whose record was deleted."""
-        began, finished = self._clock(), list[WatchedRound | None]()
+        began = self._clock()
+        finished = list[WatchedRound | None]()
         with ThreadPoolExecutor(AT_ONCE) as pool:
             while len(finished) < len(numbers) and self._clock() - began < READING_SECONDS:
                 some = numbers[len(finished) : len(finished) + AT_ONCE]
@@ -159,10 +164,12 @@ class WatchedRounds:
         self, known: dict[Key, Value], wanted: Sequence[Key], read: Callable[[Key], Value]
     ) -> dict[Key, Value]:
         """Add as many of the `wanted` values to `known` as there is time to read, and return those of them that it has."""
-        unread, began = [key for key in wanted if key not in known], self._clock()
+        unread = [key for key in wanted if key not in known]
+        began = self._clock()
         with ThreadPoolExecutor(AT_ONCE) as pool:
             while unread and self._clock() - began < READING_SECONDS:
-                some, unread = unread[:AT_ONCE], unread[AT_ONCE:]
+                some = unread[:AT_ONCE]
+                unread = unread[AT_ONCE:]
                 known.update(zip(some, pool.map(read, some), strict=True))
         return {key: known[key] for key in wanted if key in known}
 
@@ -194,7 +201,8 @@ class WatchedRounds:
         summary = self._history.evaluated(run_id, number)
         if summary is None:
             return None
-        fields, model = set(Spread.model_fields), summary.model_privacy
+        fields = set(Spread.model_fields)
+        model = summary.model_privacy
         run = self._history.record(run_id)
         means = run.means_among(summary.metrics)
         kinds = Counter(summary.updates) + Counter(refusal.kind for refusal in summary.refused)
@@ -229,7 +237,8 @@ class WatchedRounds:
         )
 
     def _look(self, run_id: str, number: int, _moment: int) -> LiveRound | None:
-        state, run = self._state(run_id, number), self._history.record(run_id)
+        state = self._state(run_id, number)
+        run = self._history.record(run_id)
         waiting = waiting_of(run, number, self._tickets, self._sites, self._clock()) if state == "training" else None
         live = self._history.in_progress(run_id, number)
         if live is None:

@@ -24,7 +24,8 @@ class Trainings:
     """The central trainings of a deployment. Their records never change, so each is read once."""
 
     def __init__(self, runs: ObjectStore, describe: Callable[[str], Execution | None]) -> None:
-        self._runs, self._record = runs, cache(self._read)
+        self._runs = runs
+        self._record = cache(self._read)
         self._describe = KnownExecutions(describe).describe
 
     def list_records(self) -> list[TrainingRecord]:

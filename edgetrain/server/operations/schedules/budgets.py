@@ -65,7 +65,8 @@ def compute_dollars_left(entry: ScheduleEntry) -> float:
 
 def explain_spent_budget(entry: ScheduleEntry, needed_dollars: float, epsilon: float = 0) -> str | None:
     """Return why the budgets have no room for an attempt that needs this much, or None."""
-    total, monthly = entry.schedule.total_epsilon, entry.schedule.monthly_dollars
+    total = entry.schedule.total_epsilon
+    monthly = entry.schedule.monthly_dollars
     if total is not None and entry.epsilon + epsilon > total + ROUNDING:
         return (
             f"epsilon {entry.epsilon:g} of {total:g} is spent, and an attempt takes {epsilon:g}: this budget never renews, so "

@@ -61,7 +61,8 @@ def _conclude(
     stores: Stores, schedule: TaskSchedule, attempt: Attempt, pair: VersionPair, results: Results | str
 ) -> Attempt:
     """Return the attempt as `judge_pair` decides."""
-    run, new = pair.run, pair.new
+    run = pair.run
+    new = pair.new
     terms = read_terms(stores, schedule, attempt)
     is_accepted = schedule.input.get("accept_interface_change")
     decision, own = judge_pair(stores, pair, results, terms, is_accepted=is_accepted, may_name_clients=True)

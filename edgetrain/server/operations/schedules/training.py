@@ -58,7 +58,9 @@ def follow_run(stores: Stores, attempt: Attempt) -> Attempt:
 
 def _charge_run(stores: Stores, attempt: Attempt, row: RunRow, execution: Execution) -> Attempt:
     """Replace what an attempt has reserved by what its run has spent. A failed run is charged for its open round, too."""
-    run, done, cost = read_run_record(stores.runs, attempt.id).input, row.rounds_done, None
+    run = read_run_record(stores.runs, attempt.id).input
+    done = row.rounds_done
+    cost = None
     if done:
         cost = read_record(stores.runs, keys.evaluated_round(attempt.id, done), EvaluatedRound).cost
     a_round = (attempt.round_dollars or 0) if cost is None else cost.run_dollars / done

@@ -76,7 +76,8 @@ def _failure(facts: TrainingFacts) -> Markup | None:
 
 
 def _figures(facts: TrainingFacts, dollars: float | None) -> list[tuple[str, str, str]]:
-    scored, outcome = facts.scored, facts.outcome
+    scored = facts.scored
+    outcome = facts.outcome
     shown = []
     for name, value in (scored.metrics if scored else {}).items():
         live = (scored.live_metrics if scored else None) or {}

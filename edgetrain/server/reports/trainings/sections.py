@@ -29,7 +29,8 @@ DECIDED: Final = {
 
 def decision(facts: TrainingFacts) -> Markup:
     """Build the section about the decision and its reason, which compares the new model's metrics with the live version's."""
-    scored, outcome = facts.scored, facts.outcome
+    scored = facts.scored
+    outcome = facts.outcome
     by_scores, in_the_end = (None if record is None else record.why for record in (scored, outcome))
     return section(
         "decision",
@@ -189,7 +190,8 @@ def settings(facts: TrainingFacts) -> Markup:
 
 def lineage(facts: TrainingFacts) -> Markup:
     """Build the section about the training's sources and its results."""
-    record, added = facts.record, facts.data.source.get("feedback")
+    record = facts.record
+    added = facts.data.source.get("feedback")
     files = () if facts.manifest is None else facts.manifest.files
     made = "generated" if facts.is_generated else str(facts.data.source.get("kind") or "its own")
     return section(

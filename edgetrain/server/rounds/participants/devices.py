@@ -61,7 +61,8 @@ class Devices(Participants):
         self, stores: RoundStores, request: InviteDevicesRequest, now: float, wake: Wake | None
     ) -> InvitationResult:
         """Open the round unless it is sealed. With `request.is_last`, open the final evaluation if enough devices can take part."""
-        run, number = self.run, request.round
+        run = self.run
+        number = request.round
         census = Census(stores.tickets.pollers.current(now))
         available = _estimate_available_devices(stores, run, number, census.group(run.task))
         goal = self._count_expected_tallies(stores, number) if request.is_last else None
@@ -129,7 +130,8 @@ class Devices(Participants):
         """Explain, for a quorum error, that too few devices came or sent an update in time; return "" if neither is the case."""
         if own.declines:
             return self._describe_declines(own)
-        given, silent = self.run.input, own.tickets - len(own.verdicts)
+        given = self.run.input
+        silent = own.tickets - len(own.verdicts)
         if not own.tickets:
             turnout = "no device or browser came"
         elif silent:
@@ -155,7 +157,8 @@ class Devices(Participants):
 
     def require_quorum(self, own: CollectedUpdates, number: int, missing: tuple[str, ...]) -> None:
         """Raise `QuorumNotReached` if fewer than `min_devices` updates of devices and browsers were accepted in round `number`."""
-        accepted, wanted = len(own.accepted), self.run.input.min_devices or 0
+        accepted = len(own.accepted)
+        wanted = self.run.input.min_devices or 0
         if accepted < wanted:
             remedy = self._describe_declines(own) if own.declines else "resume the run when more of them are online"
             absence = f"; {describe_missing(missing)}" if missing else ""
@@ -183,7 +186,8 @@ class Devices(Participants):
 
     def read_reports(self, stores: RoundStores, request: RoundRequest) -> MetricReports:
         """Read the evaluation tallies of only the devices that have a receipt, so that the set is final, as the mask keeper requires."""
-        run, number = self.run, request.round
+        run = self.run
+        number = request.round
         receipts = able = [] if run.input.is_evaluation else self._read_measuring_receipts(stores, number)
         missing = tuple[str, ...]()
         if request.is_last:

@@ -63,7 +63,8 @@ class Functions(Participants):
         self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest, checked: dict[str, Receipt]
     ) -> CollectedUpdates:
         """Return a receipt or a refusal for each client, in the cohort's order. Missing or late throttled clients get `ClientThrottled`."""
-        names, throttled = [member.client for member in cohort.clients], self._find_throttled_clients(cohort, request)
+        names = [member.client for member in cohort.clients]
+        throttled = self._find_throttled_clients(cohort, request)
         receipts = {
             receipt.client: receipt for receipt in stores.state_table.receipts(cohort.run_id, cohort.round, names)
         }

@@ -80,7 +80,8 @@ def build_open_round(
     model = cohort.base
     if request.is_last and not run.input.is_evaluation:
         model = read_record(stores.runs, keys.closed_round(run.run_id, request.round), ClosedRound).next
-    given, seats = run.input, invitations.count_seats(run.input)
+    given = run.input
+    seats = invitations.count_seats(run.input)
     code = None if run.client.strategy is None else run.client.strategy.code
     program = keys.PROGRAM_FILE if run.trainer is None else keys.TRAINER_FILE
     trainer = None if run.trainer is None else read_spec(stores, run.task, run.program_id).trainer

@@ -121,13 +121,15 @@ def refuse_missing_updates(
 
     `are_peers` is True if the sites mask against each other, so that the round ends as soon as one of them is gone.
     """
-    known, refusals = {verdict.client for verdict in judged}, []
+    known = {verdict.client for verdict in judged}
+    refusals = []
     was_cut_short = are_peers and any(outcome.is_gone for outcome in outcomes)
     for outcome in outcomes:
         if outcome.site not in known:
             error, message = outcome.failure or ("UpdateMissing", "it has answered without an update")
             if was_cut_short and not outcome.has_ended:
-                error, message = "UpdateMissing", "the round has not waited for it, because a peer is gone"
+                error = "UpdateMissing"
+                message = "the round has not waited for it, because a peer is gone"
             refusals.append(
                 Refusal(
                     run_id=terms.run_id,

@@ -38,12 +38,15 @@ class Sites(Participants):
     ) -> InvitationResult:
         """Give the sites a round's training, or the evaluation of the last round's model."""
         assert wake is not None, "InviteDevices can wake sites"  # noqa: S101
-        run, number, count = self.run, request.round, len(self.run.input.sites)
+        run = self.run
+        number = request.round
+        count = len(self.run.input.sites)
         final_key = keys.reported_round if request.is_last else keys.sealed_round
         if stores.runs.find(final_key(run.run_id, number)) is not None:
             return InvitationResult(count, is_done=True)
         opened = build_open_round(stores, run, request, 0, now)  # each site's job has a copy, and devices do not see it
-        counted, first = last_updates(stores.runs, run, number if request.is_last else number - 1), None
+        counted = last_updates(stores.runs, run, number if request.is_last else number - 1)
+        first = None
         terms = build_site_terms(run, number, request.work)
         if request.is_last and not run.input.is_evaluation:
             first = describe_stored_file(stores.runs, keys.global_model(run.run_id, 0), run.initial_sha256)
@@ -56,7 +59,8 @@ class Sites(Participants):
         Raises:
             ColumnsDiffer: the sites read their tables in different orders.
         """
-        sent, terms = collect_tickets(stores, cohort, {}), build_site_terms(self.run, cohort.round, "train")
+        sent = collect_tickets(stores, cohort, {})
+        terms = build_site_terms(self.run, cohort.round, "train")
         outcomes = outcomes_of(site_store(stores), terms)
         require_same_column_order(self.run.task, outcomes)
         silent = refuse_missing_updates(terms, outcomes, sent.verdicts, are_peers=isinstance(self.run.masks, PeerMasks))
@@ -104,7 +108,8 @@ class Sites(Participants):
         else:
             outcomes = read_record(stores.runs, keys.sealed_round(request.run_id, request.round), SealedRound).sites
         own = {one.site: one.result.own for one in outcomes if one.result is not None and one.result.own is not None}
-        tallies, left_out = tallies_in(outcomes), {}
+        tallies = tallies_in(outcomes)
+        left_out = {}
         if self.run.input.is_evaluation:  # otherwise the rounds' refusals name these sites
             silent = ("", "it shares no metrics: its policy does not allow them, or its test set is too small")
             left_out = {one.site: (one.failure or silent)[1] for one in outcomes if one.site not in tallies}

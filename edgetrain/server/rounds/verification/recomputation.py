@@ -87,8 +87,11 @@ class Recomputation:
     def __init__(
         self, store: ObjectStore, run: RunRecord, spec: TaskSpec, strategy_code: bytes, findings: Findings
     ) -> None:
-        self._store, self._run, self._findings = store, run, findings
-        self._task, self._spec = spec.as_trained(run.client), spec.exchanged(run.client)
+        self._store = store
+        self._run = run
+        self._findings = findings
+        self._task = spec.as_trained(run.client)
+        self._spec = spec.exchanged(run.client)
         self._strategy_code = strategy_code
 
     def strategy(self, server_learning_rate: float | None = None) -> Strategy:
@@ -103,7 +106,8 @@ class Recomputation:
         Returns whether all are intact, and why any were deleted on purpose. Such deletions are not findings.
         """
         before = len(self._findings.found)
-        deleted_for, causes = {deletion.client: deletion.cause for deletion in deletions}, set()
+        deleted_for = {deletion.client: deletion.cause for deletion in deletions}
+        causes = set()
         refused_as_missing = {refusal.client for refusal in closed.refused if refusal.error == MISSING_UPDATE}
         for receipt in sealed.accepted:
             add = partial(self._findings.add, key=receipt.key, client=receipt.client, version_id=receipt.version_id)
@@ -269,7 +273,8 @@ class Recomputation:
         for name, value in build_provenance_fields(cohort, accepted, refused).items():
             claimed = getattr(closed, name)
             if name == "refused":  # messages are for people, and a later version may reword them
-                claimed, value = _list_refusal_reasons(claimed), _list_refusal_reasons(value)
+                claimed = _list_refusal_reasons(claimed)
+                value = _list_refusal_reasons(value)
             if claimed == value:
                 continue
             client = None

@@ -52,7 +52,8 @@ class RecordChecker:
     """Reads the records of a run, and reports errors in them."""
 
     def __init__(self, store: ObjectStore, findings: Findings) -> None:
-        self._store, self._findings = store, findings
+        self._store = store
+        self._findings = findings
         self._chained = False
 
     def read(self, key: str, kind: type[Record]) -> tuple[Record | None, str | None]:
@@ -78,7 +79,8 @@ class RecordChecker:
         """Read the round's records, and check them against the chain. Only the last round may lack the record of its evaluation."""
         key = keys.closed_round(run.run_id, number)
         closed, sha256 = self.read(key, ClosedRound)
-        cohort_key, sealed_key = keys.cohort(run.run_id, number), keys.sealed_round(run.run_id, number)
+        cohort_key = keys.cohort(run.run_id, number)
+        sealed_key = keys.sealed_round(run.run_id, number)
         cohort, cohort_sha256 = self.read(cohort_key, Cohort)
         sealed, sealed_sha256 = self.read(sealed_key, SealedRound)
         statistics = None

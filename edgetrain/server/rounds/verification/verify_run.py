@@ -88,10 +88,14 @@ class _Verification:
         findings: Findings,
         seeds: ObjectStore | None,
     ) -> None:
-        self._store, self._run, self._findings, self._seeds = store, run, findings, seeds
+        self._store = store
+        self._run = run
+        self._findings = findings
+        self._seeds = seeds
         self._summed: set[int] = set()
         self._deleted: dict[int, str | None] = {}
-        self._records, self._recomputation = records, recomputation
+        self._records = records
+        self._recomputation = recomputation
         self._made: RecomputedRound | None = None
         self._last: ClosedRound | None = None
 
@@ -103,7 +107,8 @@ class _Verification:
                 with self._findings.of_round(number):
                     records = self._records.of_round(self._run, number, link, is_last=number == last)
                     verdicts.append(self._verify_round(number, records))
-                link, self._last = records.link, records.closed
+                link = records.link
+                self._last = records.closed
                 progress(number, last)
         finally:
             self._keep_for_next_round(None)
@@ -128,7 +133,9 @@ class _Verification:
         if records.statistics is not None:
             self._recomputation.open_checked(records.statistics)
         agree = self._records.check(self._run, records, self._get_expected_base(number))
-        closed, cohort, sealed = records.closed, records.cohort, records.sealed
+        closed = records.closed
+        cohort = records.cohort
+        sealed = records.sealed
         if closed is None or cohort is None or sealed is None:
             self._keep_for_next_round(None)
             return False
@@ -137,7 +144,8 @@ class _Verification:
         start = self._open_round_input(number, cohort)
         if closed.masks is not None and self._recomputation.open_checked(closed.masks) is None:
             intact = False
-        made, secret = None, self._read_noise_secret(cohort)
+        made = None
+        secret = self._read_noise_secret(cohort)
         if agree and intact and secret is None:
             if self._recomputation.recompute_sums(closed, cohort, sealed):
                 self._summed.add(number)

@@ -43,7 +43,9 @@ class FeedbackStore:
     """All feedback of all tasks. Reads are strongly consistent; each method raises `TransientError` if a retry may succeed."""
 
     def __init__(self, client: "DynamoDBClient", table: str, data: ImageBucket) -> None:
-        self._client, self._table, self._data = client, table, data
+        self._client = client
+        self._table = table
+        self._data = data
         self._rows = TableRows(client, table)
 
     # --- images

@@ -47,7 +47,8 @@ def add_task_devices(stores: Stores, given: Mapping[str, Any], now: float) -> di
     wanted = parse_input(given)
     if not falls_to_devices(stores, wanted):
         return {**given}
-    task, spec = wanted.task, find_current_spec(stores.models, wanted.task)
+    task = wanted.task
+    spec = find_current_spec(stores.models, wanted.task)
     count = None if stores.devices is None else stores.devices.task_devices.count(task, now)
     if count is not None and count.may_train:
         size = choose_round_size(count.may_train, None if wanted.is_evaluation else spec)

@@ -25,7 +25,8 @@ class FindingStore:
         """Replace the causes of the devices whose ids directly follow `after`, and return how many are new."""
         if not causes:
             return 0
-        partition, last = row_keys.DYNAMO_DEVICE_FINDINGS, max(causes)
+        partition = row_keys.DYNAMO_DEVICE_FINDINGS
+        last = max(causes)
         stored = self.rows.by_key(partition, KnownFindings, after=after or "", page_rows=len(causes) + 1)
         known = dict(takewhile(lambda one: one[0] <= last, stored))
         return sum(

@@ -155,7 +155,8 @@ class MonitoringStore:
 
     def add_drift(self, task: str, point: DriftPoint) -> None:
         """Store a judgement of a version's sources for a week, and a second time for longer if it is the worst of its day."""
-        partition, expiry = row_keys.dynamo_drift(task, point.version), _add_days(point.at, limits.MONITORING_DAYS)
+        partition = row_keys.dynamo_drift(task, point.version)
+        expiry = _add_days(point.at, limits.MONITORING_DAYS)
 
         def choose_worst(known: DriftPoint | None) -> DriftPoint:
             return max(point, known or point, key=lambda one: (one.is_alarming, measure_change(one.drift)))
@@ -172,7 +173,8 @@ class MonitoringStore:
 
     def add_evaluation(self, task: str, point: EvaluationPoint) -> None:
         """Store the result of an evaluation."""
-        partition, key = row_keys.dynamo_evaluations(task, point.version), row_keys.dynamo_point(point.at, point.run_id)
+        partition = row_keys.dynamo_evaluations(task, point.version)
+        key = row_keys.dynamo_point(point.at, point.run_id)
         self._rows.put(partition, key, point, expires_at=_add_days(point.at, limits.MONITORING_DAYS))
 
     def list_evaluations(self, task: str, version: int) -> list[EvaluationPoint]:

@@ -150,7 +150,8 @@ class Rollouts:
             rollback = set_percent(self._sign_order(current, task, previous, None), 100, candidates, self.now())
             return _mark_needs(rollback, current, None).model_copy(update={"rolled_back": current.ordered.version})
 
-        schedules, candidates = self.devices.schedules.schedules(task), self._find_candidates(task)
+        schedules = self.devices.schedules.schedules(task)
+        candidates = self._find_candidates(task)
         stored = self.devices.change_rollout(task, changed)
         done = RolloutDocument.of(stored, warn_if_still_served(self.models, schedules, stored))
         done = done.model_copy(update={"notice": announce_pause(schedules)})
@@ -221,7 +222,8 @@ class Rollouts:
     ) -> Rollout:
         """Return a roll-out at its plan's first stage, widened to one device, or at the stage that the same plan has reached."""
         if current and current.number == rollout.number and current.stages and current.stages.plan == plan:
-            stages, percent = current.stages, current.percent
+            stages = current.stages
+            percent = current.percent
         else:
             change = None if comparison is None else comparison.interface_change
             classes = () if change is None else change.added_classes + change.removed_classes
@@ -264,7 +266,8 @@ def _mark_needs(
     averages: bool = False,
 ) -> Rollout:
     """Mark the versions of a roll-out that not every device can run: those marked in the `current` one, and a `new` one."""
-    not_detectors, onnx = {*((current and current.not_detectors) or ())}, {*((current and current.onnx_models) or ())}
+    not_detectors = {*((current and current.not_detectors) or ())}
+    onnx = {*((current and current.onnx_models) or ())}
     if new is not None and new.has_trainer:
         onnx.add(new.version)
     elif new is not None and not is_detector(new):

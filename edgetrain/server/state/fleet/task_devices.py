@@ -26,7 +26,8 @@ MEMBER_SECONDS: Final = limits.CHECK_IN_DAYS * 86_400
 #: A report renews its row of the index after this time.
 RENEW_SECONDS: Final = 86_400
 #: The ids of all browsers sort between these two, and those of no device.
-BROWSERS_FROM, BROWSERS_TO = "b-", "b."
+BROWSERS_FROM = "b-"
+BROWSERS_TO = "b."
 DIGITS: Final = "0123456789abcdef"
 
 
@@ -161,7 +162,8 @@ class TaskDevices:
     def find(self, task: str, devices: Iterable[str], now: float) -> list[TaskDevice]:
         """Return those of these devices that belong to a task, by id."""
         rows = self._rows.get_many([(row_keys.DYNAMO_DEVICES, device) for device in sorted({*devices})], DeviceRow)
-        rows, since = [row for row in rows if _can_belong(row)], now - MEMBER_SECONDS
+        rows = [row for row in rows if _can_belong(row)]
+        since = now - MEMBER_SECONDS
         wanted = [(row_keys.DYNAMO_REPORTS, row_keys.dynamo_report(row.device, task)) for row in rows]
         reports = {one.device: one for one in self._rows.get_many(wanted, ReportRow) if _read_time(one) > since}
         wanted = [(row_keys.dynamo_check_ins(task), row.device) for row in rows]
@@ -191,7 +193,8 @@ class TaskDevices:
 
     def add(self, report: ReportRow, state: DeviceState | None = None) -> None:
         """Let a device join the task on which it reports, and add its `state` to its history if that has changed. Most calls only read."""
-        partition, at = row_keys.dynamo_reporters(report.report.task), _read_time(report)
+        partition = row_keys.dynamo_reporters(report.report.task)
+        at = _read_time(report)
         known = self._rows.get(partition, report.device, Reporter)
         before = None if known is None else known.state
         latest = before if state is None else zlib.crc32(state.model_dump_json(exclude={"at"}).encode())

@@ -22,9 +22,14 @@ if TYPE_CHECKING:
 
 Result = TypeVar("Result")
 #: Attributes next to a round in its row. `closed`: the round takes no more updates, whatever its numbers are.
-ROUND, GIVEN, RECEIVED, CLOSED = "round", "given", "received", "closed"
+ROUND = "round"
+GIVEN = "given"
+RECEIVED = "received"
+CLOSED = "closed"
 #: Further ones: the seats that tickets have freed, and when these were last counted. Next to a ticket: its last heartbeat.
-FREED, SWEPT, SEEN = "freed", "swept", "seen"
+FREED = "freed"
+SWEPT = "swept"
+SEEN = "seen"
 #: Attribute names for expressions: DynamoDB reserves some 500 words that expressions may not use as names.
 NAMES: Final = {f"#{name}": name for name in (BODY, EXPIRES, ROUND, GIVEN, RECEIVED, CLOSED, FREED, SWEPT, SEEN)}
 #: How long a round's row is kept after its deadline. Every poll reads it.
@@ -177,7 +182,9 @@ class DynamoTickets:
     """`TicketStore` in LedgerTable."""
 
     def __init__(self, client: "DynamoDBClient", table: str, *, sleep: Callable[[float], None] = time.sleep) -> None:
-        self._client, self._table, self._sleep = client, table, sleep
+        self._client = client
+        self._table = table
+        self._sleep = sleep
         self._rows = TableRows(client, table)
         self.pollers = Pollers(self._rows)
         self.private_rounds = PrivateRounds(self._rows)
@@ -396,7 +403,8 @@ class DynamoTickets:
         """Build the transaction. Its conditions: the round is open, needs another update, and the ticket is unchanged."""
         counted = checked.model_copy(update={"state": "COUNTED", "receipt": receipt})
         tickets = row_keys.dynamo_tickets(opened.run_id, opened.round)
-        adding, wanted = "ADD #received :one", "#round = :round AND #received < :goal AND attribute_not_exists(#closed)"
+        adding = "ADD #received :one"
+        wanted = "#round = :round AND #received < :goal AND attribute_not_exists(#closed)"
         unchanged = "#body = :standing"
         return [
             {

@@ -41,7 +41,8 @@ def copied(
 
 def operations_for(outputs: Sequence[Tensor], known: Container[str] = ()) -> list[Operation]:
     """Return the operators that compute these tensors from those named in `known`, each after those that it needs."""
-    needed, left = set[str](), [output.op for output in outputs if output.name not in known]
+    needed = set[str]()
+    left = [output.op for output in outputs if output.name not in known]
     while left:
         operation = left.pop()
         if operation.name not in needed:

@@ -47,14 +47,16 @@ class Depthwise:
         x, _, d = inputs
         shape = operation.outputs[0].shape
         row, windows = self._windows(operation, x.shape, shape)
-        seen, d = windows.seen(concat(row.seen(_spread(x, shape[-1])))), concat([d] * len(row.offsets))
+        seen = windows.seen(concat(row.seen(_spread(x, shape[-1]))))
+        d = concat([d] * len(row.offsets))
         return [tf.reshape(tf.stack([tf.reduce_sum(rows_of(part * d), 0) for part in seen]), shape)]
 
     def _gradient_of_input(self, operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
         _, filters, d = inputs
         shape = operation.outputs[0].shape
         row, windows = self._windows(operation, shape, filters.shape)
-        numbers, d = tf.unstack(tf.reshape(filters, [len(windows.offsets), -1])), concat([d] * len(row.offsets))
+        numbers = tf.unstack(tf.reshape(filters, [len(windows.offsets), -1]))
+        d = concat([d] * len(row.offsets))
         gradient = windows.returned([d * factor for factor in numbers])
         if not row.is_pointwise:
             gradient = row.returned(tf.split(gradient, len(row.offsets), -1))

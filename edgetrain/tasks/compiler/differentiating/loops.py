@@ -46,7 +46,8 @@ class _Loop:
     """A scan with its inputs in the current graph. The keys of all dictionaries are names of the step's tensors."""
 
     def __init__(self, step: Step, inputs: Tensors, replacements: Mapping[str, Replacement]) -> None:
-        self._step, self._replacements = step, replacements
+        self._step = step
+        self._replacements = replacements
         self._first, sequences, shared = parts(inputs, step.states, step.rows, step.shared)
         self._steps = sequences[0].shape[0]
         self._zero = _computed_zero(sequences[0])
@@ -66,7 +67,8 @@ class _Loop:
 
     def results(self, outputs: Tensors, terms: Tensors) -> list[Tensor | None]:
         """Return the results of the scan's operator, with None in place of all outputs and terms but these."""
-        step, later = self._step, self._summed_later(terms)
+        step = self._step
+        later = self._summed_later(terms)
         factors = [self._source(factor) for term in later for factor in term.op.inputs]
         kept = {*self._whole, *(factor.name for factor in factors)}
         last, sums = self._run(
@@ -84,7 +86,8 @@ class _Loop:
 
     def _run(self, terms: Tensors, wanted: Tensors) -> tuple[Tensors, dict[str, Tensor]]:
         """Add the loops, which keep `wanted` for all steps. Return the last states, and the sums of `terms`."""
-        step, names = self._step, {tensor.name for tensor in wanted} - self._whole.keys()
+        step = self._step
+        names = {tensor.name for tensor in wanted} - self._whole.keys()
         pairs = zip(step.states, step.new_states, self._first, strict=True)
         shifted = {old.name: (new, first) for old, new, first in pairs if new.name in names - _names(step.states)}
         written = _distinct(tensor for tensor in wanted if tensor.name in names - shifted.keys())
@@ -109,7 +112,8 @@ class _Loop:
         last, stacks = nested_loops(body, first, self._steps, shapes, self._zero, is_reversed=step.is_reversed)
         self._whole |= _named(written, stacks)
         for name, (new, start) in shifted.items():
-            after, start_row = self._whole[new.name], start[tf.newaxis]
+            after = self._whole[new.name]
+            start_row = start[tf.newaxis]
             self._whole[name] = tf.concat([after[1:], start_row] if step.is_reversed else [start_row, after[:-1]], 0)
         states, sums = parts(last, step.states, terms)
         return states, _named(terms, sums)
@@ -149,7 +153,8 @@ class _Loop:
     def _for_all_steps(self, tensor: Tensor) -> Tensor:
         """Return a tensor's values in all steps. Those of its source have to be known."""
         if tensor.name not in self._whole:
-            left, right = self._for_all_steps(tensor.op.inputs[0]), self._fixed[tensor.op.inputs[1].name]
+            left = self._for_all_steps(tensor.op.inputs[0])
+            right = self._fixed[tensor.op.inputs[1].name]
             whole = left * right if tensor.op.type == "Mul" else self._product(tensor.op, _as_rows(left), right)
             self._whole[tensor.name] = tf.reshape(whole, [self._steps, *tensor.shape])
         return self._whole[tensor.name]

@@ -32,7 +32,8 @@ def nested_loops(
         if not passes:
             values, rows = body(steps - 1 - begin if is_reversed else begin, values)
             return values, [tf.reshape(row, [1, -1]) for row in rows]
-        size, span = prod(passes), prod(passes[1:])
+        size = prod(passes)
+        span = prod(passes[1:])
         end = begin + size if steps % size == 0 else tf.minimum(begin + size, steps)
 
         def one_pass(at: Tensor, values: Tensors, blocks: Tensors) -> tuple[Tensor, Tensors, Tensors]:

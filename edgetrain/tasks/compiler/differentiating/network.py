@@ -57,7 +57,8 @@ class Differentiated:
 
     def __init__(self, model: Any, spec: TaskSpec) -> None:
         check_layers(model)
-        self._model, self._spec = model, spec
+        self._model = model
+        self._spec = spec
         places = {id(variable): place for place, variable in enumerate(program_variables(model).values())}
         self._trained = [places[id(variable)] for variable in model.trainable_variables]
         #: For the other variables their values, or the positions of those that are statistics.
@@ -131,7 +132,8 @@ class Differentiated:
             loss_given = keras_loss_of(self._model, self._spec)
             rows, loss, d = loss_and_derivative(self._spec.loss, loss_given, answer, y, mask, learning_rate, factors)
             trained = [weights[place] for place in self._trained]
-            ends, upstream = [rows, *penalties], [d, *([learning_rate] * len(penalties))]
+            ends = [rows, *penalties]
+            upstream = [d, *([learning_rate] * len(penalties))]
             derived = tf.gradients(ends, trained, grad_ys=upstream, unconnected_gradients="zero")
             falls = dict(zip(self._trained, map(tf.convert_to_tensor, derived), strict=True))
             falls |= {place: weights[place] - new for place, new in after.items()}

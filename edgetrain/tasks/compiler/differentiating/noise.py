@@ -39,7 +39,8 @@ def constant_noise() -> Iterator[None]:
 
     def constant(kind: str, draw: Callable[..., Tensor]) -> Callable[..., Tensor]:
         def replacement(*args: Any, **kwargs: Any) -> Tensor:
-            drawn, value = draw(*args, **kwargs), CONSTANT
+            drawn = draw(*args, **kwargs)
+            value = CONSTANT
             if kind in NORMAL:
                 value = sqrt(-2 * log(CONSTANT)) * cos(2 * pi * CONSTANT)
             if kind in WHOLE:
@@ -62,7 +63,8 @@ class Noise:
     """Distributes the numbers in `drawn` to the operators in order."""
 
     def __init__(self, drawn: Tensor) -> None:
-        self._drawn, self._given = drawn, 0
+        self._drawn = drawn
+        self._given = 0
 
     @property
     def replacements(self) -> Mapping[str, Replacement]:

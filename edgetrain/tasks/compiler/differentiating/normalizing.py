@@ -73,8 +73,10 @@ def fused(layer: Any, call: Callable[..., Tensor]) -> Callable[..., Tensor]:
 
 def _with_moving_statistics(layer: Any, inputs: Tensor) -> Tensor:
     """Return a layer's result in inference. Keras computes the same, but first reshapes each of the four weights."""
-    scale, offset = layer.gamma.value if layer.scale else None, layer.beta.value if layer.center else None
-    mean, variance = layer.moving_mean.value, layer.moving_variance.value
+    scale = layer.gamma.value if layer.scale else None
+    offset = layer.beta.value if layer.center else None
+    mean = layer.moving_mean.value
+    variance = layer.moving_variance.value
     return tf.nn.batch_normalization(inputs, mean, variance, offset, scale, layer.epsilon)
 
 
@@ -107,8 +109,10 @@ class Normalizing:
         """Return the gradients of the input, the scale and the offset. TensorFlow's two further results are empty."""
         d, x, scale, _, variance, centred = inputs
         inverse = tf.math.rsqrt(variance + operation.get_attr("epsilon"))
-        of_offset, of_scale = tf.reduce_sum(d, PIXELS), tf.reduce_sum(d * centred, PIXELS) * inverse
-        shares, nothing = self._shares_for(x), tf.constant([])
+        of_offset = tf.reduce_sum(d, PIXELS)
+        of_scale = tf.reduce_sum(d * centred, PIXELS) * inverse
+        shares = self._shares_for(x)
+        nothing = tf.constant([])
         of_centred = (d - centred * (of_scale * inverse) * shares) * (scale * inverse)
         of_mean = tf.reduce_sum(of_centred, PIXELS)  # summed anew, so that the rounding of the mean cancels
         return [of_centred - of_mean * shares, of_scale, of_offset, nothing, nothing]

@@ -26,7 +26,8 @@ def _gradient_of_largest(operation: Operation, inputs: Sequence[Tensor]) -> Sequ
     """Assign a window's gradient to the first of its largest numbers, as TensorFlow does."""
     x, largest, d = inputs
     windows = _windows(operation, x.shape)
-    parts, left = list[Tensor](), d
+    parts = list[Tensor]()
+    left = d
     for seen in windows.seen(x, MIN_FLOAT):
         part = left * tf.nn.relu(1.0 - (largest - seen) * SCALE)  # 1 where they are equal, else 0
         left = left - part

@@ -27,7 +27,8 @@ def is_recurrent(model: Any) -> bool:
 
 def scanning(layer: Any) -> Callable[..., Results]:
     """Return a replacement of a recurrent layer's `inner_loop`. The layer is unrolled if it says so, or if no scan can do its work."""
-    inner_loop, is_unrolled = layer.inner_loop, layer.unroll
+    inner_loop = layer.inner_loop
+    is_unrolled = layer.unroll
 
     def rnn(kerass: Callable[..., Results], cell: Cell, inputs: Any, states: Any, **settings: Any) -> Results:
         mask = settings.pop("mask", None)
@@ -48,7 +49,8 @@ def _scanned(layer: Any, cell: Cell, inputs: Any, states: Any, mask: Tensor | No
     """Return the results of Keras's `rnn`, or None if a scan cannot compute them."""
     if tree.is_nested(inputs) or not _are_plain([inputs, *tree.flatten(states)]):
         return None
-    first, sequences = tree.flatten(states), [_swapped(inputs)]
+    first = tree.flatten(states)
+    sequences = [_swapped(inputs)]
 
     def called(before: Tensors, rows: Tensors) -> tuple[Tensors, Tensors]:
         output, after = cell(rows[0], tuple(tree.pack_sequence_as(states, before)))
@@ -57,7 +59,8 @@ def _scanned(layer: Any, cell: Cell, inputs: Any, states: Any, mask: Tensor | No
     step = _pure_step(layer, called, first, sequences)
     if step is None:
         return None
-    count, (output,) = len(first), step.outputs
+    count = len(first)
+    (output,) = step.outputs
     if mask is not None:
         is_zeroed = settings["zero_output_for_mask"]
         first = first if is_zeroed else [*first, tf.zeros(output.shape)]
@@ -90,7 +93,8 @@ def _pure_step(
     """Trace a cell's step. If it does more than compute new states of the same shapes and an output, undo that, and return None."""
     scope = get_stateless_scope()
     stores = [scope.state_mapping, *(vars(one) for one in layers_within(layer))]
-    before, losses = [dict(store) for store in stores], len(scope.losses)
+    before = [dict(store) for store in stores]
+    losses = len(scope.losses)
     try:
         step = Step.of(called, states, sequences)
     except (TypeError, ValueError):  # such as several outputs; unrolling raises what is an error there, too

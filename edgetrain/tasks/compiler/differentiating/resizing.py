@@ -10,7 +10,8 @@ from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacem
 
 def _gradient(resize: Callable[..., Tensor]) -> Replacement:
     def gradient(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
-        d, (_, height, width, _) = inputs[0], operation.outputs[0].shape
+        d = inputs[0]
+        _, height, width, _ = operation.outputs[0].shape
         own = {name: operation.get_attr(name) for name in ("align_corners", "half_pixel_centers")}
         rows, columns = (
             _matrix(resize, before, after, own) for before, after in ((height, d.shape[1]), (width, d.shape[2]))

@@ -49,7 +49,8 @@ class Step:
         """Trace a function from states and rows to new states and outputs. The first axis of the sequences has their steps."""
         graph = FuncGraph("step")
         with graph.as_default():
-            before, rows = _like(states), _like(sequences, first_axis=1)
+            before = _like(states)
+            rows = _like(sequences, first_axis=1)
             after, outputs = ([*map(tf.convert_to_tensor, part)] for part in function(before, rows))
             return cls(graph, before, rows, [*map(graph.capture, after)], [*map(graph.capture, outputs)])
 
@@ -104,7 +105,8 @@ def _gradient(operation: Operation, *upstream: Tensor) -> list[Tensor | None]:
     of_used = [d for _, d in used]
     numbers = [inside for _, inside in step.shared if inside.dtype == tf.float32]
     with step.graph.as_default():
-        of_states, of_rows = _like(step.states), _like(of_used, first_axis=1)
+        of_states = _like(step.states)
+        of_rows = _like(of_used, first_axis=1)
         ends = [*step.new_states, *(output for output, _ in used), *step.terms]
         given = [*of_states, *of_rows, *map(step.graph.capture, of_sums)]
         derived = tf.gradients(ends, [*step.states, *step.rows, *numbers], given, unconnected_gradients="zero")

@@ -30,7 +30,8 @@ def _axes(
     def has(name: str, position: int) -> bool:
         return bool(masks[name] >> position & 1)
 
-    whole, taken = [range(extent) for extent in shape], list[range]()
+    whole = [range(extent) for extent in shape]
+    taken = list[range]()
     positions = [position for position in range(len(begin)) if not has("new_axis", position)]
     for position in positions:
         if has("ellipsis", position):
@@ -49,7 +50,8 @@ def _axes(
 def _put(d: Tensor, axis: int, places: range, extent: int) -> Tensor:
     """Move the rows of an axis back to their positions, with zeros between them."""
     if places.step < 0:
-        d, places = tf.reverse(d, [axis]), places[::-1]
+        d = tf.reverse(d, [axis])
+        places = places[::-1]
     pads = [[0, 0] for _ in d.shape]
     if places.step > 1 and len(places) > 1:
         apart = [*d.shape[: axis + 1], 1, *d.shape[axis + 1 :]]

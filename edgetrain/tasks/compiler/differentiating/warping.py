@@ -26,15 +26,18 @@ def _projected(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tenso
     first = tf.reshape(tf.range(batch) * (height * width), [batch, 1, 1])
 
     def read(row: Tensor, column: Tensor) -> Tensor:
-        near_row, near_column = tf.clip_by_value(row, 0.0, height - 1.0), tf.clip_by_value(column, 0.0, width - 1.0)
+        near_row = tf.clip_by_value(row, 0.0, height - 1.0)
+        near_column = tf.clip_by_value(column, 0.0, width - 1.0)
         values = tf.gather(pixels, first + tf.cast(near_row * width + near_column, tf.int32))
         hit = tf.logical_and(tf.equal(near_row, row), tf.equal(near_column, column))
         return tf.where(hit[..., tf.newaxis], values, outside)
 
     if operation.get_attr("interpolation") == b"NEAREST":
         return [read(_rounded(at_y), _rounded(at_x))]
-    top, left = tf.floor(at_y), tf.floor(at_x)
-    down, right = (at_y - top)[..., tf.newaxis], (at_x - left)[..., tf.newaxis]
+    top = tf.floor(at_y)
+    left = tf.floor(at_x)
+    down = (at_y - top)[..., tf.newaxis]
+    right = (at_x - left)[..., tf.newaxis]
     upper = (1.0 - right) * read(top, left) + right * read(top, left + 1.0)
     lower = (1.0 - right) * read(top + 1.0, left) + right * read(top + 1.0, left + 1.0)
     return [(1.0 - down) * upper + down * lower]

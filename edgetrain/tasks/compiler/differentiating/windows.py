@@ -72,7 +72,8 @@ class Windows:
         def only(own: Extents, others: Extents) -> Extents:
             return tuple(own[at] if at == axis else other for at, other in enumerate(others))
 
-        ones, zeros = (1,) * len(self.source), (0,) * len(self.source)
+        ones = (1,) * len(self.source)
+        zeros = (0,) * len(self.source)
         size, strides, dilations = (only(own, ones) for own in (self.size, self.strides, self.dilations))
         return type(self)(
             self.source, size, strides, dilations, only(self.before, zeros), only(self.stops, self.source)
@@ -117,7 +118,8 @@ class Windows:
             for _, part in parts[1:]:
                 total = total + part
             return total
-        stride, extent = self.strides[axis], self.source[axis]
+        stride = self.strides[axis]
+        extent = self.source[axis]
         length = -(-extent // stride)
         phases = list[Tensor]()
         for phase in range(stride):

@@ -63,13 +63,16 @@ def targets_of(objects: Tensor, height: int, width: int, classes: int) -> Target
     numbers = tf.reshape(tf.transpose(objects, [2, 1, 0]), [OBJECT_NUMBERS, most * batch])
     label, xmin, ymin, xmax, ymax, crowd = (tf.slice(numbers, [i, 0], [1, most * batch]) for i in range(OBJECT_NUMBERS))
     is_object = tf.minimum(tf.nn.relu(label + 1.0), 1.0)
-    single, crowd = is_object * (1.0 - crowd), is_object * crowd
-    down, right = axis_of(ymin, ymax, height), axis_of(xmin, xmax, width)
+    single = is_object * (1.0 - crowd)
+    crowd = is_object * crowd
+    down = axis_of(ymin, ymax, height)
+    right = axis_of(xmin, xmax, width)
     sizes = [tf.math.log(tf.maximum(extent, MIN_EXTENT) * (1 / OBJECT_SIZE)) for extent in (ymax - ymin, xmax - xmin)]
     boxes = tf.transpose(concat([down.offsets, right.offsets, *sizes], 0))  # [objects * batch, 4]
     names = tf.constant(np.arange(classes, dtype=np.float32).reshape(classes, 1))
     hot = tf.transpose(tf.nn.relu(1.0 - tf.abs(label - names)) * single)  # [objects * batch, classes]
-    rows, columns = [height, 1, batch, 1], [1, width, batch, 1]
+    rows = [height, 1, batch, 1]
+    columns = [1, width, batch, 1]
 
     def of(all_objects: Tensor, i: int, shape: list[int]) -> Tensor:
         return tf.reshape(tf.slice(all_objects, [0, i * batch], [all_objects.shape[0], batch]), shape)
@@ -78,13 +81,15 @@ def targets_of(objects: Tensor, height: int, width: int, classes: int) -> Target
         part = tf.slice(all_objects, [i * batch, 0], [batch, all_objects.shape[1]])
         return tf.reshape(part, [1, 1, *part.shape])
 
-    cells, crowds = down.cells * single, down.inside * crowd
+    cells = down.cells * single
+    crowds = down.inside * crowd
     heat, box_map, centres, crowded = (tf.zeros([1, 1, 1, 1]),) * 4
     for i in range(most):
         bump = of(down.bumps, i, rows) * of(right.bumps, i, columns)
         heat = tf.maximum(heat, bump * numbers_of(hot, i))
         free = of(cells, i, rows) * of(right.cells, i, columns) * (1.0 - centres)
-        box_map, centres = box_map + free * numbers_of(boxes, i), centres + free
+        box_map = box_map + free * numbers_of(boxes, i)
+        centres = centres + free
         crowded = tf.maximum(crowded, of(crowds, i, rows) * of(right.inside, i, columns))
     return Targets(heat, box_map, centres, 1.0 - crowded)
 
@@ -119,7 +124,8 @@ def losses_and_gradient(z: Tensor, targets: Targets) -> tuple[Tensor, Tensor]:
     p = tf.sigmoid(logits)
     q = 1.0 - p
     low = tf.math.log(1.0 + tf.exp(-tf.abs(logits)))
-    minus_log_p, minus_log_q = tf.nn.relu(-logits) + low, tf.nn.relu(logits) + low
+    minus_log_p = tf.nn.relu(-logits) + low
+    minus_log_q = tf.nn.relu(logits) + low
     away = 1.0 - targets.heat
     peak = 1.0 - is_positive(away)
     share = away * away

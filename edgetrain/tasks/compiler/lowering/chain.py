@@ -38,7 +38,8 @@ class Chain:
         return (d if need_input else None), [gradient for group in gradients for gradient in group]
 
     def _with_weights(self, weights: Sequence[Tensor]) -> list[tuple[Block, list[Tensor]]]:
-        pairs, position = [], 0
+        pairs = []
+        position = 0
         for block in self.blocks:
             count = len(block.weight_names)
             pairs.append((block, list(weights[position : position + count])))

@@ -55,7 +55,8 @@ class ConvBlock:
 
     def forward(self, x: Tensor, weights: list[Tensor]) -> Tensor:
         """See `Block`."""
-        k, out = self.kernel, self.kernel.out
+        k = self.kernel
+        out = self.kernel.out
         scale = SCALE if self.pool else 1.0
         columns = [(j - k.left) * out.batch for j in range(k.width)]
         gathered = shift_concat(x, 1, columns, out.width * out.batch)
@@ -68,7 +69,8 @@ class ConvBlock:
     def _finish(self, z: Tensor, weights: list[Tensor], saved: dict[str, Tensor]) -> Tensor:
         if self.pool:
             peak, mask, share = pool_max(z, self.kernel.out, self.pool)
-            z, saved = peak * (1 / SCALE), saved | {"mask": mask, "share": share}
+            z = peak * (1 / SCALE)
+            saved = saved | {"mask": mask, "share": share}
         if len(weights) > 1:
             z = z + weights[1]
         a = relu(z, of_sum=len(weights) > 1) if self.relu else z
@@ -86,7 +88,9 @@ class ConvBlock:
 
     def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:
         """Compute the gradients, mirroring `forward`: rows are gathered, columns added."""
-        k, source, out = self.kernel, self.kernel.source, self.kernel.out
+        k = self.kernel
+        source = self.kernel.source
+        out = self.kernel.out
         d, bias = self._begin(d, weights)
         gathered = shift_concat(d, 0, [k.top - i for i in range(k.height)], source.height)  # [H, W' B, kh cout]
         product = tf.reduce_sum(matmul(self.saved["gathered"], gathered, adjoint_a=True), 0)
@@ -120,7 +124,9 @@ class FirstConvBlock(ConvBlock):
 
     def forward(self, x: Tensor, weights: list[Tensor]) -> Tensor:
         """Return the activation; `x` is [batch, height, width, channels] here."""
-        k, source, out = self.kernel, self.kernel.source, self.kernel.out
+        k = self.kernel
+        source = self.kernel.source
+        out = self.kernel.out
         step = (self.pool.height, self.pool.width) if self.pool else (1, 1)
         size = (k.height + step[0] - 1, k.width + step[1] - 1)
         at = ImageShape(out.height // step[0], out.width // step[1], out.channels, out.batch)
@@ -133,7 +139,8 @@ class FirstConvBlock(ConvBlock):
         one_hot = tf.constant(np.eye(size[0] * size[1] * source.channels, dtype=np.float32))
         filters = tf.reshape(one_hot, [*size, source.channels, -1])
         cut = tf.nn.conv2d(x, filters, hop, "VALID")
-        taps, places = filters.shape[-1], step[0] * step[1]
+        taps = filters.shape[-1]
+        places = step[0] * step[1]
         cut = tf.reshape(tf.transpose(tf.reshape(cut, [source.batch, -1, taps]), [1, 0, 2]), [-1, taps])
         scale = SCALE if self.pool else 1.0
         flat = tf.reshape(weights[0], [-1, out.channels]) * scale
@@ -156,7 +163,8 @@ class FirstConvBlock(ConvBlock):
 
     def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:  # noqa: ARG002
         """Return the kernel's gradient, dK = (spread)^T cut^T dz."""
-        k, out = self.kernel, self.kernel.out
+        k = self.kernel
+        out = self.kernel.out
         step = (self.pool.height, self.pool.width) if self.pool else (1, 1)
         size = (k.height + step[0] - 1, k.width + step[1] - 1)
         if self.relu:
@@ -175,7 +183,8 @@ class FirstConvBlock(ConvBlock):
 
     def _spread(self, size: tuple[int, int], step: tuple[int, int]) -> npt.NDArray[np.float32]:
         """Return [taps * places, kh kw cin]: the kernel's element at each tap, for each position in the pool's window."""
-        k, channels = self.kernel, self.kernel.source.channels
+        k = self.kernel
+        channels = self.kernel.source.channels
         spread = np.zeros((*size, channels, *step, k.height, k.width, channels), np.float32)
         for p, q, i, j, c in np.ndindex(*step, k.height, k.width, channels):
             spread[i + p, j + q, c, p, q, i, j, c] = 1

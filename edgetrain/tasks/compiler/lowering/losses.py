@@ -117,7 +117,8 @@ class CentreLoss:
     """The loss for a map of centres and boxes, in rows, and objects [batch, most, 6] (`edgetrain.tasks.compiler.lowering.centres`)."""
 
     def __init__(self, shape: ImageShape, name: str) -> None:
-        self._shape, self._loss_for = shape, DETECTOR_LOSSES[name]
+        self._shape = shape
+        self._loss_for = DETECTOR_LOSSES[name]
 
     def __call__(self, answer: Tensor, y: Tensor, mask: Tensor, learning_rate: Tensor) -> tuple[Tensor, Tensor]:
         """See `Loss`."""

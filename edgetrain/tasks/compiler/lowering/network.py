@@ -41,7 +41,8 @@ class Network:
 
     def forward(self, x: Tensor, weights: Sequence[Tensor]) -> Tensor:
         """Return the model's output for x [batch, ...], the same as Keras's."""
-        answer, image = self._forward(x, weights), self.image
+        answer = self._forward(x, weights)
+        image = self.image
         if image is None:
             return answer
         by_place = tf.reshape(answer, [image.height, image.width, image.batch, image.channels])
@@ -83,7 +84,8 @@ class Network:
 
     def _shares(self, weights: Sequence[Tensor]) -> list[list[Tensor]]:
         """Return the weights of each part."""
-        shares, position = [], 0
+        shares = []
+        position = 0
         for part in self.parts:
             count = len(part.chain.weight_names)
             shares.append(list(weights[position : position + count]))

@@ -73,13 +73,17 @@ def concat(parts: Sequence[Tensor], axis: int = -1) -> Tensor:
 def window(t: Tensor, axis: int, begin: int, length: int, channels: tuple[int, int] | None = None) -> Tensor:
     """Return `length` rows of `axis` from `begin`, with all channels or some of them (first, count); rows outside `t` are zero."""
     extent = t.shape[axis]
-    low, high = max(begin, 0), min(begin + length, extent)
-    starts, sizes = [0] * len(t.shape), list(t.shape)
-    starts[axis], sizes[axis] = low, high - low
+    low = max(begin, 0)
+    high = min(begin + length, extent)
+    starts = [0] * len(t.shape)
+    sizes = list(t.shape)
+    starts[axis] = low
+    sizes[axis] = high - low
     if channels is not None:
         starts[-1], sizes[-1] = channels
     part = t if sizes == list(t.shape) else tf.slice(t, starts, sizes)  # one copy, whatever is cut
-    before, after = low - begin, begin + length - high
+    before = low - begin
+    after = begin + length - high
     if not (before or after):
         return part
     pads = [[0, 0] for _ in t.shape]
@@ -89,7 +93,8 @@ def window(t: Tensor, axis: int, begin: int, length: int, channels: tuple[int, i
 
 def shift_concat(t: Tensor, axis: int, begins: Sequence[int], length: int) -> Tensor:
     """Return windows of `t` along `axis`, concatenated on the channels: [.., length, ..., len(begins) * channels]."""
-    low, high = min(*begins, 0), max(max(begins) + length, t.shape[axis])
+    low = min(*begins, 0)
+    high = max(max(begins) + length, t.shape[axis])
     padded = window(t, axis, low, high - low)  # padded once, then only sliced
     return concat([window(padded, axis, begin - low, length) for begin in begins])
 

@@ -39,13 +39,16 @@ class Regions:
 
     def __init__(self, objects: Tensor, height: int, width: int, classes: int, box_weight: float) -> None:
         batch, most = objects.shape[:2]
-        self._batch, self._most, self._map = batch, most, (height, width)
+        self._batch = batch
+        self._most = most
+        self._map = (height, width)
         numbers = tf.reshape(tf.transpose(objects, [2, 0, 1]), [OBJECT_NUMBERS, batch * most])
         label, xmin, ymin, xmax, ymax, crowd = (
             tf.slice(numbers, [i, 0], [1, batch * most]) for i in range(OBJECT_NUMBERS)
         )
         is_object = tf.minimum(tf.nn.relu(label + 1.0), 1.0)
-        down, right = axis_of(ymin, ymax, height, MIN_SPREAD), axis_of(xmin, xmax, width, MIN_SPREAD)
+        down = axis_of(ymin, ymax, height, MIN_SPREAD)
+        right = axis_of(xmin, xmax, width, MIN_SPREAD)
 
         rows = tf.reshape(down.bumps * (is_object * (1.0 - crowd)), [height, 1, batch * most])
         bumps = tf.reshape(rows * tf.reshape(right.bumps, [1, width, batch * most]), [height * width, batch, most])
@@ -93,8 +96,10 @@ def targets_of(objects: Tensor, height: int, width: int, classes: int) -> Target
 
 def _highest_by_class(bumps: Tensor, is_of_class: Tensor) -> Tensor:
     """Return [cells, batch, classes] for bumps [cells, batch, most] and flags [batch, classes, most]."""
-    (cells, batch, most), classes = bumps.shape, is_of_class.shape[1]
-    step, heats = max(1, PAIRS_AT_ONCE // most), []
+    cells, batch, most = bumps.shape
+    classes = is_of_class.shape[1]
+    step = max(1, PAIRS_AT_ONCE // most)
+    heats = []
     for first in range(0, classes, step):
         flags = tf.slice(is_of_class, [0, first, 0], [batch, min(step, classes - first), most])
         pairs = tf.reshape(bumps, [cells, batch, 1, most]) * tf.reshape(flags, [1, batch, -1, most])

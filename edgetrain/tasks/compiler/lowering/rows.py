@@ -37,7 +37,8 @@ def rows_of(model: Any) -> list[Row]:
         NoFastForm: the model has several inputs or outputs, or a layer that is used twice.
     """
     try:
-        inputs, outputs = model.inputs, model.outputs
+        inputs = model.inputs
+        outputs = model.outputs
     except AttributeError as error:
         raise NoFastForm(
             f"model {model.name!r}: expected a Sequential or Functional model that starts with an Input"
@@ -48,12 +49,15 @@ def rows_of(model: Any) -> list[Row]:
         )
     if outputs[0] is inputs[0]:
         raise NoFastForm(f"model {model.name!r} has no layers")
-    uses, rows, ends = _uses(inputs[0], outputs[0]), list[Row](), {id(inputs[0]): INPUT}
+    uses = _uses(inputs[0], outputs[0])
+    rows = list[Row]()
+    ends = {id(inputs[0]): INPUT}
 
     def end_of(tensor: Any) -> int:
         """Return the number of the row that ends in a tensor."""
         if id(tensor) not in ends:
-            members, at = list[Any](), tensor
+            members = list[Any]()
+            at = tensor
             while True:
                 layer, sources = _made_by(at)
                 if len(sources) > 1:
@@ -107,7 +111,8 @@ def title_of(layer: Any) -> str:
 
 def _place_of(layer: Any) -> int:
     """Return the position of a layer, not counting the input: 1 for the first."""
-    counted, left = {id(layer)}, [layer]
+    counted = {id(layer)}
+    left = [layer]
     while left:
         for tensor in calls_of(left.pop())[0].input_tensors:
             source, _ = source_of(tensor)
@@ -125,7 +130,9 @@ def _made_by(tensor: Any) -> tuple[Any, list[Any]]:
 
 def _uses(first: Any, last: Any) -> Counter[int]:
     """Return how many layers use each tensor, by its identity."""
-    uses, seen, left = Counter[int](), dict[int, int](), [last]
+    uses = Counter[int]()
+    seen = dict[int, int]()
+    left = [last]
     while left:
         tensor = left.pop()
         if tensor is first:

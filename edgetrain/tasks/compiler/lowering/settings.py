@@ -53,13 +53,16 @@ def check_kernel(layer: Any) -> None:
 
 def kernel_of(layer: Any, source: ImageShape, filters: int) -> Kernel:
     """Return the kernel with TensorFlow's padding before an image: if the total is odd, there is one more zero after it."""
-    (height, width), (down, right) = extents(layer.kernel_size), extents(layer.strides)
+    height, width = extents(layer.kernel_size)
+    down, right = extents(layer.strides)
     if layer.padding == "same":
-        rows, columns = -(-source.height // down), -(-source.width // right)
+        rows = -(-source.height // down)
+        columns = -(-source.width // right)
         top = max((rows - 1) * down + height - source.height, 0) // 2
         left = max((columns - 1) * right + width - source.width, 0) // 2
     else:
-        rows, columns = (source.height - height) // down + 1, (source.width - width) // right + 1
+        rows = (source.height - height) // down + 1
+        columns = (source.width - width) // right + 1
         top = left = 0
     return Kernel(height, width, top, left, source, ImageShape(rows, columns, filters, source.batch))
 
@@ -71,7 +74,8 @@ def taps_of(kernel: Kernel, pool: Pool | None) -> int:
 
 
 def pool_of(layer: Any) -> Pool:
-    size, strides = extents(layer.pool_size), extents(layer.strides)
+    size = extents(layer.pool_size)
+    strides = extents(layer.strides)
     require(layer, size == strides, f"windows {size} with strides {strides}: expected windows that do not overlap")
     require(layer, layer.padding == "valid", f"padding {layer.padding!r}: expected valid")
     return Pool(*size)

@@ -30,7 +30,8 @@ class StridedConvBlock(ConvBlock):
 
     def forward(self, x: Tensor, weights: list[Tensor]) -> Tensor:
         """See `Block`."""
-        k, out = self.kernel, self.kernel.out
+        k = self.kernel
+        out = self.kernel.out
         kernel = weights[0] * SCALE if self.pool else weights[0]
         columns = _parted(x, 1, self.strides[1], out.batch)
         gathered = concat(
@@ -44,7 +45,8 @@ class StridedConvBlock(ConvBlock):
                 for j in range(k.width)
             ]
         )
-        rows, z = _parted(gathered, 0, self.strides[0], 1), None
+        rows = _parted(gathered, 0, self.strides[0], 1)
+        z = None
         for phase, taps in self._taps_of_rows().items():
             matrix = tf.reshape(tf.transpose(_chosen(kernel, taps), [1, 2, 0, 3]), [k.width * k.source.channels, -1])
             shifts = [(i - k.top) // self.strides[0] for i in taps]
@@ -54,7 +56,10 @@ class StridedConvBlock(ConvBlock):
 
     def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:
         """Compute the gradients, mirroring `forward`, phase by phase."""
-        k, source, out, kernel = self.kernel, self.kernel.source, self.kernel.out, weights[0]
+        k = self.kernel
+        source = self.kernel.source
+        out = self.kernel.out
+        kernel = weights[0]
         d, bias = self._begin(d, weights)
         rows: list[Tensor] = self.saved["rows"]
         of_rows: dict[int, Tensor] = {}
@@ -115,7 +120,8 @@ def _parted(t: Tensor, axis: int, stride: int, group: int) -> list[Tensor]:
         return [t]
     length = -(-t.shape[axis] // (stride * group))
     whole = window(t, axis, 0, length * stride * group)
-    before, after = whole.shape[:axis], whole.shape[axis + 1 :]
+    before = whole.shape[:axis]
+    after = whole.shape[axis + 1 :]
     parted = tf.reshape(whole, [prod(before) * length, stride, group * prod(after)])
     return [tf.reshape(window(parted, 1, phase, 1), [*before, length * group, *after]) for phase in range(stride)]
 
@@ -125,7 +131,9 @@ def _joined(phases: dict[int, Tensor], axis: int, stride: int, group: int) -> Te
     if stride == 1:
         return phases[0]
     shape = next(iter(phases.values())).shape
-    before, after, length = shape[:axis], shape[axis + 1 :], shape[axis] // group
+    before = shape[:axis]
+    after = shape[axis + 1 :]
+    length = shape[axis] // group
     total = None
     for phase, part in phases.items():
         placed = window(tf.reshape(part, [prod(before) * length, 1, group * prod(after)]), 1, -phase, stride)

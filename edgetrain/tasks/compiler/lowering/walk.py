@@ -50,19 +50,23 @@ def lower(model: Any, batch: int, loss: LossName = "softmax_cross_entropy") -> N
     Raises:
         NoFastForm: the message names the layer, and the setting that cannot be lowered.
     """
-    rows, shape = rows_of(model), tuple(model.inputs[0].shape[1:])
+    rows = rows_of(model)
+    shape = tuple(model.inputs[0].shape[1:])
     if not shape or None in shape:
         raise refused(
             layers_in_order(model)[0], f"its input is {list(shape)}: expected a shape without unknown dimensions"
         )
-    begin, parts, ends = _seen_first(shape, batch), list[Part](), list[Seen]()
+    begin = _seen_first(shape, batch)
+    parts = list[Part]()
+    ends = list[Seen]()
     for row in rows:
         before = [begin if source == INPUT else ends[source] for source in row.sources]
         seen = before[0] if row.meeting is None else _sum(row, before)
         walk = _Walk(row.layers, seen, batch, is_last=row is rows[-1])
         parts.append(Part(row.sources, Chain(walk.blocks())))
         ends.append(walk.seen)
-    last, image = parts[-1].chain.blocks[-1:], ends[-1].image
+    last = parts[-1].chain.blocks[-1:]
+    image = ends[-1].image
     if loss in DETECTOR_LOSSES:
         if image is None or not any(isinstance(block, ConvBlock) and not block.relu for block in last):
             raise refused(layers_in_order(model)[-1], "a detector must end in a Conv2D without activation")
@@ -96,7 +100,8 @@ def _seen_first(shape: tuple[int, ...], batch: int) -> Seen:
 
 def _sum(row: Row, before: Sequence[Seen]) -> Seen:
     """Return the input of a row that begins with the sum of others."""
-    layer, first = row.meeting, before[0]
+    layer = row.meeting
+    first = before[0]
     require(layer, type(layer) is layers.Add, f"expected one of {SUPPORTED}")
     check_common(layer)
     require(layer, first.image is not None or first.flat, "only images and vectors are added")
@@ -113,7 +118,10 @@ class _Walk:
         self.batch = batch
         self.is_last = is_last
         self.result: list[Block] = []
-        self.image, self.flat, self.pixel, self.raw = seen.image, seen.flat, seen.pixel, seen.raw
+        self.image = seen.image
+        self.flat = seen.flat
+        self.pixel = seen.pixel
+        self.raw = seen.raw
         self.position = 0
 
     @property
@@ -155,7 +163,8 @@ class _Walk:
         pool = self._take_pool()
         if pool is not None and not relu:
             relu = self._take_relu()
-        kernel, strides = kernel_of(layer, image, int(layer.filters)), extents(layer.strides)
+        kernel = kernel_of(layer, image, int(layer.filters))
+        strides = extents(layer.strides)
         plain = strides == (1, 1)
         first = self._at_input() and (plain or pool is None) and taps_of(kernel, pool) <= MAX_TAPS
         if not first:
@@ -188,9 +197,11 @@ class _Walk:
         return PoolBlock(image, pool)
 
     def _flatten(self, layer: Any) -> Block | None:  # noqa: ARG002 (rules have one signature)
-        image, self.image = self.image, None
+        image = self.image
+        self.image = None
         self.pixel = image is not None and image.height * image.width == 1
-        was_flat, self.flat = self.flat, True
+        was_flat = self.flat
+        self.flat = True
         if was_flat:
             return None
         if image is None or self._at_input():

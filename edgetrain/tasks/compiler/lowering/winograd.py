@@ -37,7 +37,9 @@ class Axis:
 
 def is_worth_it(kernel: Kernel) -> bool:
     """Return whether tiles save enough multiplications to justify the transforms."""
-    size, out, channels = kernel.height, kernel.out, kernel.source.channels
+    size = kernel.height
+    out = kernel.out
+    channels = kernel.source.channels
     if size != kernel.width or (size, TILE) not in METHODS or min(channels, out.channels) < MIN_CHANNELS:
         return False
     if out.height * out.width < MIN_PLACES:
@@ -85,7 +87,8 @@ class WinogradConvBlock(ConvBlock):
         )
 
     def _filters(self, kernel: Tensor) -> Tensor:
-        k, (down, right) = self.kernel, self._axes()
+        k = self.kernel
+        down, right = self._axes()
         transformed = _both(down.filters, right.filters, tf.reshape(kernel, [k.height, k.width, -1]))
         return tf.reshape(transformed, [TILE, 1, TILE, k.source.channels, k.out.channels])
 
@@ -98,8 +101,10 @@ def _tiles(extent: int, kernel: int) -> int:
 def _axis(source: int, out: int, kernel: int, before: int) -> Axis:
     """Make the matrices for an axis with `before` zeros in front of the image."""
     results, filters, images = (np.array(matrix, np.float64) for matrix in minimal_filtering(kernel, TILE))
-    tiles, step = _tiles(out, kernel), TILE + 1 - kernel
-    cut, join = np.zeros((TILE, tiles, source)), np.zeros((out, TILE, tiles))
+    tiles = _tiles(out, kernel)
+    step = TILE + 1 - kernel
+    cut = np.zeros((TILE, tiles, source))
+    join = np.zeros((out, TILE, tiles))
     for tile in range(tiles):
         for place in range(TILE):
             if 0 <= (at := tile * step + place - before) < source:

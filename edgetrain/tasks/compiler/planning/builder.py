@@ -55,7 +55,8 @@ class Builder:
 
     def __init__(self, shape: Dimensions, variables: Sequence[Any]) -> None:
         """Begin a plan for examples of this shape, and a program with these variables."""
-        self.steps, self.images = list[PlanStep](), [image_of(shape)]
+        self.steps = list[PlanStep]()
+        self.images = [image_of(shape)]
         self._places = {id(variable): place for place, variable in enumerate(variables)}
         #: The tensors by identity, with the numbers of their results. Keeping them keeps their identities apart.
         self._numbers = dict[int, tuple[Tensor, int]]()
@@ -74,7 +75,8 @@ class Builder:
 
     def number(self, tensor: Tensor) -> int:
         """Return the number of a result with the tensor's shape."""
-        number, image = self._numbers[id(tensor)][1], image_of(shape_of(tensor))
+        number = self._numbers[id(tensor)][1]
+        image = image_of(shape_of(tensor))
         return number if self.images[number] == image else self._step("reshape", [number], shape=tuple(image))
 
     def reshaped(self, tensor: Tensor, shape: Sequence[int], *, as_batch: bool = True) -> Tensor:
@@ -131,7 +133,8 @@ class Builder:
             penalties=penalties if any(map(any, penalties)) else (),
             **settings,
         )
-        images, shapes = [self.images[source] for source in sources], [tuple(variable.shape) for variable in own]
+        images = [self.images[source] for source in sources]
+        shapes = [tuple(variable.shape) for variable in own]
         self.images.append(Image(*KINDS[operator].shapes(step, images, shapes).result))
         self.steps.append(step)
         return len(self.steps)

@@ -22,14 +22,16 @@ def _two(extents: Sequence[int]) -> tuple[int, ...]:
 
 
 def _windows(plan: Builder, layer: Any, x: Tensor, operator: PlannedOperator, kernel: Any, bias: Any) -> Tensor:
-    padding, (*pixels, channels) = layer.padding, shape_of(x)
+    padding = layer.padding
+    *pixels, channels = shape_of(x)
     if getattr(layer, "groups", 1) > 1:
         expect(layer, groups=channels)
         operator = "depthwise"
     if operator == "depthwise" and (times := prod(kernel.shape[-2:]) // channels) > 1:
         x = plan.reshaped(plan.add("upsampling", [plan.reshaped(x, (-1, 1))], size=(1, times)), (*pixels, -1))
     if padding == "causal":
-        x, padding = bordered(plan, x, [(layer.dilation_rate[0] * (layer.kernel_size[0] - 1), 0)]), "valid"
+        x = bordered(plan, x, [(layer.dilation_rate[0] * (layer.kernel_size[0] - 1), 0)])
+        padding = "valid"
     return plan.add(
         operator, [x], [kernel, bias], padding=padding, strides=_two(layer.strides), dilation=_two(layer.dilation_rate)
     )
@@ -50,7 +52,8 @@ def _dense(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
 
 
 def _pooling(operator: PlannedOperator, plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
-    size, strides = _two(layer.pool_size), _two(layer.strides)
+    size = _two(layer.pool_size)
+    strides = _two(layer.strides)
     return plan.add(
         operator, [inputs], size=size, pool_strides=None if strides == size else strides, padding=layer.padding
     )
@@ -102,7 +105,8 @@ def _attention(plan: Builder, layer: Any, query: Tensor, value: Tensor, key: Ten
         return plan.add("pointwise", [x], [dense.kernel, dense.bias])
 
     pairs = (layer.query_dense, query), (layer.key_dense, value if key is None else key), (layer.value_dense, value)
-    query_mask, key_masks = get_keras_mask(query), _masks_of_keys(plan, settings)
+    query_mask = get_keras_mask(query)
+    key_masks = _masks_of_keys(plan, settings)
     for _, x in pairs:
         set_keras_mask(x, None)  # as the layer does
     sources = [projected(*pair) for pair in pairs]

@@ -77,7 +77,8 @@ def _axes(x: Tensor, axis: int | Sequence[int] | None) -> list[int]:
 
 def concatenated(plan: Builder, parts: Sequence[Tensor], axis: int) -> Tensor:
     """Join batches along any axis of their examples."""
-    (own,), shape = _axes(parts[0], axis), shape_of(parts[0])
+    (own,) = _axes(parts[0], axis)
+    shape = shape_of(parts[0])
     rows = list(parts) if own == len(shape) - 1 else [plan.reshaped(x, (prod(shape[:own]), -1)) for x in parts]
     while len(rows) > 1:
         rows[:MAX_SOURCES] = [plan.add("concatenate", rows[:MAX_SOURCES])]
@@ -86,8 +87,10 @@ def concatenated(plan: Builder, parts: Sequence[Tensor], axis: int) -> Tensor:
 
 def reduced(plan: Builder, operator: PlannedOperator, x: Tensor, axis: Any, *, keepdims: bool) -> Tensor:
     """Take the mean or the maximum along neighbouring axes."""
-    axes, shape = _axes(x, axis), shape_of(x)
-    first, end = axes[0], axes[-1] + 1
+    axes = _axes(x, axis)
+    shape = shape_of(x)
+    first = axes[0]
+    end = axes[-1] + 1
     if len(axes) != end - first:
         raise NoPlan("its axes are not neighbours")
     if first == 0 and end == len(shape) - 1 < RANK_OF_IMAGE:
@@ -115,7 +118,8 @@ def bordered(plan: Builder, x: Tensor, borders: Sequence[Sequence[int]]) -> Tens
 
 def _get_item(plan: Builder, _: Any, x: Tensor, key: Any) -> Tensor:
     """Plan `x[key]`, for whole numbers, slices without a step, an ellipsis and new axes."""
-    shape, keys = shape_of(x), list(key) if isinstance(key, tuple) else [key]
+    shape = shape_of(x)
+    keys = list(key) if isinstance(key, tuple) else [key]
     if not all(one is None or one is ... or isinstance(one, int | slice) for one in keys):
         raise NoPlan("its index is computed")
     at = keys.index(...) if ... in keys else len(keys)

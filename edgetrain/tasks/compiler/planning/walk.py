@@ -83,8 +83,10 @@ class _Walk:
     """One call of a model. `modes` are those of `fixed_modes`."""
 
     def __init__(self, spec: TaskSpec, variables: Sequence[Any], modes: Mapping[int, bool], *, training: bool) -> None:
-        self._plan, self._mode = Builder(spec.seen.shape, variables), training
-        self._scope, self._modes = _Unread(variables), modes
+        self._plan = Builder(spec.seen.shape, variables)
+        self._mode = training
+        self._scope = _Unread(variables)
+        self._modes = modes
         #: The values of `training` of the layers whose calls are in progress.
         self._trainings = [training]
         self._is_recurrent = False

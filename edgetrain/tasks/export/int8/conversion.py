@@ -55,7 +55,8 @@ KEEPING: Final = (
 )
 #: Operators whose inputs must have the levels of their result.
 JOINING: Final = (Operator.CONCATENATION, Operator.MAXIMUM, Operator.MINIMUM)
-MIN_LEVEL, MAX_LEVEL = -128, 127
+MIN_LEVEL = -128
+MAX_LEVEL = 127
 STEPS: Final = MAX_LEVEL - MIN_LEVEL
 #: The least width of a range, for a tensor that is always 0.
 MIN_WIDTH: Final = 1e-6
@@ -74,7 +75,8 @@ class Levels:
     @classmethod
     def between(cls, low: float, high: float) -> Self:
         """Return the levels that cover a range and 0."""
-        low, high = min(low, 0.0), max(high, 0.0)
+        low = min(low, 0.0)
+        high = max(high, 0.0)
         scale = float(np.float32(max(high - low, MIN_WIDTH) / STEPS))
         return cls(scale, MIN_LEVEL + round(-low / scale))
 
@@ -120,7 +122,8 @@ class _Int8Writer(ModelWriter):
 
     def __init__(self, network: Network, observed: dict[int, Observed]) -> None:
         super().__init__("input", network.shapes[network.input], "int8", VERSIONS)
-        self._network, self._observed = network, observed
+        self._network = network
+        self._observed = observed
         self._levels: dict[Tensor, Levels] = {}
         self._written = {network.input: self._with_levels(self.input, PIXELS)}
 
@@ -135,7 +138,8 @@ class _Int8Writer(ModelWriter):
         return self.model({BOXES: rows, LOGITS: self._rows(logits)})
 
     def _step(self, step: Step) -> Tensor:
-        shape, levels = self._network.shapes[step.output], self._levels_of(step.output)
+        shape = self._network.shapes[step.output]
+        levels = self._levels_of(step.output)
         inputs = self._with_weights(step) if step.code in CONVOLUTIONS else [*map(self._operand, step.inputs)]
         if step.code == Operator.LEAKY_RELU:  # accelerators lack it
             (x,) = inputs
@@ -155,10 +159,14 @@ class _Int8Writer(ModelWriter):
 
     def _with_weights(self, step: Step) -> list[Tensor]:
         """Return the inputs of a convolution. Its bias makes up for the mean error of the rounded kernel."""
-        x, axis, (kernel, bias) = self._written[step.inputs[0]], channel_axis(step), weights_of(self._network, step)
-        step_of_x, scales = self._levels[x].scale, channel_scales(kernel, axis)
+        x = self._written[step.inputs[0]]
+        axis = channel_axis(step)
+        kernel, bias = weights_of(self._network, step)
+        step_of_x = self._levels[x].scale
+        scales = channel_scales(kernel, axis)
         scales = np.maximum(scales, np.abs(bias).reshape(scales.shape) / (MAX_BIAS * step_of_x))
-        error, mean = np.rint(kernel / scales) * scales - kernel, self._observed[step.inputs[0]].means
+        error = np.rint(kernel / scales) * scales - kernel
+        mean = self._observed[step.inputs[0]].means
         error = error.sum(axis=(1, 2))
         shift = error[0] * mean.repeat(len(bias) // len(mean)) if axis else error @ np.resize(mean, error.shape[1])
         steps = scales.ravel() * np.float32(step_of_x)
@@ -188,12 +196,11 @@ class _Int8Writer(ModelWriter):
 
         The Edge TPU has no comparison. But integers differ by at least one step, which times STEPS reaches that level from any other.
         """
-        levels, shape = self._levels[logits], logits.shape
+        levels = self._levels[logits]
+        shape = logits.shape
         window = schema.Pool2DOptionsT(padding=schema.Padding.SAME, strideH=1, strideW=1, filterHeight=3, filterWidth=3)
-        highest, gaps = (
-            self._result(Operator.MAX_POOL_2D, [logits], shape, levels, window),
-            Levels(levels.scale, MIN_LEVEL),
-        )
+        highest = self._result(Operator.MAX_POOL_2D, [logits], shape, levels, window)
+        gaps = Levels(levels.scale, MIN_LEVEL)
         gap = self._result(Operator.SUB, [highest, logits], shape, gaps, schema.SubOptionsT())
         return self._result(Operator.SUB, [logits, self._times(gap, STEPS, gaps)], shape, levels, schema.SubOptionsT())
 

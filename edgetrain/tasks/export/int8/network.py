@@ -66,7 +66,8 @@ class Network:
 
     def prune(self) -> None:
         """Remove the steps on which no output depends."""
-        needed, kept = set(self.outputs), []
+        needed = set(self.outputs)
+        kept = []
         for step in reversed(self.steps):
             if step.output in needed:
                 needed.update(step.inputs)
@@ -84,17 +85,20 @@ def read_network(file: bytes) -> Network:
     """
     model = schema.ModelT.InitFromPackedBuf(file, 0)
     _refuse_attention(model)
-    graph, values = model.subgraphs[0], _run_once(file)
+    graph = model.subgraphs[0]
+    values = _run_once(file)
     shapes = [() if tensor.shape is None else tuple(map(int, tensor.shape)) for tensor in graph.tensors]
     network = Network(int(graph.inputs[0]), [], shapes)
-    constants, same = network.constants, dict[int, int]()
+    constants = network.constants
+    same = dict[int, int]()
     for number, tensor in enumerate(graph.tensors):
         if 0 in shapes[number]:  # such as the shape of a scalar, which LiteRT does not return
             constants[number] = np.zeros(shapes[number], np.int32)
         elif model.buffers[tensor.buffer].data is not None:
             constants[number] = values.get_tensor(number)
     for operator in graph.operators:
-        code, outputs = operator_of(model, operator), [*map(int, operator.outputs)]
+        code = operator_of(model, operator)
+        outputs = [*map(int, operator.outputs)]
         inputs = [same.get(number, number) for number in map(int, operator.inputs) if number >= 0]
         varying = [number for number in inputs if number not in constants]
         is_guard = code in (Operator.MAXIMUM, Operator.MINIMUM) and any(

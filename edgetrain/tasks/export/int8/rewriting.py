@@ -65,16 +65,20 @@ def _pointwise() -> schema.Conv2DOptionsT:
 
 
 def _dense_as_convolution(network: Network, step: Step) -> None:
-    kernel, options = network.constants.get(step.inputs[1]), _pointwise()
+    kernel = network.constants.get(step.inputs[1])
+    options = _pointwise()
     if kernel is not None and len(network.shapes[step.inputs[0]]) == len(network.shapes[step.output]) == MAP:
         options.fusedActivationFunction = step.activation
-        step.code, step.options, step.inputs[1] = Operator.CONV_2D, options, network.constant(kernel[:, None, None])
+        step.code = Operator.CONV_2D
+        step.options = options
+        step.inputs[1] = network.constant(kernel[:, None, None])
 
 
 def _fold_into_convolution(network: Network, step: Step) -> None:
     """Merge a gain or an offset for each channel, as of `Rescaling` and `BatchNormalization`, into the convolution before it."""
     x, other = sorted(step.inputs, key=network.constants.__contains__)
-    before, values = network.source(x), network.constants.get(other)
+    before = network.source(x)
+    values = network.constants.get(other)
     if before is None or values is None or not is_convolution(network, before) or before.activation:
         return
     if len(network.readers(x)) > 1 or values.shape[:-1].count(1) != len(values.shape[:-1]):
@@ -87,13 +91,15 @@ def _fold_into_convolution(network: Network, step: Step) -> None:
         _scale_channels(network, before, each)
     else:
         _set_weights(network, before, kernel, bias + each)
-    before.output, before.options.fusedActivationFunction = step.output, step.activation
+    before.output = step.output
+    before.options.fusedActivationFunction = step.activation
     network.steps.remove(step)
 
 
 def _upsampling_as_resize(network: Network, last: Step) -> None:
     """Replace the repetition of rows and columns by a resize to the nearest neighbour."""
-    x, shapes = last.output, []
+    x = last.output
+    shapes = []
     for code in UPSAMPLING:
         step = network.source(x)
         if step is None or step.code != code:
@@ -102,25 +108,29 @@ def _upsampling_as_resize(network: Network, last: Step) -> None:
         x = step.inputs[0]
     if len(network.shapes[x]) != MAP or len(shapes[0]) != MAP:
         return
-    (_, height, width, channels), (_, rows, columns, _) = network.shapes[x], shapes[0]
+    _, height, width, channels = network.shapes[x]
+    _, rows, columns, _ = shapes[0]
     if shapes[1:] == [
         (1, rows, width, columns // width, channels),
         (1, rows, width, 1, channels),
         (1, height, rows // height, width, channels),
         (1, height, 1, width, channels),
     ]:
-        last.code, last.options = Operator.RESIZE_NEAREST_NEIGHBOR, schema.ResizeNearestNeighborOptionsT()
+        last.code = Operator.RESIZE_NEAREST_NEIGHBOR
+        last.options = schema.ResizeNearestNeighborOptionsT()
         last.inputs = [x, network.constant(np.array([rows, columns], np.int32))]
 
 
 def _split_map(network: Network) -> None:
     """Compute logits and boxes separately, so that each gets its own scale. A map that is not a convolution's result gets one."""
     (whole,) = network.outputs
-    last, (*cells, channels) = network.source(whole), network.shapes[whole]
+    last = network.source(whole)
+    *cells, channels = network.shapes[whole]
     if last is None or last.code != Operator.CONV_2D or not is_convolution(network, last):
         identity = network.constant(np.eye(channels, dtype=np.float32)[:, None, None])
         last = Step(Operator.CONV_2D, [whole, identity], whole, _pointwise())
-    (kernel, bias), network.outputs = weights_of(network, last), []
+    kernel, bias = weights_of(network, last)
+    network.outputs = []
     for part in (slice(-BOX_NUMBERS), slice(-BOX_NUMBERS, None)):
         step = Step(Operator.CONV_2D, last.inputs, network.tensor((*cells, len(bias[part]))), copy(last.options))
         _set_weights(network, step, kernel[part], bias[part])

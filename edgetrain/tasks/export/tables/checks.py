@@ -69,7 +69,8 @@ def check_column_graph(
     wanted = predict(x)
     # Trees have to take the same side of every split.
     nudged = predict(np.where(np.abs(x) > LARGE_NUMBER, np.nextafter(x, np.inf), x)) if forest is None else wanted
-    found, parts = _run(body, inputs), list_answer_parts(spec, reference)
+    found = _run(body, inputs)
+    parts = list_answer_parts(spec, reference)
     names = name_outputs(parts, inputs)
     for part, own, moved in zip(parts, wanted, nudged, strict=True):
         tolerance = NETWORK_TOLERANCE if forest is None else TREE_TOLERANCE

@@ -42,7 +42,8 @@ def export_trees(spec: TaskSpec, weights: Mapping[str, Array], frozen: bytes) ->
     Raises:
         ProgramInvalid: it would not run, or give other results.
     """
-    forest, objective = _read_forest(spec, weights), Objective(spec)
+    forest = _read_forest(spec, weights)
+    objective = Objective(spec)
     output = NUMBERS if objective.has_numbers else LOGITS
     graph = GraphWriter([INPUT, output])
     x = graph.add_input(INPUT, np.float32, spec.x.shape)
@@ -61,7 +62,8 @@ def export_by_column(spec: TaskSpec, columns: Columns, model: Mapping[str, Array
     Raises:
         ProgramInvalid: it would not run, or give other results.
     """
-    reference, inputs = _load(frozen), list_inputs(columns)
+    reference = _load(frozen)
+    inputs = list_inputs(columns)
     parts = list_answer_parts(spec, reference)
     outputs = name_outputs(parts, [one.name for one in inputs])
     graph = GraphWriter([*(one.name for one in inputs), *outputs.values()])

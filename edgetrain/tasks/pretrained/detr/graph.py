@@ -32,7 +32,8 @@ class Graph(ModelWriter):
         side = kernel.shape[1]
         padding = schema.Padding.SAME
         if stride > 1:  # SAME would put fewer zeros before the image than after it
-            x, padding = self._padded(x, side // 2), schema.Padding.VALID
+            x = self._padded(x, side // 2)
+            padding = schema.Padding.VALID
         extents = x.shape[1:3] if stride == 1 else _windows(x, side, stride)
         options = schema.Conv2DOptionsT(
             padding=padding, strideH=stride, strideW=stride, fusedActivationFunction=_activation(relu)

@@ -102,7 +102,8 @@ class Network:
 
     def _attention(self, x: Tensor, name: str, queries: Tensor, keys: Tensor, values: Tensor) -> Tensor:
         """Add multi-head attention to `x`, and normalise the sum."""
-        graph, depth = self.graph, x.shape[1] // HEADS
+        graph = self.graph
+        depth = x.shape[1] // HEADS
 
         def by_head(tokens: Tensor) -> Tensor:
             return graph.transpose(graph.reshape(tokens, (-1, HEADS, depth)), (1, 0, 2))

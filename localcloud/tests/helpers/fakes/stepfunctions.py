@@ -194,7 +194,8 @@ class Bench:
     ) -> None:
         """`before` is a bench whose cloud and state machines are reused. `since` is the start time on the new engine's clock."""
         self.journal = journal
-        self.cloud, self.clock = (FakeCloud() if before is None else before.cloud), ManualClock()
+        self.cloud = FakeCloud() if before is None else before.cloud
+        self.clock = ManualClock()
         if since is not None:
             self.clock.set(since)
         chosen = {} if random is None else {"random": random}

@@ -21,7 +21,9 @@ from localcloud.place import FIRST
 from localcloud.process import RunningCloud
 from localcloud.tests.helpers.waiting import eventually
 
-NEAR, FAR, FAR_REGION = "111122223333", "444455556666", "eu-central-2"
+NEAR = "111122223333"
+FAR = "444455556666"
+FAR_REGION = "eu-central-2"
 #: Returns who it is and what it reads at a URL, and stores that in its bucket.
 CODE = """
 import json, os, urllib.request
@@ -130,7 +132,8 @@ def accounts(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Accounts]:
     data_dir = tmp_path_factory.mktemp("accounts")
     try:
         first = process.start(data_dir, port=0)
-        near, far = process.start_account(data_dir, NEAR), process.start_account(data_dir, FAR, region=FAR_REGION)
+        near = process.start_account(data_dir, NEAR)
+        far = process.start_account(data_dir, FAR, region=FAR_REGION)
         made = [Account(running.data_dir) for running in (first, near, far)]
         for account in made:
             account.deploy()
@@ -146,8 +149,10 @@ def invoke(functions: Any, function: str, **event: Any) -> Any:
 
 
 def test_an_opt_in_region_rejects_the_credentials_of_an_account_that_has_not_enabled_it(accounts: Accounts) -> None:
-    first, far = accounts.first, accounts.far
-    regions, functions = first.client("account"), first.client("lambda", FAR_REGION)
+    first = accounts.first
+    far = accounts.far
+    regions = first.client("account")
+    functions = first.client("lambda", FAR_REGION)
 
     def status(region: str = FAR_REGION) -> str:
         return str(regions.get_region_opt_status(RegionName=region)["RegionOptStatus"])
@@ -183,7 +188,8 @@ def test_a_function_runs_in_its_own_account_and_region(accounts: Accounts) -> No
 
 
 def test_a_woken_function_reads_a_presigned_url_of_the_first_account(accounts: Accounts, name: str) -> None:
-    first, far = accounts.first, accounts.far
+    first = accounts.first
+    far = accounts.far
     first.client("s3").put_object(Bucket=first.bucket, Key=name, Body=b"the model")
     keys = first.session(
         name, allow("s3:GetObject"), allow("lambda:InvokeFunction", "arn:aws:lambda:*:*:function:ans*")
@@ -199,7 +205,8 @@ def test_a_woken_function_reads_a_presigned_url_of_the_first_account(accounts: A
 
 
 def test_an_invocation_needs_both_policies(accounts: Accounts, name: str) -> None:
-    first, near = accounts.first, accounts.near
+    first = accounts.first
+    near = accounts.near
     only_its_own = first.session(name, allow("lambda:InvokeFunction", first.function))
     with pytest.raises(ClientError, match=f"{near.function} because no identity-based policy allows"):
         invoke(first.client("lambda", keys=only_its_own), near.function)
@@ -220,7 +227,8 @@ def test_a_missing_function_is_denied_as_on_aws(accounts: Accounts, missing: str
 
 
 def test_a_state_machine_invokes_a_function_of_another_account(accounts: Accounts, name: str) -> None:
-    first, steps = accounts.first, accounts.first.client("stepfunctions")
+    first = accounts.first
+    steps = accounts.first.client("stepfunctions")
     definition = {
         "StartAt": "Ask",
         "States": {"Ask": {"Type": "Task", "Resource": accounts.near.function, "End": True}},
@@ -238,7 +246,8 @@ def test_a_state_machine_invokes_a_function_of_another_account(accounts: Account
 
 
 def test_a_bucket_is_closed_to_the_administrators_of_other_accounts(accounts: Accounts) -> None:
-    s3, bucket = accounts.first.client("s3"), accounts.far.bucket
+    s3 = accounts.first.client("s3")
+    bucket = accounts.far.bucket
     accounts.far.client("s3").put_object(Bucket=bucket, Key="patients", Body=b"secret")
     opening = json.dumps(document(allow("s3:*", Principal="*")))
     for call in (
@@ -260,7 +269,9 @@ def test_a_bucket_is_closed_to_the_administrators_of_other_accounts(accounts: Ac
 
 
 def test_a_bucket_policy_opens_what_the_callers_policies_also_allow(accounts: Accounts, name: str) -> None:
-    first, owner, key = accounts.first, accounts.near.client("s3"), "shared/a b/../ü"
+    first = accounts.first
+    owner = accounts.near.client("s3")
+    key = "shared/a b/../ü"
     owner.create_bucket(Bucket=name)
     objects = f"arn:aws:s3:::{name}/shared/*"
     roles = [f"arn:aws:iam::{FIRST.account}:role/{name}{end}" for end in ("", "-without", "-session")]
@@ -287,7 +298,9 @@ def test_a_bucket_policy_opens_what_the_callers_policies_also_allow(accounts: Ac
 
 
 def test_an_encrypted_object_also_needs_the_policy_of_its_key(accounts: Accounts, name: str) -> None:
-    owner, keys, reader = accounts.near.client("s3"), accounts.near.client("kms"), accounts.first.client("s3")
+    owner = accounts.near.client("s3")
+    keys = accounts.near.client("kms")
+    reader = accounts.first.client("s3")
     own = allow("kms:*", Principal={"AWS": NEAR})
     key = keys.create_key(Policy=json.dumps(document(own)))["KeyMetadata"]["Arn"]
     owner.create_bucket(Bucket=name)
@@ -317,7 +330,8 @@ def test_an_account_is_started_once_and_keeps_its_region(accounts: Accounts) -> 
 
 
 def test_a_stopped_account_gives_an_error_until_it_starts_again(accounts: Accounts) -> None:
-    functions, function = accounts.first.client("lambda"), accounts.near.function
+    functions = accounts.first.client("lambda")
+    function = accounts.near.function
     process.stop(accounts.near.data_dir)
     with pytest.raises(ClientError, match=f"Account {NEAR} of the embedded cloud is not running"):
         functions.invoke(FunctionName=function, InvocationType="Event")
@@ -328,7 +342,8 @@ def test_a_stopped_account_gives_an_error_until_it_starts_again(accounts: Accoun
 
 
 def test_further_accounts_stop_and_start_with_the_first(accounts: Accounts, name: str) -> None:
-    first, far = accounts.first, accounts.far
+    first = accounts.first
+    far = accounts.far
     far.client("s3").put_object(Bucket=far.bucket, Key=name, Body=b"kept")
     process.stop(first.data_dir)
     assert [process.status(account.data_dir) for account in (first, accounts.near, far)] == [None] * 3

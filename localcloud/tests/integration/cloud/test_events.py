@@ -79,7 +79,9 @@ def stack(empty_cloud):
 def test_an_event_starts_permitted_targets(client, stack):
     entry = {"Source": "shop", "DetailType": "sold", "Detail": '{"what": "cup"}'}
     assert client("events").put_events(Entries=[entry])["FailedEntryCount"] == 0
-    logs, lines, end = client("logs"), [], time.monotonic() + 30
+    logs = client("logs")
+    lines = []
+    end = time.monotonic() + 30
     while not lines and time.monotonic() < end:
         found = logs.filter_log_events(logGroupName=stack["Group"], filterPattern="given")["events"]
         lines = [event["message"].strip() for event in found]

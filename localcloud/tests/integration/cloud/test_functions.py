@@ -48,7 +48,8 @@ def test_by_arn_and_dry(client, function):
 
 
 def test_its_log_is_in_its_log_group(client, function):
-    functions, logs = client("lambda"), client("logs")
+    functions = client("lambda")
+    logs = client("logs")
     group = functions.get_function_configuration(FunctionName=function)["LoggingConfig"]["LogGroup"]
     request_id = functions.invoke(FunctionName=function, Payload=b"{}")["ResponseMetadata"]["RequestId"]
     messages: list[str] = []
@@ -69,7 +70,8 @@ def test_an_updated_stack_runs_the_new_code_and_settings(client):
 
 @pytest.mark.parametrize("principal", ["111122223333", "arn:aws:iam::111122223333:role/application"])
 def test_a_permission_for_another_account(client, name, principal):
-    functions, function = client("lambda"), deploy_function(client, name)
+    functions = client("lambda")
+    function = deploy_function(client, name)
     functions.add_permission(
         FunctionName=function, StatementId="other", Action="lambda:InvokeFunction", Principal=principal
     )
@@ -110,7 +112,9 @@ def test_an_account_with_a_small_quota(tmp_path):
     marks.mkdir()
     try:
         client = partial(make_client, running.endpoint)
-        functions, held, other = client("lambda"), deploy_function(client, "A", code=HELD), deploy_function(client, "B")
+        functions = client("lambda")
+        held = deploy_function(client, "A", code=HELD)
+        other = deploy_function(client, "B")
         limit = functions.get_account_settings()["AccountLimit"]
         assert (limit["ConcurrentExecutions"], limit["UnreservedConcurrentExecutions"]) == (2, 2)
         with pytest.raises(ClientError, match=r"below its minimum value of \[2\]"):
@@ -139,7 +143,8 @@ def test_reserved_concurrency_is_subtracted_from_the_quota(client, function):
 
 
 def test_an_inactive_function_is_restored_by_an_invocation(client, name):
-    functions, function = client("lambda"), deploy_function(client, name)
+    functions = client("lambda")
+    function = deploy_function(client, name)
     described = partial(functions.get_function_configuration, FunctionName=function)
     functions.tag_resource(Resource=described()["FunctionArn"], Tags={"localcloud:inactive": "2"})
     assert described()["State"] == "Inactive"

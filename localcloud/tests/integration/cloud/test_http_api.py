@@ -314,7 +314,8 @@ def test_tokens(api):
 def test_an_authorisers_audience_can_be_changed(api):
     gateway = api.client("apigatewayv2")
     names = {"ApiId": api.outputs["Api"], "AuthorizerId": api.outputs["Authorizer"]}
-    good, before = api.token("app/see"), gateway.get_authorizer(**names)["JwtConfiguration"]
+    good = api.token("app/see")
+    before = gateway.get_authorizer(**names)["JwtConfiguration"]
     gateway.update_authorizer(**names, JwtConfiguration={**before, "Audience": ["somebody"]})
     refused = api.ask("/api/p/locked", authorization=good)
     gateway.update_authorizer(**names, JwtConfiguration=before)
@@ -329,7 +330,8 @@ def test_a_function_judges_callers(api):
     assert (first.status, result["key"]) == (201, "good")
     assert second.json["requestContext"]["authorizer"]["lambda"] == result  # cached: the function was invoked once
     assert api.ask("/api/p/judged/a", x_key="good too").json["requestContext"]["authorizer"]["lambda"] != result
-    refused, nobody = api.ask("/api/p/judged/a", x_key="bad"), api.ask("/api/p/judged/a")
+    refused = api.ask("/api/p/judged/a", x_key="bad")
+    nobody = api.ask("/api/p/judged/a")
     assert (refused.status, refused.json) == (403, {"message": "Forbidden"})
     assert (nobody.status, nobody.json) == (401, {"message": "Unauthorized"})
 
@@ -352,7 +354,8 @@ def test_the_access_log_has_every_request(api):
     with ThreadPoolExecutor(8) as several:  # they end in another order than they began
         answers = list(several.map(lambda number: api.ask(f"/api/many/{number}"), range(40)))
     assert {answer.status for answer in answers} == {404}
-    logs, lines = api.client("logs"), []
+    logs = api.client("logs")
+    lines = []
     end = time.monotonic() + 20
     while len(lines) < 40 and time.monotonic() < end:
         pages = logs.get_paginator("filter_log_events").paginate(logGroupName=api.outputs["Group"])

@@ -58,7 +58,8 @@ def test_moto_parses_the_model_of_a_service_once():
     from moto.sqs.models import sqs_backends
     from moto.sqs.responses import SQSResponse
 
-    loader, session = utils.create_loader(), AccountSpecificBackend.get_session()._session
+    loader = utils.create_loader()
+    session = AccountSpecificBackend.get_session()._session
     assert utils.create_loader() is loader
     assert session.get_service_data("sqs") is loader.load_service_model("sqs", "service-2")
     assert REGION in sqs_backends[ACCOUNT].regions
@@ -388,7 +389,8 @@ def test_sagemakers_records_are_objects_with_plain_attributes():
     assert config["ProductionVariants"] == [variant]
     endpoint = backend.create_endpoint("hook", "hook", [])
     assert backend.endpoints["hook"] is endpoint
-    endpoint.endpoint_status, endpoint.failure_reason = "Failed", "why"
+    endpoint.endpoint_status = "Failed"
+    endpoint.failure_reason = "why"
     endpoint.endpoint_config_name = "another"
     endpoint.production_variants = endpoint._process_production_variants(config["ProductionVariants"])
     description = backend.describe_endpoint("hook")
@@ -453,7 +455,8 @@ def test_a_rule_of_eventbridge_is_an_object_with_plain_attributes():
     """localcloud/events/rules.py reads the rules of each bus."""
     from moto.events.models import events_backends
 
-    backend, target = events_backends[ACCOUNT][REGION], {"Id": "1", "Arn": "arn:aws:lambda:r:a:function:f"}
+    backend = events_backends[ACCOUNT][REGION]
+    target = {"Id": "1", "Arn": "arn:aws:lambda:r:a:function:f"}
     rule = backend.put_rule("hook", event_pattern='{"source": ["a"]}', scheduled_expression="rate(1 day)")
     backend.put_targets("hook", None, [target])
     assert backend.event_buses["default"].rules["hook"] is rule

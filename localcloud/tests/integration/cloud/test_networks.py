@@ -74,7 +74,8 @@ def test_a_function_in_a_vpc_is_deployed_restored_changed_and_deleted(tmp_path: 
         made = physical_ids(endpoint, "CREATE_COMPLETE")
         process.stop(tmp_path)
         again = process.start(tmp_path, port=0)
-        endpoint, stacks = again.endpoint, make_client(again.endpoint, "cloudformation")
+        endpoint = again.endpoint
+        stacks = make_client(again.endpoint, "cloudformation")
         assert (again.failures, physical_ids(endpoint, "CREATE_COMPLETE")) == ((), made)
         function = configuration(endpoint)
         assert function["VpcConfig"]["SubnetIds"] == [made["Subnet"]]

@@ -122,7 +122,8 @@ def body_of(key: str) -> bytes:
 
 
 def storm(known: Killed, writer: int) -> Iterator[Callable[[], None]]:
-    s3, dynamodb = known.client("s3"), known.client("dynamodb")
+    s3 = known.client("s3")
+    dynamodb = known.client("dynamodb")
 
     def put(key: str) -> None:
         result = s3.put_object(Bucket=known.names["Data"], Key=key, Body=body_of(key))
@@ -176,7 +177,8 @@ def killed(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Killed]:
 
 
 def test_everything_that_was_acknowledged_is_there(killed):
-    s3, bucket = killed.client("s3"), killed.names["Data"]
+    s3 = killed.client("s3")
+    bucket = killed.names["Data"]
     for key, version in killed.objects.items():
         found = s3.get_object(Bucket=bucket, Key=key)
         assert (found["VersionId"], found["Body"].read()) == (version, body_of(key))
@@ -202,7 +204,8 @@ def test_stacks_and_buckets_keep_their_names_and_the_restoration_is_reported(kil
 
 
 def test_rules_are_there_again(killed):
-    events, rule = killed.client("events"), killed.names["Daily"]
+    events = killed.client("events")
+    rule = killed.names["Daily"]
     assert events.describe_rule(Name=rule)["State"] == "ENABLED"
     assert [target["Arn"] for target in events.list_targets_by_rule(Rule=rule)["Targets"]] == [killed.names["Machine"]]
 

@@ -145,7 +145,8 @@ class Jobs:
 
     def log(self, name: str) -> list[str]:
         """Return a job's output in CloudWatch Logs."""
-        logs, group = self.client("logs"), "/aws/sagemaker/TrainingJobs"
+        logs = self.client("logs")
+        group = "/aws/sagemaker/TrainingJobs"
         with suppress(ClientError):  # the log group does not exist before the first line
             streams = logs.describe_log_streams(logGroupName=group, logStreamNamePrefix=f"{name}/algo-1-")["logStreams"]
             named = {"logGroupName": group, "logStreamName": streams[0]["logStreamName"]} if streams else None
@@ -226,7 +227,8 @@ def test_a_job_that_fails_says_why(jobs, name):
 
 def test_the_role_reads_and_writes_what_it_may(jobs, name):
     """The bucket's policy denies the role access to one object."""
-    s3, arn = jobs.client("s3"), f"arn:aws:iam::123456789012:role/{ROLE_NAME}"
+    s3 = jobs.client("s3")
+    arn = f"arn:aws:iam::123456789012:role/{ROLE_NAME}"
     s3.put_object(Bucket=BUCKET, Key=f"{name}/secret", Body=b"")
     about = {"Action": "s3:GetObject", "Resource": f"arn:aws:s3:::{BUCKET}/{name}/secret"}
     deny = {"Effect": "Deny", "Principal": {"AWS": arn}, **about}
@@ -324,7 +326,8 @@ def test_a_state_machine_brings_an_endpoint_up_to_date(jobs, name):
     role = jobs.make_role(
         name, "states.amazonaws.com", {"Effect": "Allow", "Action": ["sagemaker:*", "iam:PassRole"], "Resource": "*"}
     )
-    first, second = f"{name}-1", f"{name}-2"
+    first = f"{name}-1"
+    second = f"{name}-2"
 
     def configure(config: str) -> dict[str, Any]:
         serverless = {"MemorySizeInMB": 1024, "MaxConcurrency": 1}

@@ -62,7 +62,8 @@ def test_the_log_of_an_invocation(deployment: Deployment) -> None:
         "    print('no newline', end='')\n    return 1\n",
     )
 
-    cold, warm = deployment.invoke("logs"), deployment.invoke("logs")
+    cold = deployment.invoke("logs")
+    warm = deployment.invoke("logs")
     log = deployment.log("logs")
     streams = [stream for group, stream in deployment.cloud.logs if group == "/aws/lambda/logs"]
 

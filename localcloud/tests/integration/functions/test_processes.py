@@ -77,7 +77,8 @@ def test_a_warm_process_serves_again_and_starts_once(deployment: Deployment) -> 
         "    CALLS.append(1)\n    return [os.getpid(), len(CALLS)]\n",
     )
 
-    first, second = deployment.answer("warm"), deployment.answer("warm")
+    first = deployment.answer("warm")
+    second = deployment.answer("warm")
 
     assert first[0] == second[0]
     assert (first[1], second[1]) == (1, 2)

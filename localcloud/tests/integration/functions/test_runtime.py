@@ -113,7 +113,8 @@ def test_a_layer_covers_the_runtime_and_is_covered_by_the_zip(deployment: Deploy
 
 
 def test_a_later_layer_covers_an_earlier_one(deployment: Deployment) -> None:
-    first, second = layer({"python/said.py": "WORD = 'first'\n"}), layer({"python/said.py": "WORD = 'second'\n"})
+    first = layer({"python/said.py": "WORD = 'first'\n"})
+    second = layer({"python/said.py": "WORD = 'second'\n"})
     deployment.deploy("first-second", SAYS, layers=(first, second))
     deployment.deploy("second-first", SAYS, layers=(second, first))
 

@@ -114,7 +114,9 @@ def named(flow: list[dict[str, Any]], numbers: "count[int]") -> dict[str, Any]:
 
 
 def linked(state: dict[str, Any], following: str, skipped: str, numbers: "count[int]") -> dict[str, Any]:
-    rule, flows, catch = state.pop("rule", None), state.pop("flows", None), state.pop("catch", None)
+    rule = state.pop("rule", None)
+    flows = state.pop("flows", None)
+    catch = state.pop("catch", None)
     if rule is not None:
         state |= {"Choices": [{**rule, "Next": skipped}], "Default": following}
     elif state["Type"] not in ("Succeed", "Fail"):
@@ -130,7 +132,9 @@ def linked(state: dict[str, Any], following: str, skipped: str, numbers: "count[
 
 def reachable(flow: dict[str, Any]) -> dict[str, Any]:
     """Return the flow without unreachable states, which both interpreters reject."""
-    states, ahead, found = flow["States"], [flow["StartAt"]], set[str]()
+    states = flow["States"]
+    ahead = [flow["StartAt"]]
+    found = set[str]()
     while ahead:
         name = ahead.pop()
         if name not in found:

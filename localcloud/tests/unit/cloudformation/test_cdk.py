@@ -42,7 +42,8 @@ def test_a_bucket_is_emptied_before_it_is_deleted(cloud: Cloud, name: str) -> No
     bucket = {"Type": "AWS::S3::Bucket", "Properties": {"VersioningConfiguration": {"Status": "Enabled"}}}
     properties = {"ServiceToken": "arn:aws:lambda:us-east-1:123456789012:function:f", "BucketName": {"Ref": "Bucket"}}
     cloud.create(name, {"Bucket": bucket, "Emptied": {"Type": "Custom::S3AutoDeleteObjects", "Properties": properties}})
-    made, s3 = cloud.physical(name)["Bucket"], cloud.client("s3")
+    made = cloud.physical(name)["Bucket"]
+    s3 = cloud.client("s3")
     for _ in range(2):
         s3.put_object(Bucket=made, Key="a", Body=b"")
     s3.delete_object(Bucket=made, Key="a")

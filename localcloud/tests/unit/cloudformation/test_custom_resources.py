@@ -52,7 +52,8 @@ def test_only_changed_properties_send_a_request(bench):
     assert len(bench.seen) == 1
 
 
-CLEAN_UP, ROLLBACK = "UPDATE_COMPLETE_CLEANUP_IN_PROGRESS", "UPDATE_ROLLBACK_IN_PROGRESS"
+CLEAN_UP = "UPDATE_COMPLETE_CLEANUP_IN_PROGRESS"
+ROLLBACK = "UPDATE_ROLLBACK_IN_PROGRESS"
 ROLLBACK_CLEAN_UP = "UPDATE_ROLLBACK_COMPLETE_CLEANUP_IN_PROGRESS"
 UPDATE = ("Update", "a", "UPDATE_IN_PROGRESS")
 
@@ -226,7 +227,8 @@ def release(bench, monkeypatch):
 
 
 def test_a_slow_function_does_not_keep_the_client_waiting(bench, release, monkeypatch):
-    keep, saved = StackKeeper.keep, []
+    keep = StackKeeper.keep
+    saved = []
 
     def keep_slowly(*arguments: Any) -> None:
         time.sleep(0.2)

@@ -156,7 +156,8 @@ def topic(address: str) -> dict[str, Any]:
 
 def test_a_topic_with_an_address(cloud, name):
     cloud.create(name, topic("one@example.org"))
-    arn, sns = cloud.physical(name)["Topic"], cloud.client("sns")
+    arn = cloud.physical(name)["Topic"]
+    sns = cloud.client("sns")
     policy = json.loads(sns.get_topic_attributes(TopicArn=arn)["Attributes"]["Policy"])
     assert [(statement["Effect"], statement["Resource"]) for statement in policy["Statement"]] == [("Deny", arn)]
 

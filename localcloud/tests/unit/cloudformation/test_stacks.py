@@ -96,7 +96,8 @@ def test_a_bucket_has_all_its_settings(cloud, name):
         },
     }
     cloud.create(name, {"Data": {"Type": "AWS::S3::Bucket", "Properties": settings}})
-    s3, bucket = cloud.client("s3"), cloud.physical(name)["Data"]
+    s3 = cloud.client("s3")
+    bucket = cloud.physical(name)["Data"]
     assert s3.get_bucket_versioning(Bucket=bucket)["Status"] == "Enabled"
     assert s3.get_public_access_block(Bucket=bucket)["PublicAccessBlockConfiguration"]["RestrictPublicBuckets"] is True
     rules = {rule["ID"]: rule for rule in s3.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"]}
@@ -182,7 +183,8 @@ def test_a_policy_that_cannot_be_decided_fails_the_stack(cloud, name):
 
 def test_names_outlast_a_restart_and_change_with_a_stacks_next_life(cloud, name):
     resources = {"Data": BUCKET | {"DeletionPolicy": "Retain"}, "Group": GROUP, "Table": TABLE}
-    stack, first = cloud.create(name, resources)["StackId"], cloud.physical(name)
+    stack = cloud.create(name, resources)["StackId"]
+    first = cloud.physical(name)
     cloud.cloudformation.delete_stack(StackName=name)
     assert cloud.create(name, resources)["StackStatus"] == "CREATE_COMPLETE"
     second = cloud.physical(name)

@@ -111,7 +111,8 @@ def test_deleting_a_distribution_clears_its_cache(web, site):
 
 
 def test_policies():
-    optimized, disabled = CACHE_POLICIES[OPTIMIZED], CACHE_POLICIES[DISABLED]
+    optimized = CACHE_POLICIES[OPTIMIZED]
+    disabled = CACHE_POLICIES[DISABLED]
     assert optimized.seconds_for("public, max-age=31536000, immutable") == 31_536_000
     assert optimized.seconds_for("max-age=99999999999") == 31_536_000
     assert optimized.seconds_for("max-age=0") == 1

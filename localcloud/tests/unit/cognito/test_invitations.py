@@ -46,7 +46,9 @@ def sign_in(world: Any, password: str) -> Any:
 
 def test_the_mailed_password_signs_in_with_the_address(world, mail):
     invite(world)
-    (file,), (message,), (password,) = mail.glob("*.eml"), read_mails(mail), read_passwords(mail)
+    (file,) = mail.glob("*.eml")
+    (message,) = read_mails(mail)
+    (password,) = read_passwords(mail)
     assert (message["To"], message["Subject"]) == (ADDRESS, "Your temporary password")
     assert file.stat().st_mode & 0o777 == 0o600
     check_policy(find_pool(world.pool), password)

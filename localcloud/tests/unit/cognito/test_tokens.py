@@ -115,7 +115,8 @@ def test_a_code_that_was_tried_with_a_wrong_verifier_is_spent(world):
 
 def test_a_code_is_good_for_five_minutes(world):
     world.person()
-    early, late = world.code(), world.code()
+    early = world.code()
+    late = world.code()
     world.clock.now += 299
     assert world.redeem(early).status == 200
     world.clock.now += 1
@@ -188,7 +189,8 @@ def test_a_refresh_token_gives_fresh_tokens_of_the_same_sign_in(world):
     form = {"grant_type": "refresh_token", "client_id": world.web, "refresh_token": first["refresh_token"]}
     second = document(world.browser.ask("POST", "/oauth2/token", form))
     assert second.keys() == {"access_token", "id_token", "expires_in", "token_type"}
-    before, after = world.claims(first["access_token"]), world.claims(second["access_token"])
+    before = world.claims(first["access_token"])
+    after = world.claims(second["access_token"])
     for name in ("sub", "origin_jti", "auth_time", "scope", "username"):
         assert after[name] == before[name]
     assert after["iat"] == int(world.clock.now)

@@ -148,7 +148,8 @@ def stacks(data: Data) -> list[str]:
 
 def change_services(data: Data) -> tuple[list[str], set[str], list[str], set[str]]:
     """Return the acknowledged stacks and parameters, and those that the unacknowledged request would have caused."""
-    formation, ssm = data.client("cloudformation"), data.client("ssm")
+    formation = data.client("cloudformation")
+    ssm = data.client("ssm")
     fields = {"Type": "AWS::SSM::Parameter", "Properties": {"Name": "/s", "Type": "String", "Value": "stack"}}
     changes: list[tuple[Callable[[], Any], list[str], set[str]]] = [
         (lambda: ssm.put_parameter(Name="/a", Type="String", Value="hand"), [], {"hand"}),

@@ -59,7 +59,8 @@ def check(folder: Path) -> frozenset[str]:
 
 
 def check_data(client: Any, known: dict[str, Any]) -> None:
-    s3, kms = client("s3"), client("kms")
+    s3 = client("s3")
+    kms = client("kms")
     bodies = [s3.get_object(Bucket="data", Key="k", VersionId=version)["Body"].read() for version in known["versions"]]
     assert bodies == [b"old", b"new"]
     assert client("dynamodb").scan(TableName="t")["Items"] == [{"pk": {"S": "p"}, "n": {"N": "1"}}]
@@ -70,7 +71,9 @@ def check_data(client: Any, known: dict[str, Any]) -> None:
 
 
 def check_services(client: Any, known: dict[str, Any]) -> None:
-    ids, idp, pool = known["resources"], client("cognito-idp"), known["resources"]["Pool"]
+    ids = known["resources"]
+    idp = client("cognito-idp")
+    pool = known["resources"]["Pool"]
     listed = client("cloudformation").list_stack_resources(StackName="S")["StackResourceSummaries"]
     assert {resource["LogicalResourceId"]: resource["PhysicalResourceId"] for resource in listed} == ids
     assert idp.admin_get_user(UserPoolId=pool, Username="ann")["UserStatus"] == "CONFIRMED"

@@ -96,7 +96,8 @@ def test_a_change_writes_its_own_rows_and_the_next_process_has_it(people, name):
 
 def test_people_with_their_own_password_are_kept(people):
     data, names = people
-    idp, pool = data.client("cognito-idp"), names["pool"]
+    idp = data.client("cognito-idp")
+    pool = names["pool"]
     client = idp.create_user_pool_client(
         UserPoolId=pool, ClientName="page", ExplicitAuthFlows=["ALLOW_USER_PASSWORD_AUTH"]
     )["UserPoolClient"]["ClientId"]
@@ -219,7 +220,8 @@ def members(data: Data, pool: str) -> Any:
 
 def test_whenever_the_process_ends_people_and_their_groups_fit_together(filled, tmp_path: Path):
     folder, names = filled
-    pool, files = names["pool"], RecordingFiles()
+    pool = names["pool"]
+    files = RecordingFiles()
     data = Data(copytree(folder, tmp_path / "whole"), files)
     del files.steps[:]
     assert change_people(data, pool) == (None, None)

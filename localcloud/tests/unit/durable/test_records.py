@@ -79,9 +79,12 @@ def test_values_of_other_types_come_back():
 
 
 def test_records_refer_to_each_other_as_before():
-    backend, shared = Holder(), ["x"]
-    one, two = Holder(of=backend, shared=shared), Holder(of=backend, shared=shared)
-    one.other, two.other = two, one
+    backend = Holder()
+    shared = ["x"]
+    one = Holder(of=backend, shared=shared)
+    two = Holder(of=backend, shared=shared)
+    one.other = two
+    two.other = one
     read = over(Holder(all={"one": one, "two": two}), known={"backend": backend})
     assert read.all["one"].other is read.all["two"]
     assert read.all["two"].other is read.all["one"]

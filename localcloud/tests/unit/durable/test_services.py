@@ -32,7 +32,9 @@ def package() -> bytes:
 
 
 def make(client: Callable[[str], Any]) -> None:
-    iam, events, lambda_ = client("iam"), client("events"), client("lambda")
+    iam = client("iam")
+    events = client("events")
+    lambda_ = client("lambda")
     role = iam.create_role(RoleName="r", AssumeRolePolicyDocument=TRUST)["Role"]["Arn"]
     iam.put_role_policy(RoleName="r", PolicyName="p", PolicyDocument=POLICY)
     iam.create_user(UserName="ann")

@@ -42,7 +42,8 @@ class WaitingFiles(RecordingFiles):
 
     def __init__(self) -> None:
         super().__init__()
-        self.entered, self.go = threading.Event(), threading.Event()
+        self.entered = threading.Event()
+        self.go = threading.Event()
 
     def commit(self, database: sqlite3.Connection) -> None:
         self.entered.set()

@@ -25,7 +25,8 @@ def test_functions_share_the_quota() -> None:
 
 
 def test_a_reservation_is_kept_free_and_is_a_limit() -> None:
-    concurrency, reserving = Concurrency(102, lambda: 2), configuration("reserving", reserved_concurrency=2)
+    concurrency = Concurrency(102, lambda: 2)
+    reserving = configuration("reserving", reserved_concurrency=2)
     with ExitStack() as running:
         for _ in range(100):
             running.enter_context(concurrency.one(configuration()))

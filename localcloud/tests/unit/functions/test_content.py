@@ -97,7 +97,8 @@ def test_an_entry_that_leads_outside(tmp_path: Path, entries: list[Entry]) -> No
 
 
 def test_no_file_is_written_through_a_link(tmp_path: Path) -> None:
-    folder, outside = tmp_path / "package", tmp_path / "outside"
+    folder = tmp_path / "package"
+    outside = tmp_path / "outside"
     folder.mkdir()
     outside.mkdir()
     first = zip_of(("door", os.fsencode(outside), LINK), ("door/evil", b"", FILE))
@@ -188,7 +189,8 @@ def test_what_another_process_takes_away_meanwhile_is_no_failure(tmp_path: Path)
 
 
 def test_what_is_used_is_not_forgotten(tmp_path: Path) -> None:
-    content, store = zip_of(("a.py", b"1", FILE)), ContentStore(tmp_path)
+    content = zip_of(("a.py", b"1", FILE))
+    store = ContentStore(tmp_path)
     folder = store.unpacked(sha256(content), lambda: content)
     os.utime(folder, (0, 0))
     store.unpacked(sha256(content), lambda: content)

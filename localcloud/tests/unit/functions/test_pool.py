@@ -26,7 +26,9 @@ def serve(pool: Pool[FakeProcess], *processes: FakeProcess) -> None:
 
 
 def test_the_most_recently_used_is_taken(pool: Pool[FakeProcess], clock: Clock) -> None:
-    first, second, other = FakeProcess(clock), FakeProcess(clock), FakeProcess(clock, "g")
+    first = FakeProcess(clock)
+    second = FakeProcess(clock)
+    other = FakeProcess(clock, "g")
     serve(pool, first, second, other)
 
     assert pool.take(configuration()) is second
@@ -38,7 +40,8 @@ def test_the_most_recently_used_is_taken(pool: Pool[FakeProcess], clock: Clock) 
 def test_another_revision_ends_the_idle_at_once_and_the_busy_when_they_are_done(
     pool: Pool[FakeProcess], clock: Clock
 ) -> None:
-    idle, busy = FakeProcess(clock), FakeProcess(clock)
+    idle = FakeProcess(clock)
+    busy = FakeProcess(clock)
     serve(pool, idle, busy)
     assert pool.take(configuration()) is busy
 
@@ -64,7 +67,8 @@ def test_too_many_idle_altogether(pool: Pool[FakeProcess], clock: Clock) -> None
 
 
 def test_idle_for_too_long(pool: Pool[FakeProcess], clock: Clock) -> None:
-    early, late = FakeProcess(clock), FakeProcess(clock, "g")
+    early = FakeProcess(clock)
+    late = FakeProcess(clock, "g")
     serve(pool, early)
     clock.now += 1
     serve(pool, late)
@@ -108,7 +112,9 @@ def test_discard(pool: Pool[FakeProcess], clock: Clock) -> None:
 
 
 def test_close(pool: Pool[FakeProcess], clock: Clock) -> None:
-    idle, busy, late = FakeProcess(clock), FakeProcess(clock, "g"), FakeProcess(clock, "h")
+    idle = FakeProcess(clock)
+    busy = FakeProcess(clock, "g")
+    late = FakeProcess(clock, "h")
     serve(pool, idle)
     pool.add(busy)
 

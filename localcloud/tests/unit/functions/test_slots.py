@@ -55,7 +55,8 @@ def queue(own: Slots, number: int) -> list[Holder]:
 
 def test_slots_are_given_in_order() -> None:
     own = Slots(2, busy())
-    first, second = Holder(own), Holder(own)
+    first = Holder(own)
+    second = Holder(own)
     first.holds.wait()
     second.holds.wait()
     waiting = queue(own, 3)

@@ -88,7 +88,8 @@ def test_functions_that_are_not_run(gateway, error, expected):
 def test_functions_that_fail_or_answer_nonsense(gateway):
     gateway.functions.answers = {"statusCode": "nonsense"}
     assert message(gateway.ask()) == (500, "Internal Server Error")
-    gateway.functions.answers, gateway.functions.error = {"errorMessage": "secret"}, "Unhandled"
+    gateway.functions.answers = {"errorMessage": "secret"}
+    gateway.functions.error = "Unhandled"
     reply = gateway.ask()
     assert message(reply) == (500, "Internal Server Error")
     assert b"secret" not in body_of(reply)
@@ -106,7 +107,8 @@ def test_a_function_that_takes_too_long(gateway):
 
 def test_requests_leave_threads_for_the_functions_requests(gateway):
     """Excess requests are rejected immediately. Otherwise, no thread would remain for requests of the functions themselves."""
-    release, begun = threading.Event(), threading.Semaphore(0)
+    release = threading.Event()
+    begun = threading.Semaphore(0)
 
     def wait():
         begun.release()

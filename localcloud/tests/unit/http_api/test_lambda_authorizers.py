@@ -92,7 +92,8 @@ def test_who_is_not(judge):
 def test_admitted_requests_are_served_under_load(judge):
     """Rejecting an authorised request for lack of capacity would waste the authorizer's work."""
     gateway = judge({"isAuthorized": True})
-    asked, others = threading.Semaphore(0), threading.Event()
+    asked = threading.Semaphore(0)
+    others = threading.Event()
 
     def wait():
         asked.release()
@@ -194,7 +195,9 @@ class Asking:
     """Lambda authorizers with a clock. The function allows every request, and its calls are counted."""
 
     def __init__(self) -> None:
-        self.now, self.count, self.answers = 0.0, 0, json.dumps({"isAuthorized": True}).encode()
+        self.now = 0.0
+        self.count = 0
+        self.answers = json.dumps({"isAuthorized": True}).encode()
         allowed = Policy.parse({"Statement": {"Effect": "Allow", "Principal": "*", "Action": "lambda:InvokeFunction"}})
         self.authorizers = LambdaAuthorizers(self._run, lambda _: allowed, lambda *_: None, lambda: self.now)
 
@@ -204,19 +207,22 @@ class Asking:
             raise TimeoutError
 
         class Answered:
-            function_error, payload = None, self.answers
+            function_error = None
+            payload = self.answers
 
         return Answered()
 
     def ask(self, authorizer: LambdaAuthorizer, key: str = "GET /x", identity: str = "a", **stage: Any) -> Answer:
-        call, route = make_call(headers={"authorization": identity}), judged(key)
+        call = make_call(headers={"authorization": identity})
+        route = judged(key)
         return self.authorizers.admit(
             authorizer, Asked(call=call, stage=make_stage(route, **stage), match=Match(route, {}), path="/x")
         )
 
 
 def test_answers_are_remembered():
-    asking, lasting = Asking(), authorizer(ttl_seconds=60)
+    asking = Asking()
+    lasting = authorizer(ttl_seconds=60)
     asking.ask(lasting)
     asking.ask(lasting, "GET /other")  # a response applies to all routes
     asking.now = 59.9
@@ -233,10 +239,8 @@ def test_answers_are_remembered():
 
 
 def test_answers_by_route():
-    asking, by_route = (
-        Asking(),
-        authorizer(ttl_seconds=60, sources=("$request.header.authorization", "$context.routeKey")),
-    )
+    asking = Asking()
+    by_route = authorizer(ttl_seconds=60, sources=("$request.header.authorization", "$context.routeKey"))
     for key in ("GET /x", "GET /y", "GET /x"):
         asking.ask(by_route, key)
     assert asking.count == 2
@@ -250,7 +254,8 @@ def test_no_answer_is_remembered_without_a_time_to_live():
 
 
 def test_a_refusal_is_remembered_and_a_failure_is_not():
-    asking, lasting = Asking(), authorizer(ttl_seconds=60)
+    asking = Asking()
+    lasting = authorizer(ttl_seconds=60)
     asking.answers = b""
     for _ in range(2):
         with pytest.raises(Refused, match="more than 10 s") as refused:
@@ -266,7 +271,8 @@ def test_a_refusal_is_remembered_and_a_failure_is_not():
 
 def test_the_memory_has_an_end(monkeypatch):
     monkeypatch.setattr("localcloud.http_api.lambda_authorizers.REMEMBERED", 3)
-    asking, lasting = Asking(), authorizer(ttl_seconds=60)
+    asking = Asking()
+    lasting = authorizer(ttl_seconds=60)
     for identity in "abcd":
         asking.ask(lasting, identity=identity)
     asking.ask(lasting, identity="d")

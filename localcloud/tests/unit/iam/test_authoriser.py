@@ -44,7 +44,8 @@ def test_without_permission_to_list_a_missing_key_is_not_reported(cloud: Guarded
     arn = f"arn:aws:s3:::{bucket}"
     reads = grant("s3:GetObject", f"{arn}/*")
     listing = grant("s3:ListBucket", arn, StringLike={"s3:prefix": ["a/*"]})
-    blind, seeing = cloud.may(reads)("s3"), cloud.may(reads, listing)("s3")
+    blind = cloud.may(reads)("s3")
+    seeing = cloud.may(reads, listing)("s3")
     for ask in (blind.get_object, blind.head_object):
         with pytest.raises(ClientError) as caught:
             ask(Bucket=bucket, Key="a/missing")
@@ -59,8 +60,10 @@ def test_without_permission_to_list_a_missing_key_is_not_reported(cloud: Guarded
 
 
 def test_a_copy_needs_to_read_and_to_write(cloud: Guarded, bucket: str) -> None:
-    arn, source = f"arn:aws:s3:::{bucket}", {"Bucket": bucket, "Key": "a/there"}
-    reads, writes = grant("s3:GetObject", f"{arn}/a/*"), grant("s3:PutObject", f"{arn}/b/*")
+    arn = f"arn:aws:s3:::{bucket}"
+    source = {"Bucket": bucket, "Key": "a/there"}
+    reads = grant("s3:GetObject", f"{arn}/a/*")
+    writes = grant("s3:PutObject", f"{arn}/b/*")
     for grants in ((reads,), (writes,)):
         with pytest.raises(ClientError, match="not authorized"):
             cloud.may(*grants)("s3").copy_object(Bucket=bucket, Key="b/copy", CopySource=source)
@@ -76,7 +79,8 @@ def test_of_many_deletions_each_is_decided(cloud: Guarded, bucket: str) -> None:
 
 
 def test_a_bucket_policy_lets_in_and_shuts_out(cloud: Guarded, bucket: str) -> None:
-    arn, role = f"arn:aws:s3:::{bucket}", cloud.role()
+    arn = f"arn:aws:s3:::{bucket}"
+    role = cloud.role()
     statements: list[dict[str, Any]] = [
         {"Effect": "Allow", "Principal": {"AWS": role}, "Action": "s3:GetObject", "Resource": f"{arn}/*"},
         {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": f"{arn}/secret"},
@@ -154,7 +158,9 @@ def test_without_a_bucket_policy_there_is_no_access(cloud: Guarded, bucket: str)
 
 def test_unknown_credentials(cloud: Guarded, bucket: str, monkeypatch: pytest.MonkeyPatch) -> None:
     given = cloud.assume(cloud.role(grant("*")))
-    key, secret, token = given["AccessKeyId"], given["SecretAccessKey"], given["SessionToken"]
+    key = given["AccessKeyId"]
+    secret = given["SecretAccessKey"]
+    token = given["SessionToken"]
     cases = {
         ("ASIAUNKNOWN", "t"): ("InvalidAccessKeyId", "UnrecognizedClientException", "InvalidClientTokenId"),
         (key, "other"): ("InvalidToken", "UnrecognizedClientException", "InvalidClientTokenId"),
@@ -170,7 +176,8 @@ def test_unknown_credentials(cloud: Guarded, bucket: str, monkeypatch: pytest.Mo
 
 
 def refused_everywhere(cloud: Guarded, bucket: str, key: str, secret: str, token: str | None) -> tuple[str, ...]:
-    clients, codes = cloud.with_keys(key, secret, token), []
+    clients = cloud.with_keys(key, secret, token)
+    codes = []
     for ask in (
         lambda: clients("s3").list_objects_v2(Bucket=bucket),
         lambda: clients("dynamodb").list_tables(),
@@ -289,7 +296,8 @@ def test_a_role_may_trust_a_service_for_one_source_only(cloud: Guarded) -> None:
             "StringEquals": {"aws:SourceAccount": "123456789012"},
         },
     }
-    role, take = cloud.role(trust=trust), cloud.iam.authoriser.role_of_service
+    role = cloud.role(trust=trust)
+    take = cloud.iam.authoriser.role_of_service
     assert take(role, "states.amazonaws.com", "run", f"{machines}mine-1").principal.role_arn == role
     for other in (f"{machines}other", ""):
         with pytest.raises(NotAuthorised):

@@ -184,7 +184,8 @@ def test_variables_in_conditions_and_in_the_older_language():
 
 
 def test_kinds_of_policies_and_their_denials_in_awss_words():
-    everything, nothing = policy(allow()), policy(allow("sqs:*"))
+    everything = policy(allow())
+    nothing = policy(allow("sqs:*"))
     assert asked().reason == f"because no identity-based policy allows the {GET} action"
     assert asked(allow(), deny(GET)).reason == "with an explicit deny in an identity-based policy"
     assert asked(allow(), boundary=nothing).reason == f"because no permissions boundary allows the {GET} action"
@@ -303,13 +304,15 @@ CONTEXTS = st.fixed_dictionaries(
 
 @given(LISTS, STATEMENTS, CONTEXTS)
 def test_a_denial_more_never_allows_more(statements: Any, more: Any, context: Any) -> None:
-    before, after = asked(*statements, **context), asked(*statements, {**more, "Effect": "Deny"}, **context)
+    before = asked(*statements, **context)
+    after = asked(*statements, {**more, "Effect": "Deny"}, **context)
     assert before.allowed or not after.allowed
 
 
 @given(LISTS, STATEMENTS, CONTEXTS)
 def test_an_allowance_more_never_allows_less(statements: Any, more: Any, context: Any) -> None:
-    before, after = asked(*statements, **context), asked(*statements, {**more, "Effect": "Allow"}, **context)
+    before = asked(*statements, **context)
+    after = asked(*statements, {**more, "Effect": "Allow"}, **context)
     assert after.allowed or not before.allowed
 
 
@@ -321,7 +324,8 @@ def test_the_order_of_statements_is_irrelevant(statements: Any, context: Any, ra
 
 @given(LISTS, LISTS, CONTEXTS)
 def test_a_boundary_never_allows_more(statements: Any, bound: Any, context: Any) -> None:
-    free, bounded = asked(*statements, **context), asked(*statements, boundary=policy(*bound), **context)
+    free = asked(*statements, **context)
+    bounded = asked(*statements, boundary=policy(*bound), **context)
     assert free.allowed or not bounded.allowed
     assert not bounded.allowed or asked(*bound, **context).allowed
 

@@ -44,7 +44,8 @@ def request(headers: dict[str, str], query: str = "") -> Request:
 def test_the_owner_evaluates_both_sides(permissions: Permissions, named: str, reason: str) -> None:
     caller = forwarded_caller(request(headers_for(Caller(WHO, permissions), "s3", "us-east-1")))
     assert caller.principal == WHO
-    context, of_bucket = {"aws:principaltag/ward": "north"}, policy(Principal={"AWS": named})
+    context = {"aws:principaltag/ward": "north"}
+    of_bucket = policy(Principal={"AWS": named})
     question = Question("s3:GetObject", OBJECT, context, of_bucket, across_accounts=True)
     decision = decide(question, caller.principal, caller.permissions)
     assert decision.allowed == (not reason)

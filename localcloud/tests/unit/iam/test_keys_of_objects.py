@@ -50,7 +50,8 @@ class Encrypted:
 
 @pytest.fixture
 def encrypted(cloud: Guarded) -> Encrypted:
-    s3, kms = cloud.clients("s3"), cloud.clients("kms")
+    s3 = cloud.clients("s3")
+    kms = cloud.clients("kms")
     key = kms.create_key(Policy=policy(TO_ACCOUNT))["KeyMetadata"]
     name = f"bucket-{uuid.uuid4().hex[:12]}"
     s3.create_bucket(Bucket=name)
@@ -90,7 +91,8 @@ def test_reading_needs_the_key(encrypted: Encrypted) -> None:
 
 def test_writing_needs_it_otherwise_and_parts_as_reading_does(encrypted: Encrypted) -> None:
     new = {"Bucket": encrypted.name, "Key": "new"}
-    reader, writer = encrypted.role("kms:Decrypt"), encrypted.role("kms:GenerateDataKey")
+    reader = encrypted.role("kms:Decrypt")
+    writer = encrypted.role("kms:GenerateDataKey")
     writer.put_object(**new, Body=b"x")
     assert "kms:GenerateDataKey" in refusal(lambda: reader.put_object(**new, Body=b"x"))[1]
     assert "kms:GenerateDataKey" in refusal(lambda: reader.create_multipart_upload(**new))[1]
@@ -104,7 +106,8 @@ def test_writing_needs_it_otherwise_and_parts_as_reading_does(encrypted: Encrypt
 
 
 def test_an_object_stays_under_the_key_that_its_alias_meant_then(cloud: Guarded, encrypted: Encrypted) -> None:
-    kms, s3 = cloud.clients("kms"), cloud.clients("s3")
+    kms = cloud.clients("kms")
+    s3 = cloud.clients("s3")
     alias = f"alias/{encrypted.name}"
     kms.create_alias(AliasName=alias, TargetKeyId=encrypted.key)
     put = {"ServerSideEncryption": "aws:kms", "SSEKMSKeyId": alias, "BucketKeyEnabled": True}
@@ -136,7 +139,8 @@ def test_the_keys_own_policy_has_to_open_it(encrypted: Encrypted) -> None:
 
 
 def test_a_key_that_is_off_or_gone_reads_nothing(encrypted: Encrypted) -> None:
-    kms, s3 = encrypted.cloud.clients("kms"), encrypted.cloud.clients("s3")
+    kms = encrypted.cloud.clients("kms")
+    s3 = encrypted.cloud.clients("s3")
     kms.disable_key(KeyId=encrypted.key)
     assert refusal(lambda: s3.get_object(Bucket=encrypted.name, Key="old"))[0] == "KMS.DisabledException"
     kms.enable_key(KeyId=encrypted.key)
@@ -177,7 +181,8 @@ def test_a_ciphertext_can_be_decrypted_with_access_to_its_key(encrypted: Encrypt
 
 
 def test_the_items_of_a_table_need_its_customer_managed_key(cloud: Guarded, encrypted: Encrypted) -> None:
-    own, managed = encrypted.name, f"{encrypted.name}-managed"
+    own = encrypted.name
+    managed = f"{encrypted.name}-managed"
     for name, key in ((own, {"KMSMasterKeyId": encrypted.key_arn}), (managed, {})):
         cloud.clients("dynamodb").create_table(
             TableName=name,
@@ -186,7 +191,8 @@ def test_the_items_of_a_table_need_its_customer_managed_key(cloud: Guarded, encr
             BillingMode="PAY_PER_REQUEST",
             SSESpecification={"Enabled": True, "SSEType": "KMS", **key},
         )
-    tables, item = {"Effect": "Allow", "Action": "dynamodb:*", "Resource": "*"}, {"PK": {"S": "p"}}
+    tables = {"Effect": "Allow", "Action": "dynamodb:*", "Resource": "*"}
+    item = {"PK": {"S": "p"}}
     through = {"StringEquals": {"kms:ViaService": f"dynamodb.{REGION}.amazonaws.com"}}
     decrypts = {"Effect": "Allow", "Action": "kms:Decrypt", "Resource": encrypted.key_arn, "Condition": through}
     cloud.may(tables, decrypts)("dynamodb").put_item(TableName=own, Item=item)

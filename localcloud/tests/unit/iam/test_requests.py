@@ -55,7 +55,8 @@ def s3(**about: str) -> dict[str, str]:
     return {f"s3:{key.replace('_', '-')}": value for key, value in about.items()}
 
 
-BUCKET, OBJECT = "arn:aws:s3:::b", "arn:aws:s3:::b/k/%20"
+BUCKET = "arn:aws:s3:::b"
+OBJECT = "arn:aws:s3:::b/k/%20"
 KEY = {"Bucket": "b", "Key": "k/%20"}
 
 

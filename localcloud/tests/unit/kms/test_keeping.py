@@ -61,7 +61,8 @@ def test_a_signing_key_signs_as_before(tmp_path: Path) -> None:
     kms = start(tmp_path / "one")
     key = kms.create_key(KeySpec="ECC_NIST_P256", KeyUsage="SIGN_VERIFY")["KeyMetadata"]["KeyId"]
     signing = {"KeyId": key, "Message": b"model", "SigningAlgorithm": "ECDSA_SHA_256"}
-    public, signature = kms.get_public_key(KeyId=key)["PublicKey"], kms.sign(**signing)["Signature"]
+    public = kms.get_public_key(KeyId=key)["PublicKey"]
+    signature = kms.sign(**signing)["Signature"]
 
     again = start(tmp_path / "one")
     assert again.get_public_key(KeyId=key)["PublicKey"] == public

@@ -164,7 +164,8 @@ def test_suspended_versioning_keeps_existing_versions(s3, make_bucket):
 
 
 def test_deleting_a_missing_key_creates_a_marker_in_a_versioned_bucket(s3, make_bucket):
-    versioned, plain = make_bucket("Enabled"), make_bucket()
+    versioned = make_bucket("Enabled")
+    plain = make_bucket()
     assert s3.client.delete_object(Bucket=versioned, Key="k")["DeleteMarker"] is True
     assert "DeleteMarker" not in s3.client.delete_object(Bucket=plain, Key="k")
     deleted = s3.client.delete_objects(Bucket=versioned, Delete={"Objects": [{"Key": "a"}, {"Key": "b"}]})["Deleted"]

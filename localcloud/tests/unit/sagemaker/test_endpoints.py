@@ -123,7 +123,8 @@ def test_an_update_answers_throughout(sagemaker, endpoint):
 
 
 def test_what_is_under_way_is_answered_by_the_old(sagemaker, endpoint):
-    arrived, go_on = threading.Event(), threading.Event()
+    arrived = threading.Event()
+    go_on = threading.Event()
     plain = sagemaker.containers.answer
 
     def slow(container, headers, body):
@@ -193,7 +194,8 @@ def test_requests_wait_for_the_replacement(sagemaker, endpoint):
 
 def test_one_that_has_ended_is_asked_once(sagemaker, endpoint):
     """All of its connections break before its slot notices its end."""
-    plain, asked = sagemaker.containers.answer, []
+    plain = sagemaker.containers.answer
+    asked = []
 
     def answer(container, *rest):
         asked.append(container)

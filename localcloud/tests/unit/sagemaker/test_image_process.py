@@ -32,7 +32,8 @@ def start(tmp_path):
 
     def start(code, **more):
         (tmp_path / "program.py").write_text(code)
-        printed, ended = [], threading.Event()
+        printed = []
+        ended = threading.Event()
         program = Program(arguments=["program.py", "train"], folder=tmp_path, variables={"PATH": os.defpath}, **more)
         process = ImageProcess(program, lambda events: printed.extend(text for _, text in events), ended.set)
         started.append(process)
@@ -71,6 +72,7 @@ def test_it_may_end_on_request(start):
 
 def test_it_is_killed_beyond_its_memory(start):
     code = "import time; b'x' * (100 << 20); time.sleep({})"
-    (small, _, _), (large, _, _) = start(code.format(60), memory_mb=64), start(code.format(0.3), memory_mb=256)
+    small, _, _ = start(code.format(60), memory_mb=64)
+    large, _, _ = start(code.format(0.3), memory_mb=256)
     assert (small.wait(), large.wait()) == (-signal.SIGKILL, 0)
     assert "more than its 64 MB" in small.last_words

@@ -83,7 +83,8 @@ class Services:
 
 
 def program(tmp_path, variant: Variant, *, target="serve", data=None):
-    context, scratch = tmp_path / "context", tmp_path / "scratch"
+    context = tmp_path / "context"
+    scratch = tmp_path / "scratch"
     context.mkdir()
     (context / "Dockerfile").write_text(DOCKERFILE)
     objects = {("b", "k/model.tar.gz"): archive({"model.tflite": b"x"}) if data is None else data}

@@ -25,7 +25,8 @@ def document(*statements: dict[str, Any]) -> str:
 @pytest.fixture(scope="module")
 def cloud(tmp_path_factory):
     folder = tmp_path_factory.mktemp("storage")
-    moto, iam = MotoApplication(), Iam(lambda _: None)
+    moto = MotoApplication()
+    iam = Iam(lambda _: None)
     front = Front(moto, b"{}", iam.authoriser)
     s3 = S3Api(moto, folder / "objects", Store(folder / "store"))
     front.serve("s3", s3)

@@ -217,7 +217,8 @@ def test_who_does_not_listen_is_killed(jobs):
 
 
 def test_a_job_is_stopped_before_its_program_runs(jobs, monkeypatch):
-    arrived, go_on = threading.Event(), threading.Event()
+    arrived = threading.Event()
+    go_on = threading.Event()
 
     def fetch(bucket: str, key: str, path: Path) -> None:
         arrived.set()
@@ -316,7 +317,8 @@ def test_what_is_created_before_the_others_go_on_is_played_once(jobs):
 
 def test_what_was_being_stopped_when_the_cloud_ended_is_stopped(jobs, monkeypatch):
     sagemaker = jobs.sagemaker
-    arrived, go_on = threading.Event(), threading.Event()
+    arrived = threading.Event()
+    go_on = threading.Event()
 
     def listens_late(process: Any) -> int:
         process.asked_to_end.wait()

@@ -10,7 +10,8 @@ from localcloud.stepfunctions.choices import compile_rule
 from localcloud.stepfunctions.failures import EvaluationFailed, InvalidDefinition
 from localcloud.stepfunctions.reading import Fields, Problems
 
-EARLY, LATE = "2016-03-14T01:59:00Z", "2016-03-14T02:59:01+01:00"
+EARLY = "2016-03-14T01:59:00Z"
+LATE = "2016-03-14T02:59:01+01:00"
 
 
 def holds(rule: dict[str, Any], data: Any, context: Any = None) -> bool:

@@ -117,7 +117,8 @@ def test_stop_right_after_the_start(bench: Bench) -> None:
 
 
 def test_stop_does_not_wait_for_a_function(bench: Bench) -> None:
-    called, release = threading.Event(), threading.Event()
+    called = threading.Event()
+    release = threading.Event()
 
     def function(payload: Any) -> Any:
         called.set()
@@ -260,7 +261,8 @@ def test_no_thread_is_left_behind(tmp_path: Path) -> None:
 
 
 def test_halting_does_not_wait_for_calls_and_closing_does(bench: Bench) -> None:
-    called, release = threading.Event(), threading.Event()
+    called = threading.Event()
+    release = threading.Event()
 
     def function(payload: Any) -> Any:
         called.set()

@@ -184,7 +184,9 @@ def test_a_failed_map_points_back_as_on_aws(bench: Bench) -> None:
 def side_by_side(bench: Bench, fields: dict[str, Any], items: int, wanted: int) -> int:
     """Return the number of concurrent iterations, when the first `wanted` of them wait for each other."""
     meet = threading.Barrier(wanted)
-    at_once, most, lock = 0, 0, threading.Lock()
+    at_once = 0
+    most = 0
+    lock = threading.Lock()
 
     def function(payload: Any) -> Any:
         nonlocal at_once, most

@@ -253,7 +253,9 @@ def test_outputs_that_do_not_fit_together(bench: Bench) -> None:
 
 @pytest.mark.parametrize("most", [1, 7])
 def test_never_more_children_at_once_than_asked_for(bench: Bench, most: int) -> None:
-    at_once, highest, lock = 0, 0, threading.Lock()
+    at_once = 0
+    highest = 0
+    lock = threading.Lock()
     meet = threading.Barrier(most)
 
     def function(payload: Any) -> Any:

@@ -67,7 +67,8 @@ def test_it_is_waited_for(bench: Bench, pattern: str, output: Any) -> None:
         "StopDate": 1_700_000_000_000,
     }
     assert outcome.kinds[2:-2] == ["TaskScheduled", "TaskStarted", "TaskSubmitted", "TaskSucceeded"]
-    (submitted,), (succeeded,) = outcome.details("TaskSubmitted"), outcome.details("TaskSucceeded")
+    (submitted,) = outcome.details("TaskSubmitted")
+    (succeeded,) = outcome.details("TaskSucceeded")
     assert submitted["resourceType"] == succeeded["resourceType"] == "states"
     assert submitted["resource"] == succeeded["resource"] == f"startExecution{pattern}"
     assert json.loads(submitted["output"])["ExecutionArn"] == shown["ExecutionArn"]
@@ -113,7 +114,8 @@ def test_stopping_the_outer_one_stops_the_inner_one(bench: Bench) -> None:
 
 
 def test_stopping_while_the_inner_one_is_being_started(bench: Bench) -> None:
-    called, release = threading.Event(), threading.Event()
+    called = threading.Event()
+    release = threading.Event()
     start = bench.cloud.services["sfn", "startExecution"]
 
     def starts_late(parameters: dict[str, Any]) -> dict[str, Any]:

@@ -15,7 +15,8 @@ class Functions:
     """`f` fails for inputs in `broken`. `calls` counts the calls for each input."""
 
     def __init__(self, bench: Bench, *broken: Any) -> None:
-        self.broken, self.calls = set(broken), Counter[Any]()
+        self.broken = set(broken)
+        self.calls = Counter[Any]()
         bench.cloud.functions["f"] = self._called
 
     def _called(self, payload: Any) -> Any:

@@ -85,7 +85,8 @@ def test_the_machines_time_out_counts_from_the_start(bench: Bench) -> None:
 
 
 def test_a_function_is_called_again_with_the_same_payload_and_its_whole_time(bench: Bench) -> None:
-    called, release = threading.Event(), threading.Event()
+    called = threading.Event()
+    release = threading.Event()
     payloads: list[Any] = []
 
     def function(payload: Any) -> Any:

@@ -85,7 +85,8 @@ def test_an_intrinsic_function_that_fails(bench: Bench) -> None:
 def test_the_context_object(bench: Bench) -> None:
     outcome = bench.run(one_state(Type="Pass", Parameters={"c.$": "$$"}), {"a": 1})
     context = outcome.output["c"]
-    started, entered = context["Execution"].pop("StartTime"), context["State"].pop("EnteredTime")
+    started = context["Execution"].pop("StartTime")
+    entered = context["State"].pop("EnteredTime")
     assert started == entered == "2023-11-14T22:13:20.000Z"
     assert context == {
         "Execution": {

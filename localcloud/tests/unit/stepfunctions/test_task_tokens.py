@@ -73,7 +73,8 @@ def test_an_answer_is_the_tasks_result(bench: Bench, asked: Asked) -> None:
     assert outcome.output == {"a": 1, "answer": {"x": [1.5, None]}}
     assert outcome.kinds[2:-2] == ["TaskScheduled", "TaskStarted", "TaskSubmitted", "TaskSucceeded"]
     named = {"resourceType": "lambda", "resource": "invoke.waitForTaskToken"}
-    (scheduled,), (submitted,) = outcome.details("TaskScheduled"), outcome.details("TaskSubmitted")
+    (scheduled,) = outcome.details("TaskScheduled")
+    (submitted,) = outcome.details("TaskSubmitted")
     assert {**scheduled, "parameters": 0} == {
         **named, "region": "eu-west-1", "parameters": 0, "timeoutInSeconds": 600, "heartbeatInSeconds": 60,
     }  # fmt: skip
@@ -84,7 +85,8 @@ def test_an_answer_is_the_tasks_result(bench: Bench, asked: Asked) -> None:
 
 
 def test_an_answer_may_come_before_the_functions_own(bench: Bench) -> None:
-    called, release = threading.Event(), threading.Event()
+    called = threading.Event()
+    release = threading.Event()
     tokens: list[str] = []
 
     def ask(payload: Any) -> None:

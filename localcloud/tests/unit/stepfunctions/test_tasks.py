@@ -286,7 +286,10 @@ def test_a_machine_that_takes_too_long(bench: Bench) -> None:
 
 def test_no_more_calls_at_a_time_than_there_are_threads(bench: Bench, tmp_path: Any) -> None:
     small = Bench(tmp_path / "small.sqlite", calls=2)
-    release, at_once, most, lock = threading.Event(), 0, 0, threading.Lock()
+    release = threading.Event()
+    at_once = 0
+    most = 0
+    lock = threading.Lock()
 
     def function(payload: Any) -> Any:
         nonlocal at_once, most
@@ -310,7 +313,8 @@ def test_no_more_calls_at_a_time_than_there_are_threads(bench: Bench, tmp_path: 
 
 def test_a_task_that_waits_for_a_thread_has_not_started(tmp_path: Any) -> None:
     bench = Bench(tmp_path / "single.sqlite", calls=1)
-    called, release = threading.Event(), threading.Event()
+    called = threading.Event()
+    release = threading.Event()
 
     def function(payload: Any) -> Any:
         called.set()

@@ -15,7 +15,9 @@ PATIENCE = 30
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux has a priority for each thread")
 def test_only_the_training_has_a_lower_priority():
-    before, seen, has_run = os.nice(0), [], threading.Event()
+    before = os.nice(0)
+    seen = []
+    has_run = threading.Event()
 
     def train(_sleep) -> None:
         seen.append(os.nice(0))
@@ -27,7 +29,8 @@ def test_only_the_training_has_a_lower_priority():
 
 
 def test_a_failure_is_said_once_and_the_training_is_tried_again():
-    failures, said = [DataFileInvalid("no examples")] * 3 + [MemoryError("too large"), SystemExit(3)], []
+    failures = [DataFileInvalid("no examples")] * 3 + [MemoryError("too large"), SystemExit(3)]
+    said = []
     has_run = threading.Event()
 
     def train(_sleep) -> None:
@@ -46,7 +49,9 @@ def test_a_failure_is_said_once_and_the_training_is_tried_again():
 
 @pytest.mark.parametrize("is_busy", [True, False])
 def test_the_end_interrupts_work_and_pauses(is_busy: bool):
-    has_begun, has_ended, said = threading.Event(), threading.Event(), []
+    has_begun = threading.Event()
+    has_ended = threading.Event()
+    said = []
 
     def train(sleep) -> None:
         try:

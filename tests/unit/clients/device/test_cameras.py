@@ -62,7 +62,8 @@ def camera() -> Iterator[Callable[..., HttpCamera]]:
 
 def run(device, source, *, until: int = 0, once: bool = False) -> tuple[Runner, list[dict], list[str]]:
     """Run until the source ends or `until` lines are printed, and return the lines and messages."""
-    lines, messages = [], []
+    lines = []
+    messages = []
 
     def tell(line: dict) -> None:
         lines.append(line)
@@ -80,7 +81,9 @@ def next_image(source, device) -> InputImage:
 
 
 def test_frames_that_arrive_while_the_model_is_busy_are_skipped(device, camera):
-    is_busy, have_arrived, has_ended = threading.Event(), threading.Event(), threading.Event()
+    is_busy = threading.Event()
+    have_arrived = threading.Event()
+    has_ended = threading.Event()
 
     def stream():
         yield FRAME

@@ -43,8 +43,12 @@ class Pump:
     """A device, and all reports that leave it. `reply` changes the API's answers."""
 
     def __init__(self, machine, monkeypatch):
-        self.machine, self.cloud, self.reports, self.reply = machine, machine.cloud, [], lambda answer, _: answer
-        self.rng, request = np.random.default_rng(2), self.cloud.request
+        self.machine = machine
+        self.cloud = machine.cloud
+        self.reports = []
+        self.reply = lambda answer, _: answer
+        self.rng = np.random.default_rng(2)
+        request = self.cloud.request
 
         def record(method, url, headers, body):
             answer = request(method, url, headers, body)
@@ -238,7 +242,8 @@ def test_a_full_disk_and_a_damaged_file_stop_only_the_sending(pump):
 
 def test_a_policy_sets_the_minimum_pauses_and_logs_what_leaves(pump, tmp_path):
     (file := tmp_path / "site.toml").write_text('[tasks.objects]\nshares = ["counts"]\nmin_group = 30\n')
-    terms, site = read_device_terms(file, "objects"), open_site(file, progress=False)
+    terms = read_device_terms(file, "objects")
+    site = open_site(file, progress=False)
     pump.start(terms=terms).measure(149)
     pump.end_day()
     site.pause()
@@ -320,13 +325,15 @@ def test_a_stage_gets_both_versions_answers_for_the_same_input(pump, sign, reaso
 
 
 def test_the_previous_version_gets_a_fifth_of_the_time():
-    clock, counts = SimpleNamespace(now=0), build_counts()
+    clock = SimpleNamespace(now=0)
+    counts = build_counts()
 
     def answer(_):
         clock.now += 1
         return 1, SimpleNamespace(counts=counts), ()
 
-    shadow, compared = Shadow(lambda: clock.now), 0
+    shadow = Shadow(lambda: clock.now)
+    compared = 0
     while clock.now < 1000:
         clock.now += 1
         compared += shadow.add_answers(counts, SimpleNamespace(answer=answer), []) != counts

@@ -116,8 +116,10 @@ def ended() -> None:
 
 def test_an_enrolment_that_is_cut_off_is_done_again_with_the_same_code(tmp_path: Path):
     for step in range(STEPS):
-        cloud, folder = Deployment(), tmp_path / str(step)
-        code, disk = cloud.code(), StumblingDisk(ended, step)
+        cloud = Deployment()
+        folder = tmp_path / str(step)
+        code = cloud.code()
+        disk = StumblingDisk(ended, step)
         try:
             join(folder, API, code, cloud, disk)
         except Ended:

@@ -28,7 +28,8 @@ def test_files_in_several_forms_are_one_data_set(tmp_path):
     np.savez(tmp_path / "b.npz", x=X.reshape(4, 6), y=np.array([1.0, 0.0, 0.0, 1.0]))
     (tmp_path / "b.npz").rename(tmp_path / "b.NPZ")
     read = DataFolder(tmp_path, print).examples(task(3, 2, 1))
-    x, y = read.x, read.y
+    x = read.x
+    y = read.y
     np.testing.assert_array_equal(x, np.concatenate([X, X])[..., None])
     np.testing.assert_array_equal(y[SPEC.y[0].name], [1, 0, 0, 1] * 2)
 
@@ -145,10 +146,12 @@ def test_validation_images_are_the_test_set_of_a_folder_without_one(tmp_path):
     ],
 )
 def test_only_new_and_changed_images_are_decoded(tmp_path, monkeypatch, kind, reader, decoder, old, new):
-    calls, decode = [], getattr(reader, decoder)
+    calls = []
+    decode = getattr(reader, decoder)
     monkeypatch.setattr(reader, decoder, lambda *given: calls.append(1) or decode(*given))
     KINDS[kind].write(tmp_path)
-    folder, spec = DataFolder(tmp_path, print), site_data.spec_of(KINDS[kind].task)
+    folder = DataFolder(tmp_path, print)
+    spec = site_data.spec_of(KINDS[kind].task)
     folder.examples(spec)
     assert len(calls) == 12
     make_image(tmp_path / new, 12)

@@ -150,7 +150,8 @@ def test_the_budget_for_each_example_follows_the_device(client: Client, before, 
 
     first = start("first")
     if before == "an earlier version":  # which charged only the policy's log
-        first._budgets, first._ledger = None, Ledger(DurableFolder(first.terms.home))
+        first._budgets = None
+        first._ledger = Ledger(DurableFolder(first.terms.home))
     assert first.take_part(client.cloud.open_round(1, settings=settings)).state == "counted"
     assert "epsilon 3.19 of 4 for each example" in start("first").describe_spending()
     if move == "the folder":

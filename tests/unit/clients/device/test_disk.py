@@ -6,7 +6,8 @@ from edgetrain.clients.device.disk import Disk, replace_file
 
 
 def test_a_file_is_synced_before_it_gets_its_name_and_its_folder_afterwards(tmp_path, monkeypatch):
-    file, synced = tmp_path / "state", []
+    file = tmp_path / "state"
+    synced = []
     file.write_bytes(b"old")
 
     def record(handle):

@@ -38,7 +38,8 @@ class Watching:
     """A watched folder with a clock."""
 
     def __init__(self, predictor, folder):
-        self.now, self.predictor = 0.0, predictor
+        self.now = 0.0
+        self.predictor = predictor
         self.source = Files(folder, clock=lambda: self.now)
 
     def look(self, seconds=0.0):
@@ -65,7 +66,8 @@ def append(file, text):
 )
 @pytest.mark.parametrize("step", [3, 1_000])
 def test_a_growing_file_is_read_as_predict_reads_it(pumps, folder, tmp_path, text, step):
-    watching, answered = Watching(pumps, folder), []
+    watching = Watching(pumps, folder)
+    answered = []
     for at in range(0, len(text), step):
         append(folder / "a.csv", text[at : at + step])
         rows, messages = watching.look()
@@ -102,7 +104,8 @@ def test_the_last_line_of_a_file_that_came_whole_is_answered_once(pumps, folder,
 
 
 def test_a_writer_that_pauses_within_a_number(pumps, folder):
-    watching, file = Watching(pumps, folder), folder / "a.csv"
+    watching = Watching(pumps, folder)
+    file = folder / "a.csv"
     file.write_text(HEADER + "1,A,5")
     watching.look()
     assert watching.look(QUIET_SECONDS)[0] == [(2, 5)]
@@ -169,9 +172,11 @@ def test_every_entrance_decodes_an_image_alike(monkeypatch, folder, tmp_path, ki
     Image.fromarray(pixels).save(file := folder / kind)
     if kind == "stray.jpg":
         file.write_bytes(file.read_bytes().replace(b"\xff\xdb", b"\0\xff\xdb", 1))
-    predictor, body = Predictor(version), file.read_bytes()
+    predictor = Predictor(version)
+    body = file.read_bytes()
     wanted = edgetrain.predict(version, file).values.item()
-    sources, found = [Files(folder)], [edgetrain.predict(version, body).values.item()]
+    sources = [Files(folder)]
+    found = [edgetrain.predict(version, body).values.item()]
     if not kind.endswith(".tif"):
         sources += [StandardInput(io.BytesIO(body)), PipedCamera(io.BytesIO(body), None)]
         found.append(predictor.predict(read_body(predictor, body, "image/png")).values.item())
@@ -199,7 +204,8 @@ def test_files_at_rest_leave_the_memory_and_continue_if_they_grow(pumps, folder,
 
 
 def test_a_binary_file_is_named_once_and_is_no_refusal(pumps, folder):
-    noise, watching = np.random.default_rng(0).bytes(20_000), Watching(pumps, folder)
+    noise = np.random.default_rng(0).bytes(20_000)
+    watching = Watching(pumps, folder)
     (folder / "a.csv").write_bytes(noise)
     assert [type(one).__name__ for one in Files(folder).read(pumps)] == ["Notice"]
     assert watching.look() == ([], ["a.csv is skipped, because it is a binary file"])

@@ -59,7 +59,8 @@ def test_an_endless_image_is_given_up():
 
 
 def test_neither_images_nor_rubbish_are_kept():
-    frames, rubbish = Frames(), random.Random(0).randbytes(20_000)
+    frames = Frames()
+    rubbish = random.Random(0).randbytes(20_000)
     tracemalloc.start()
     try:
         count = sum(len([*frames.read(piece)]) for _ in range(300) for piece in (rubbish, IMAGES[0]))

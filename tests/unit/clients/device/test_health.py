@@ -56,7 +56,8 @@ def install(machine, *versions):
 
 def run(machine, source=None, disk=None):
     """Start the device with `--once`, and return each answer's version and number."""
-    lines, device = [], machine.start(send=None, disk=disk)
+    lines = []
+    device = machine.start(send=None, disk=disk)
     source = StandardInput(io.BytesIO(source)) if isinstance(source, bytes) else source
     Runner(device, source, pauses=Pauses(), tell=lines.append, say=machine.messages.append).once()
     device.models.close()
@@ -117,7 +118,8 @@ def test_the_predecessor_finds_its_header_in_a_resumed_file(machine, cloud, tmp_
 
 def test_an_update_in_the_middle_of_a_file_is_not_a_failure(machine, cloud):
     install(machine, ["Heat"])
-    device, versions = machine.start(send=None), []
+    device = machine.start(send=None)
+    versions = []
 
     def tell(line):
         versions.append(line["version"])
@@ -131,7 +133,8 @@ def test_an_update_in_the_middle_of_a_file_is_not_a_failure(machine, cloud):
 
 def test_rubbish_fails_no_version_and_is_reported_until_good_input_comes(machine, cloud):
     install(machine, ["Heat"], ["Heat", "Noise"])
-    good, bad = b'{"Heat": 1, "Noise": 2}\n', b'{"secret": 1}\n'
+    good = b'{"Heat": 1, "Noise": 2}\n'
+    bad = b'{"secret": 1}\n'
     for body in (bad * 4, None):
         assert run(machine, body) == []
         assert listed(cloud) == (2, 2, "unhealthy", "it refused 4 of 4 recent inputs: missing columns (Heat, Noise)")
@@ -156,7 +159,8 @@ def test_a_rollback_on_a_full_disk_lasts_and_allows_no_replay(machine, cloud, st
     for version, percent in steps:
         cloud.roll_out(version, percent)
         run(machine)
-    withdrawn, first = cloud.devices.rollout("objects"), steps[0][0]
+    withdrawn = cloud.devices.rollout("objects")
+    first = steps[0][0]
     cloud.rollouts.roll_back("objects")
     for cloud.away in (False, True):
         assert run(machine, jpeg(), FullDisk()) == [(first, None)]
@@ -192,12 +196,16 @@ def test_an_update_waits_for_room_and_for_its_files(machine, cloud):
 @pytest.mark.parametrize(("then", "answer"), [("rollback", (1, 1)), ("the same", (2, 2)), ("other bytes", (3, 8))])
 def test_the_first_order_after_a_restore_reaches_the_device(machine, cloud, then, answer):
     install(machine, ["Heat"], ["B"])
-    rows, objects, row = deepcopy(cloud.table.rows), deepcopy(cloud.versions.objects), b"Heat,B,C,D\n1,2,4,8\n"
+    rows = deepcopy(cloud.table.rows)
+    objects = deepcopy(cloud.versions.objects)
+    row = b"Heat,B,C,D\n1,2,4,8\n"
     for _ in range(3):
         roll_out(cloud, 3, ["C"])
     run(machine)
     lost = cloud.devices.rollout("objects")
-    cloud.table.rows, cloud.versions.objects, cloud.now = rows, objects, cloud.now + 60
+    cloud.table.rows = rows
+    cloud.versions.objects = objects
+    cloud.now = cloud.now + 60
     assert run(machine, row) == [(3, 4)]
     assert listed(cloud)[:3] == (2, 3, "unhealthy")
     if then == "rollback":

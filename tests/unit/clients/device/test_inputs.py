@@ -111,9 +111,11 @@ def test_a_missing_column_is_reported_once(machine, cloud):
 
 def test_a_file_that_grows(machine, cloud, tmp_path: Path):
     cloud.roll_out(1, model="rows")
-    device, file = machine.start(), tmp_path / "log.csv"
+    device = machine.start()
+    file = tmp_path / "log.csv"
     device.sync()
-    source, predictor = Files(tmp_path, excluded=[machine.folder]), device.models.running.predictor
+    source = Files(tmp_path, excluded=[machine.folder])
+    predictor = device.models.running.predictor
 
     def after(text: str, mode: str = "a") -> list[tuple[int, float]]:
         with file.open(mode) as opened:
@@ -206,7 +208,8 @@ def test_a_device_that_cannot_read_a_task_keeps_its_version_and_halts_nothing(
     machine, cloud, monkeypatch, header, lack
 ):
     cloud.roll_out(1, model="rows")
-    device, models = machine.start(), cloud.rollouts.models
+    device = machine.start()
+    models = cloud.rollouts.models
     first = Manifest.model_validate_json(models.get(keys.model_file("objects", 1, keys.MANIFEST_FILE)))
     files = {entry.name: models.get(entry.key) for entry in first.files}
     spec = json.loads(files[keys.SPEC_FILE])

@@ -116,7 +116,8 @@ def test_a_single_request_does_at_most_one_round(station: Station):
 
 
 def test_a_busy_machine_does_not_even_ask(station: Station):
-    station.machine, station.only_when = Machine(load=lambda: (1e6,)), (Condition.IDLE,)
+    station.machine = Machine(load=lambda: (1e6,))
+    station.only_when = (Condition.IDLE,)
     station.run()
     assert station.client.cloud.queries == []
     assert station.slept == [limits.DEVICE_POLL_SECONDS * 1.25] * 4

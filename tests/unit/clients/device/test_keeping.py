@@ -53,7 +53,8 @@ class Camera:
         self.start()
 
     def start(self, disk: Disk | None = None, **options) -> None:
-        disk, chosen = disk or Disk(), replace(KeepOptions(self.folder, source=self.root), **options)
+        disk = disk or Disk()
+        chosen = replace(KeepOptions(self.folder, source=self.root), **options)
         self.keeper = Keeper(chosen, self.root, disk, self.said.append, lambda: self.now)
 
     def see(self, image: int | np.ndarray | bytes, doubtful=(FOX,), labels=LABELS) -> int:
@@ -176,7 +177,8 @@ def test_images_are_upright_so_that_the_boxes_fit(camera):
 
 
 def test_a_fixed_camera_keeps_a_scene_once(camera):
-    rng, view = np.random.default_rng(0), scene(0)
+    rng = np.random.default_rng(0)
+    view = scene(0)
     assert camera.see(view, doubtful=()) == 0
     for light in np.linspace(1.2, 0.5, 20):
         frame = view * light + rng.normal(0, 4, view.shape)
@@ -192,7 +194,8 @@ def test_a_fixed_camera_keeps_a_scene_once(camera):
 
 
 def test_the_oldest_scenes_are_forgotten(tmp_path):
-    sights, scenes = [compute_sights(scene(seed), [FOX]) for seed in range(3)], Scenes(tmp_path, Disk(), most=2)
+    sights = [compute_sights(scene(seed), [FOX]) for seed in range(3)]
+    scenes = Scenes(tmp_path, Disk(), most=2)
     for one in sights:
         scenes.add(one)
     for memory in (scenes, Scenes(tmp_path, Disk())):
@@ -241,7 +244,8 @@ def test_labels_with_other_classes_are_not_mixed(camera):
 
 @pytest.mark.parametrize("stumble", [killed, full])
 def test_a_kill_or_a_full_disk_at_any_step_leaves_whole_pairs(tmp_path, stumble):
-    counted, whole = StumblingDisk(), Camera(tmp_path / "whole")
+    counted = StumblingDisk()
+    whole = Camera(tmp_path / "whole")
     whole.start(counted)
     whole.see(0)
     (expected,) = whole.images()
@@ -312,7 +316,8 @@ def test_a_class_is_doubtful_if_the_next_one_is_close(probabilities, doubtful):
 
 def test_an_image_with_sixteen_bits_is_kept_as_it_is(camera):
     levels = np.random.default_rng(0).integers(500, 700, (32, 32), np.uint16)
-    body, doubtful = file_of(Image.fromarray(levels), "PNG"), (Detection(0, 0.5, 0, 0, 1, 1),)
+    body = file_of(Image.fromarray(levels), "PNG")
+    doubtful = (Detection(0, 0.5, 0, 0, 1, 1),)
     pixels = as_rgb(levels[..., None].astype(np.float32) / 256)
     assert (pixels.shape, pixels.max() > 250) == ((32, 32, 3), True)
     camera.keeper.offer(body, pixels, detections=None, doubtful=doubtful, labels=("cold", "warm"))

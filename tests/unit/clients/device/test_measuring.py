@@ -19,7 +19,8 @@ from tests.helpers.devices.terms import KEEPER, MASKED, MASKS, OWN
 X = np.random.default_rng(5).standard_normal((100, 3)).astype(np.float32)
 Y = (X.sum(1) > 0).astype(np.int32)
 HELD = StableHoldOut(0.2).mark_by_content("", len(X), identify_examples(X))
-TRAINED, TESTED = int((~HELD).sum()), int(HELD.sum())
+TRAINED = int((~HELD).sum())
+TESTED = int(HELD.sum())
 
 
 @pytest.fixture(autouse=True)
@@ -113,13 +114,15 @@ def test_with_a_pinned_keeper_no_tally_leaves_without_masks(client: Client):
 def test_a_policy_decides_and_its_log_has_what_has_left(client: Client, more: str, shares: bool):
     trainer, site = guarded(client, ALLOWING + more)
     trainer.take_part(asking(client))
-    offer, result = client.cloud.offers[0], site.log().entries[0].record.output.result
+    offer = client.cloud.offers[0]
+    result = site.log().entries[0].record.output.result
     assert (offer.tally is not None, offer.num_examples) == (shares, TRAINED if shares else 100)
     assert (result.tally, result.own) == (offer.tally, None)
 
 
 def test_a_model_that_cannot_be_measured_is_trained(client: Client):
-    infer, client.program.infer = client.program.infer, lambda _, x: np.full((len(x), 2), np.nan, np.float32)
+    infer = client.program.infer
+    client.program.infer = lambda _, x: np.full((len(x), 2), np.nan, np.float32)
     client.program.fault = lambda _: setattr(client.program, "infer", infer)
     done = client.start().take_part(asking(client))
     assert (done.state, client.cloud.offers[0].tally) == ("counted", None)
@@ -127,7 +130,8 @@ def test_a_model_that_cannot_be_measured_is_trained(client: Client):
 
 
 def test_after_its_last_round_it_stays_to_measure_the_runs_last_model(client: Client):
-    station, tickets = Station(client), []
+    station = Station(client)
+    tickets = []
     participant = station.start()
     participant._sleep = lambda _: tickets.append(asking(client, work="evaluate"))
     asking(client, is_last_round=True)
@@ -148,7 +152,8 @@ def test_it_neither_waits_forever_for_that_nor_trains_again(client: Client, then
             client.cloud.open_round(run_id="next")
 
     participant = Station(client).start()
-    participant._sleep, participant._clock = sleep, lambda: client.now
+    participant._sleep = sleep
+    participant._clock = lambda: client.now
     asking(client, is_last_round=True)
     participant.run(rounds=1)
     assert (client.program.calls, client.now > 120) == (1, then == "nothing")
@@ -157,7 +162,8 @@ def test_it_neither_waits_forever_for_that_nor_trains_again(client: Client, then
 def test_only_the_newest_test_examples_are_measured_and_the_others_stay_held_out(client: Client):
     os.utime(client.folder / "data" / "b.npz", (1, 1))
     done = client.start(test_recent=5).take_part(ticket := asking(client))
-    rows, model = np.flatnonzero(HELD[:50])[-5:], weights.decode(client.cloud.files[ticket.weights.sha256])
+    rows = np.flatnonzero(HELD[:50])[-5:]
+    model = weights.decode(client.cloud.files[ticket.weights.sha256])
     assert (done.num_examples, done.tested) == (TRAINED, 5)
     assert (
         numbers(client.cloud.offers[0].tally) == tally_of(client.program, model, X[rows], {"label": Y[rows]}).tolist()

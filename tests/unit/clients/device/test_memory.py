@@ -38,7 +38,8 @@ def test_a_device_with_enough_memory_runs_it(machine, cloud: Deployment, monkeyp
 
 
 def test_the_lowest_limit_of_the_control_groups_counts(tmp_path):
-    membership, groups = tmp_path / "cgroup", tmp_path / "groups"
+    membership = tmp_path / "cgroup"
+    groups = tmp_path / "groups"
     whole = usable_memory(membership, groups)
     assert whole > 100 * limits.MIB
     membership.write_text("1:cpu:/other\n0::/system.slice/edgetrain.service\n")

@@ -42,7 +42,8 @@ from tests.helpers.disk_steps import copy_each_step, fill_disk, restore
 from tests.helpers.fakes.devices import API
 from tests.helpers.fakes.rounds import OpenDeployment
 
-SHARED, PERSONAL = ("shared", "worn"), ("personal", "good")
+SHARED = ("shared", "worn")
+PERSONAL = ("personal", "good")
 
 
 @dataclass
@@ -54,8 +55,10 @@ class Pump:
     said: list[str] = field(default_factory=list)
 
     def __post_init__(self):
-        self.home, self.data = self.root / "device", self.root / "data"
-        self.own, self.training = self.home / "tasks/pumps/personal", self.home / "training/pumps"
+        self.home = self.root / "device"
+        self.data = self.root / "data"
+        self.own = self.home / "tasks/pumps/personal"
+        self.training = self.home / "training/pumps"
         join(self.home, API, self.cloud.code(), self.cloud, Disk())
         self.data.mkdir()
         (self.root / "row.jsonl").write_text(json.dumps(ROW) + "\n")
@@ -74,7 +77,8 @@ class Pump:
             yield
 
     def answer_file(self, file):
-        lines, source = [], Files(file, is_watched=False)
+        lines = []
+        source = Files(file, is_watched=False)
         Runner(self.device, source, pauses=Pauses(), tell=lines.append, say=self.said.append)._look(is_last=True)
         return lines
 
@@ -119,7 +123,8 @@ def pump(tmp_path):
 @pytest.fixture
 def steps(monkeypatch):
     """The arguments of each local step."""
-    calls, make = [], personalising.make_personal_model
+    calls = []
+    make = personalising.make_personal_model
 
     def record(program, shared, training, held_out, **more):
         calls.append(SimpleNamespace(x=training[0], test_x=held_out[0], cores=usable_cores(), **more))
@@ -345,7 +350,8 @@ def test_it_waits_for_the_owners_conditions_and_for_rounds_and_keeps_to_the_core
 
 
 def test_work_for_a_version_that_was_replaced_is_given_up(pump, monkeypatch):
-    times, make = [], personalising.make_personal_model
+    times = []
+    make = personalising.make_personal_model
 
     def replace_version(*given, clock, **more):
         pump.roll_out(2)
@@ -361,7 +367,8 @@ def test_work_for_a_version_that_was_replaced_is_given_up(pump, monkeypatch):
 
 def play_stage(pump, monkeypatch, *, is_personal):
     """Return all that a device sends during a roll-out's stage and a round, and the lines that its owner gets."""
-    sent, request = [], pump.cloud.request
+    sent = []
+    request = pump.cloud.request
 
     def record(method, url, headers, body):
         if body:

@@ -88,7 +88,9 @@ class Listener:
 
     def __init__(self, machine, keep=None):
         keeper = keep and Keeper(KeepOptions(*keep), machine.folder, Disk(), machine.messages.append)
-        self.machine, self.device, self.lines = machine, machine.start(send=None, keeper=keeper), []
+        self.machine = machine
+        self.device = machine.start(send=None, keeper=keeper)
+        self.lines = []
         self.device.sync()
 
     def answer(self, source, *, is_last=True):
@@ -115,7 +117,9 @@ def test_a_pipe_and_a_file_get_the_answers_of_their_windows(machine, cloud, tmp_
     roll_out(cloud, 1, settings)
     (file := tmp_path / f"a.{ending}").write_bytes(body)
     assert Listener(machine).answer(Files(file, is_watched=False)) == expected
-    listener, before_end, size = Listener(machine), [], len(body) // 14 | 1
+    listener = Listener(machine)
+    before_end = []
+    size = len(body) // 14 | 1
     pieces = [body[at : at + size] for at in range(3, len(body), size)]
     assert listener.listen(body[:3], *pieces, lambda: before_end.extend(listener.lines)) == expected
     assert len(before_end) >= len(expected) - 2
@@ -129,7 +133,9 @@ def test_each_window_of_a_growing_file_is_answered_once(machine, cloud, tmp_path
     roll_out(cloud, 1, settings)
     (folder := tmp_path / "in").mkdir()
     half = write_wav(SAMPLES[:24_000], 0) if ending == "wav" else body[: body.index(b"\n5.0") + 1]
-    listener, now, source = Listener(machine), [0], None
+    listener = Listener(machine)
+    now = [0]
+    source = None
     for written in (b"", half, body):  # the recorder also changes the length in its header
         (folder / f"a.{ending}").write_bytes(written)
         if restarts or source is None:
@@ -169,7 +175,8 @@ def test_bad_lines_and_repeated_headers_cost_no_window_and_fail_no_version(machi
 def test_sensors_may_take_turns_in_json_lines(machine, cloud):
     roll_out(cloud, 1, LOG.model_copy(update={"channels": ("ax", "ay")}))
     lines = [json.dumps({"time": at / 20, ("ax", "ay")[at % 2]: (1, -1)[at % 2]}) + "\n" for at in range(60)]
-    listener, bad = Listener(machine), '{"time": 2.9\n{"time": 2.9, "ax": [1]}\n'
+    listener = Listener(machine)
+    bad = '{"time": 2.9\n{"time": 2.9, "ax": [1]}\n'
     answers = listener.listen("".join(lines[:30]), lines[30], bad + "".join(lines[31:]))
     assert (answers, listener.runner.unanswered) == ([(0, 2, pytest.approx(0.5)), (1, 3, pytest.approx(0.5))], 2)
     assert any("line 33" in message for message in machine.messages)
@@ -197,7 +204,8 @@ def test_a_log_that_gives_no_window_is_unhealthy(machine, cloud, row):
 @pytest.mark.parametrize("length", [20, 30])
 def test_a_new_version_continues_a_log_without_times(machine, cloud, length):
     roll_out(cloud, 1, LOG)
-    listener, rows = Listener(machine), [f"{value},5\n" for value in AX]
+    listener = Listener(machine)
+    rows = [f"{value},5\n" for value in AX]
     update = listener.update(2, LOG.model_copy(update={"length": length, "hop": length // 2}))
     answers = listener.listen("ax,ay\n", "".join(rows[:55]), update, "".join(rows[55:]), rate="10")
     assert [line["version"] for line in listener.lines[:3]] == [1, 1, 2]
@@ -215,7 +223,8 @@ def test_a_version_with_another_window_continues_a_sound(machine, cloud):
 @pytest.mark.parametrize("settings", [LOG.model_copy(update={"channels": ("ax", "az")}), SOUND])
 def test_a_version_that_refuses_the_stream_fails_and_no_window_is_lost(machine, cloud, settings):
     roll_out(cloud, 1, LOG)
-    listener, rows = Listener(machine), write_rows()
+    listener = Listener(machine)
+    rows = write_rows()
     answers = listener.listen(HEADER, "".join(rows[:5]), listener.update(2, settings), rows[5], "".join(rows[6:]))
     assert answers == CASES["csv"][2]
     assert (listener.report.version, listener.report.failure.version) == (1, 2)
@@ -247,7 +256,8 @@ def test_doubtful_windows_are_kept_apart_and_once_and_train_as_corrected(machine
     roll_out(cloud, 1, LOG)
     values = np.concatenate([np.full(100, 50.0), np.arange(1, 201) / 256])
     log = HEADER + "".join(f"{row / 10},{value},5\n" for row, value in enumerate(values))
-    kept, corrected = tmp_path / "kept", tmp_path / "corrected"
+    kept = tmp_path / "kept"
+    corrected = tmp_path / "corrected"
     Listener(machine, [kept]).listen(log)
     kept.rename(corrected)
     (file,) = corrected.glob("*-at-20.0.csv")
@@ -284,7 +294,8 @@ def test_clips_are_kept_within_the_limit_and_silence_is_not(machine, cloud, tmp_
 
 
 def test_owners_count_and_hold_out_clips_and_not_their_copies(tmp_path):
-    spec, rng = describe_task(SOUND.model_copy(update={"copies": 2})), np.random.default_rng(0)
+    spec = describe_task(SOUND.model_copy(update={"copies": 2}))
+    rng = np.random.default_rng(0)
     for number in range(20):
         (folder := tmp_path / spec.labels[number % 2]).mkdir(exist_ok=True)
         soundfile.write(folder / f"{number}.wav", rng.normal(0, 0.1, 4000), 16_000)

@@ -85,7 +85,8 @@ def test_a_device_polls_at_the_pace_of_a_large_fleet(machine, cloud: Deployment,
     pace = Pace(cloud.devices.pollers)
     for number in range(20_000):
         pace.count(MODELS, f"other-{number}", cloud.now, pause=3_600, every=60)
-    pause, device = Pace(cloud.devices.pollers).pause(MODELS, cloud.now), machine.start()
+    pause = Pace(cloud.devices.pollers).pause(MODELS, cloud.now)
+    device = machine.start()
     pauses = Pauses(chance=lambda least, _most: least)
     runner = Runner(device, None, pauses=pauses, tell=print, say=machine.messages.append, clock=lambda: cloud.now)
     began = cloud.now

@@ -62,7 +62,8 @@ def test_stages_keep_it_awake_and_their_version_is_not_live_yet(idle, machine):
 
 def test_a_report_is_repeated_without_the_fields_that_a_deployment_refuses(idle, machine):
     idle.rollouts.roll_out(idle.publish(1), 100, plan=StagePlan(percents=(100,), wait_seconds=480))
-    route, has_field = idle.routes["POST /device/reports"], []
+    route = idle.routes["POST /device/reports"]
+    has_field = []
 
     def refuse_answered(request):
         has_field.append("answered" in json.loads(request.body))
@@ -76,7 +77,8 @@ def test_a_report_is_repeated_without_the_fields_that_a_deployment_refuses(idle,
 
 
 def test_it_tells_when_its_examples_have_changed_unless_it_has_a_limit(client, monkeypatch):
-    told, request = [], client.cloud.request
+    told = []
+    request = client.cloud.request
 
     def record(method, url, headers, body):
         told.append(headers.get("X-Data-Changed"))
@@ -98,7 +100,8 @@ def test_it_tells_when_its_examples_have_changed_unless_it_has_a_limit(client, m
 def test_it_tells_which_tickets_it_has_refused_and_looks_at_a_resumed_round_again(client, monkeypatch):
     request = Mock(wraps=client.cloud.request)
     monkeypatch.setattr(client.cloud, "request", request)
-    participant, refused = Station(client).start(max_epsilon=8), []
+    participant = Station(client).start(max_epsilon=8)
+    refused = []
     for deadline in ("2026-01-01T00:01:00+00:00", "2026-01-01T00:09:00+00:00"):
         refused.append(f"{client.cloud.open_round(deadline=deadline).ticket} {deadline} noise")
         participant.once()

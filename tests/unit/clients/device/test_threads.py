@@ -49,7 +49,9 @@ def expect_death(device, source, message: str):
 
 @pytest.mark.parametrize("kind", ["folder", "lines", "piped camera", "camera"])
 def test_the_api_thread_dies_while_the_input_is_silent(device, tmp_path, kind):
-    is_reading, has_ended, (pipe, end) = threading.Event(), threading.Event(), os.pipe()
+    is_reading = threading.Event()
+    has_ended = threading.Event()
+    pipe, end = os.pipe()
 
     def stall(_seconds):
         has_ended.wait(PATIENCE)
@@ -94,7 +96,8 @@ def test_the_training_thread_dies(device, error, message):
 
 def test_dead_heartbeats_end_the_round_and_hand_its_ticket_back(client, monkeypatch):
     ticket = client.cloud.open_round().model_copy(update={"heartbeat_seconds": 0})
-    client.cloud.faults["POST heartbeat"], pieces = [OverflowError("too large")], client.cloud.pieces
+    client.cloud.faults["POST heartbeat"] = [OverflowError("too large")]
+    pieces = client.cloud.pieces
 
     def download_after_the_death(*given):
         for thread in threading.enumerate():

@@ -44,7 +44,8 @@ def test_the_same_ticket_and_data_give_the_bytes_that_a_function_would_send(clie
     federation.select()
     name, *_ = federation.cohort()
     federation.train([name])
-    cohort, run = federation.cohort_record(), federation.start(seed=5)
+    cohort = federation.cohort_record()
+    run = federation.start(seed=5)
     member = cohort.member(name)
     tensors = weights.decode(federation.stores.data.get(member.key))
     client.put(a=(tensors["x"][:2], tensors["label"][:2]), b=(tensors["x"][2:], tensors["label"][2:]))
@@ -83,11 +84,13 @@ def test_a_ticket_that_requires_an_unknown_feature_is_declined(client: Client):
 
 
 def test_a_program_comes_once_and_is_loaded_once(client: Client):
-    trainer, rounds = client.start(), [client.cloud.open_round(number) for number in (1, 2)]
+    trainer = client.start()
+    rounds = [client.cloud.open_round(number) for number in (1, 2)]
     for number, ticket in enumerate(rounds, 1):
         client.cloud.open_round(number)
         assert trainer.take_part(ticket).state == "counted"
-    program, spec = rounds[0].program.sha256, rounds[0].spec.sha256
+    program = rounds[0].program.sha256
+    spec = rounds[0].spec.sha256
     assert client.cloud.asked[-4:] == [program, spec, rounds[0].weights.sha256, rounds[1].weights.sha256]
     assert client.loaded == [b"program"]
     again = client.cloud.open_round(2)

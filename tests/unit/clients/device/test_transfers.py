@@ -40,7 +40,8 @@ def open_files(folder, link):
 
 
 def test_no_byte_is_downloaded_twice(tmp_path):
-    first, second = Link(connections=2), Link()
+    first = Link(connections=2)
+    second = Link()
     with pytest.raises(ApiUnavailable, match="down"):
         open_files(tmp_path, first).read(FILE)
     assert open_files(tmp_path, second).read(FILE) == BODY
@@ -64,7 +65,8 @@ def test_the_beginning_of_a_file_that_no_ticket_names_is_removed(tmp_path):
 
 
 def test_a_long_download_says_how_far_it_is():
-    said, times = [], iter(range(0, 100, 6))
+    said = []
+    times = iter(range(0, 100, 6))
     link = Link()
     assert b"".join(Transfers(link, said.append, lambda: next(times)).download(FILE.url, 2_000_000)) == BODY
     assert said == ["downloaded 0.0 of 2.0 MB"] * 2
@@ -72,7 +74,8 @@ def test_a_long_download_says_how_far_it_is():
 
 def test_a_roll_out_continues_after_a_restart(machine, cloud: Deployment, monkeypatch):
     cloud.roll_out(1)
-    pieces, starts = cloud.pieces, []
+    pieces = cloud.pieces
+    starts = []
 
     def break_once(url, start=0):
         starts.append(start)
@@ -93,7 +96,8 @@ def test_a_roll_out_continues_after_a_restart(machine, cloud: Deployment, monkey
 
 @pytest.mark.parametrize("page", [b"", b"Please sign in"])
 def test_an_answer_that_ends_early_loses_no_progress(tmp_path, page):
-    body, starts = BODY * 100, []
+    body = BODY * 100
+    starts = []
     file = TaskFile(url=FILE.url, sha256=hashlib.sha256(body).hexdigest(), size=len(body))
     answers = iter([page, body[:70_000], page, body[70_000:]])
     files = KeptFiles(tmp_path, Disk(), lambda _url, _size, start: starts.append(start) or [next(answers)])

@@ -76,9 +76,13 @@ def start_run(client: Client, day: int) -> None:
 def test_a_device_answers_for_a_year(client: Client, monkeypatch, model: str):
     use_matrices(monkeypatch)
     monkeypatch.setattr(devices, "FakeFinder", partial(devices.FakeFinder, found=(replace(devices.FOUND, score=0.4),)))
-    cloud, own = client.cloud, client.folder / "device" / "objects"
-    watched, kept = client.folder / "input", client.folder / "kept"
-    answers, corrected, shared = [], [], []
+    cloud = client.cloud
+    own = client.folder / "device" / "objects"
+    watched = client.folder / "input"
+    kept = client.folder / "kept"
+    answers = []
+    corrected = []
+    shared = []
 
     def begin_day(day: int) -> None:
         """Roll out a version, and add input. The owner takes away earlier input, and what was kept."""
@@ -138,7 +142,8 @@ def test_a_device_answers_for_a_year(client: Client, monkeypatch, model: str):
 def test_a_device_trains_for_a_year(client: Client, monkeypatch):
     monkeypatch.setattr(starting, "load_program", client._load)
     (file := client.folder / "site.toml").write_text(POLICY)
-    (_, terms), done = terms_of_policy(file, "toy", None), []
+    _, terms = terms_of_policy(file, "toy", None)
+    done = []
     year = Year(client.cloud, client.folder, partial(start_run, client))
     participant = starting._participant(
         client.folder / "device",
@@ -179,7 +184,8 @@ class SiteApi(OnServer):
 def test_a_site_serves_for_a_year(client: Client, monkeypatch, is_approved: bool):
     policy = POLICY if is_approved else POLICY.replace("programs", "# programs")
     (file := client.folder / "site.toml").write_text(f'name = "porch"\n{policy}')
-    site, api = open_site(file, progress=False), SiteApi(client)
+    site = open_site(file, progress=False)
+    api = SiteApi(client)
     year = Year(client.cloud, client.folder, partial(start_run, client))
 
     def work_for_a_year(work, store, _say) -> None:

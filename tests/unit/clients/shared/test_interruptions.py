@@ -23,7 +23,9 @@ LIMITED = {"max_epsilon": 3.0, "mask_keeper": KEEPER}
 
 def watch(client: Client, patch: pytest.MonkeyPatch, step: Callable[[str], None]) -> None:
     """Call `step` in each download, in the training, before bytes reach the disk, and before and after each request."""
-    pieces, answer, sync = client.cloud.pieces, client.cloud._answer, os.fsync
+    pieces = client.cloud.pieces
+    answer = client.cloud._answer
+    sync = os.fsync
 
     def downloading(url, start):
         yield from pieces(url, start)
@@ -47,7 +49,9 @@ def watch(client: Client, patch: pytest.MonkeyPatch, step: Callable[[str], None]
 
 def killed_at(client: Client, options: dict, number: int) -> str | None:
     """Work on the open round in a process that is killed at a step. Return the step's name; None if there are not so many."""
-    cloud, steps, file = client.cloud, itertools.count(), client.folder / "cloud"
+    cloud = client.cloud
+    steps = itertools.count()
+    file = client.folder / "cloud"
 
     def step(name: str) -> None:
         if next(steps) == number:
@@ -62,7 +66,8 @@ def killed_at(client: Client, options: dict, number: int) -> str | None:
     if not killed_while(work):
         return None
     name, stored, counted, offers = json.loads(file.read_text())
-    cloud.stored, cloud.counted = bytes.fromhex(stored) or None, [bytes.fromhex(stored)] * counted
+    cloud.stored = bytes.fromhex(stored) or None
+    cloud.counted = [bytes.fromhex(stored)] * counted
     cloud.offers = [*map(UpdateOffer.model_validate_json, offers)]
     return name
 

@@ -33,7 +33,8 @@ def owner(request, client: Client) -> WithOptions:
 
 def crash_at(owner: WithOptions, request: str, **terms) -> None:
     """Let a turn end at its first request of a kind."""
-    cloud, answer = owner.client.cloud, owner.client.cloud._answer
+    cloud = owner.client.cloud
+    answer = owner.client.cloud._answer
 
     def crashing(name, *rest):
         if name == request:
@@ -67,7 +68,8 @@ def test_an_update_is_charged_before_its_first_offer(owner: WithOptions):
 
 @pytest.mark.parametrize(("terms", "keeper"), [(OWN, None), (KEPT, KEEPER)])
 def test_after_a_crash_the_same_update_leaves_without_another_charge(owner: WithOptions, terms, keeper):
-    owner.keeper, owner.epsilon = keeper, 2.0
+    owner.keeper = keeper
+    owner.epsilon = 2.0
     crash_at(owner, "PUT update", **terms)
     assert (owner.again(), owner.spent(), owner.client.program.calls) == (True, EPSILON[1], 1)
     assert len({offer.sha256 for offer in owner.client.cloud.offers}) == 1
@@ -79,7 +81,8 @@ def test_another_ticket_for_the_same_round_is_charged(owner: WithOptions):
 
 
 def test_the_noise_of_one_sum_of_the_keeper_covers_one_update(owner: WithOptions):
-    owner.keeper, owner.epsilon = KEEPER, 100
+    owner.keeper = KEEPER
+    owner.epsilon = 100
     assert [owner.turn(number, **KEPT) for number in (1, 2)] == [True, True]
     assert [owner.turn(number, **KEPT, ticket="x" * 43) for number in (2, 1, 3)] == [False, False, True]
     assert owner.turn(1, **KEPT, run_id="another")
@@ -125,7 +128,9 @@ def test_a_damaged_ledger_lets_nothing_leave_and_is_kept(owner: WithOptions, dam
 
 
 def test_no_change_between_options_and_policies_gives_back_or_charges_twice(client: Client):
-    options, one, other = WithOptions(client, 9), WithPolicy(client, 9), WithPolicy(client, 9, place="other")
+    options = WithOptions(client, 9)
+    one = WithPolicy(client, 9)
+    other = WithPolicy(client, 9, place="other")
     for number, owner in enumerate((options, one, other, options), 1):
         assert owner.turn(number, **OWN)
         assert [each.spent() for each in (one, options, other)] == [EPSILON[number]] * 3

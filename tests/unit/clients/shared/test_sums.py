@@ -22,14 +22,16 @@ from tests.helpers.owners import OnServer, WithPolicy
 from tests.helpers.sites.operator import examples_of
 
 TREES = add_learner(SPEC, Trees(depth=2))
-FIRST, TEXT = create_learner(TREES).make_initial_model(), TREES.model_dump_json().encode()
+FIRST = create_learner(TREES).make_initial_model()
+TEXT = TREES.model_dump_json().encode()
 PROGRAM = program_hash(*(hashlib.sha256(body).hexdigest() for body in (b"program", TEXT)))
 SUMS = 'shares = ["sums"]'
 
 
 @pytest.fixture
 def of_trees(client):
-    client.program, file = StandaloneProgram(TREES), client.cloud.file
+    client.program = StandaloneProgram(TREES)
+    file = client.cloud.file
     return {"spec": file(TEXT), "weights": file(weights.encode(FIRST)), "learner": TREES.learner}
 
 
@@ -51,7 +53,8 @@ def of_trees(client):
 def test_sums_leave_only_as_the_policy_says(client, of_trees, kind, of_site, of_task, terms, logged):
     client.put(a=examples_of("a", 96))
     owner = kind(client)
-    file, task = owner.file(), f'[tasks.toy]\ndata = "../data"\nprograms = ["{PROGRAM}"]\n{of_task}'
+    file = owner.file()
+    task = f'[tasks.toy]\ndata = "../data"\nprograms = ["{PROGRAM}"]\n{of_task}'
     file.write_text('name = "porch"\n' * (kind is OnServer) + f"{of_site}\n{task}")
     owner.file = lambda *_: file
     assert owner.turn(**of_trees, **terms) == ("sums for" in logged)
@@ -85,7 +88,9 @@ def test_a_loaded_network_is_not_trained_under_the_rules_for_sums(client):
 
 
 def test_an_owner_grows_trees_alone_until_its_time_is_over():
-    program, (x, _), ticks = StandaloneProgram(TREES), examples_of("a", 200), iter(range(1, 99))
+    program = StandaloneProgram(TREES)
+    x, _ = examples_of("a", 200)
+    ticks = iter(range(1, 99))
     y = np.int32(x[:, 1] > 0)
     model, done = train_alone(
         program, FIRST, x, {"label": y}, SPEC.client, 9, seed=1, client="a", until=6, clock=lambda: next(ticks)
@@ -95,7 +100,9 @@ def test_an_owner_grows_trees_alone_until_its_time_is_over():
 
 
 def test_training_alone_has_a_cache_that_no_later_training_sees(monkeypatch):
-    program, (x, _), had_cache = StandaloneProgram(TREES), examples_of("a", 1000), []
+    program = StandaloneProgram(TREES)
+    x, _ = examples_of("a", 1000)
+    had_cache = []
     compute = type(program.learner).compute_sums
 
     def watch(learner, model, batch, step):

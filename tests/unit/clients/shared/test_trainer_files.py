@@ -84,7 +84,8 @@ def test_a_server_that_outlives_its_copy_restores_a_file_from_the_new_one(owner:
     owner.offer(changing_trainer(tmp_path))
     owner.turn(1)
     owner.copies("config.json")[0].unlink()
-    owner.worker, owner.days = owner.last, limits.SITE_WORK_DAYS + 1
+    owner.worker = owner.last
+    owner.days = limits.SITE_WORK_DAYS + 1
     assert owner.turn(2) == STEP
 
 

@@ -39,7 +39,8 @@ def client(client: Client, monkeypatch: pytest.MonkeyPatch) -> Client:
 
 def test_a_site_trains_on_all_but_its_test_set_and_reads_changed_files_anew(client: Client) -> None:
     work = Work(client)
-    site, trained = work.owner(OnServer), np.flatnonzero(~HELD)
+    site = work.owner(OnServer)
+    trained = np.flatnonzero(~HELD)
     assert site.turn(1, **work.terms())
     assert work.sent() == (len(trained), round(trained.mean(), 3))
     (work.data / f"{trained[0]:04}.txt").write_text(str(trained[0] + len(trained)))
@@ -49,7 +50,8 @@ def test_a_site_trains_on_all_but_its_test_set_and_reads_changed_files_anew(clie
 
 def test_a_device_holds_out_items_only_if_it_measures(client: Client) -> None:
     work = Work(client)
-    device, asked = work.device(), Measuring(work="train", run_id="run", round=2, wants_metrics=True, least_examples=2)
+    device = work.device()
+    asked = Measuring(work="train", run_id="run", round=2, wants_metrics=True, least_examples=2)
     done = device.take_part(client.cloud.open_round(1, **work.terms()))
     assert (done.tested, work.sent()) == (0, (60, 29.5))
     done = device.take_part(client.cloud.open_round(2, **work.terms(measuring=asked)))
@@ -89,7 +91,8 @@ def test_a_device_without_allowed_code_says_why_it_cannot_use_the_files(tmp_path
 def test_a_device_checks_its_files_at_once_unless_its_code_may_read_them(
     client: Client, source: str, may_read: bool
 ) -> None:
-    device, data = WithOptions(client), numbers_in(client.folder / "broken", range(0))
+    device = WithOptions(client)
+    data = numbers_in(client.folder / "broken", range(0))
     (data / "a.npz").write_text("no arrays")
     client.cloud.now = time.time()
     (file := client.folder / "code.py").write_text(source)
@@ -98,8 +101,10 @@ def test_a_device_checks_its_files_at_once_unless_its_code_may_read_them(
 
 
 def test_a_limit_on_epsilon_adds_noise_to_the_update(client: Client) -> None:
-    work, device = Work(client), WithOptions(client, epsilon=100)
-    client.cloud.now, terms = time.time(), work.terms(**OWN)
+    work = Work(client)
+    device = WithOptions(client, epsilon=100)
+    client.cloud.now = time.time()
+    terms = work.terms(**OWN)
     client.cloud.open_round(1, **terms)
     device._train(data=work.data, max_epsilon=100, allow_code=[work.code])
     examples, value = work.sent()
@@ -177,7 +182,8 @@ def test_only_the_owner_learns_why_the_data_cannot_be_read(client: Client, more:
 
 def test_site_check_runs_only_the_allowed_code(client: Client) -> None:
     frozen = "frozen, initial_weights = ['base'], lambda: {'mean': np.zeros(1), 'base': np.ones(1)}\n"
-    work, file = Work(client, WHOLE + frozen), client.folder / "site.toml"
+    work = Work(client, WHOLE + frozen)
+    file = client.folder / "site.toml"
     code = (client.folder / "mean.py").rename(client.folder / "owners_copy.py")
     invitation = Invitation(
         name="north",

@@ -20,7 +20,9 @@ from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import RUN
 from tests.helpers.sites.operator import Operator, examples_of
 
-NAMED, FIRST, SECOND = "0" * 64, "a" * 64, "b" * 64
+NAMED = "0" * 64
+FIRST = "a" * 64
+SECOND = "b" * 64
 TREES = add_learner(SPEC, Trees())
 
 
@@ -102,7 +104,8 @@ def test_what_cannot_be_withdrawn_is_refused(policy: Path, program: str, task: s
 
 @pytest.mark.parametrize("before", ["ask", "work", "send"])
 def test_a_withdrawal_holds_at_once_also_for_warm_functions(operator: Operator, before: str) -> None:
-    north, approval = operator.sites["north"], layout.approval("toy", operator.program)
+    north = operator.sites["north"]
+    approval = layout.approval("toy", operator.program)
     north.allow(programs=[])
     north.store.put(approval, b"")
     operator.begin()
@@ -126,7 +129,8 @@ def test_a_withdrawal_holds_at_once_also_for_warm_functions(operator: Operator, 
 
 def test_an_approval_names_all_needs_and_adds_only_what_the_owner_agrees_to(policy: Path, capsys) -> None:
     offer(policy, FIRST, TREES)
-    written, site = policy.read_text(), open_site(policy)
+    written = policy.read_text()
+    site = open_site(policy)
     running = follow_policy(site.policy, policy, print)
     site.approve()
     said = capsys.readouterr().err

@@ -215,7 +215,8 @@ def test_a_sum_of_noisy_and_exact_tallies_has_the_noise_that_it_states() -> None
         )
         for _ in range(150)
     ]
-    true, values = float(np.mean((x.sum(1) > 0) == y)), [one.metrics["accuracy"] for one in found]
+    true = float(np.mean((x.sum(1) > 0) == y))
+    values = [one.metrics["accuracy"] for one in found]
     deviation = 5 * math.hypot(true, 1 - true) / 400
     assert np.mean([one.deviation for one in found]) == pytest.approx(deviation, rel=0.02)
     # Both bounds are six standard errors.

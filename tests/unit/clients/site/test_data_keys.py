@@ -73,7 +73,8 @@ def test_a_key_that_the_policy_lacks_is_refused_with_the_line_to_write(ward, mon
     monkeypatch.setattr(new_policy, "SAMPLE", 1)
     with pytest.raises(DataFileInvalid, match=f"^{DATA}b.npz is encrypted with the KMS key {second}") as refused:
         new_site(invitation(), DATA).check()
-    line, file = f"data_key = {json.dumps([first, second])}", Path("site.toml")
+    line = f"data_key = {json.dumps([first, second])}"
+    file = Path("site.toml")
     assert line in str(refused.value)
     file.write_text(file.read_text().replace(f'data_key = "{first}"', line))
     (task,) = open_site().check().tasks
@@ -86,7 +87,8 @@ def test_a_policy_is_written_without_access_to_the_data(ward, capsys):
 
 
 def test_a_site_of_an_earlier_version_is_not_asked_for_a_trial(monkeypatch, tmp_path):
-    policy, said = policy_of({**SETTINGS, "data_key": KEY, "tasks": {"toy": {"data": DATA}}}, "policy"), []
+    policy = policy_of({**SETTINGS, "data_key": KEY, "tasks": {"toy": {"data": DATA}}}, "policy")
+    said = []
     assert policy.as_deployed().endswith(f'"data_key":"{KEY}","tasks":{{"toy":{{"data":"{DATA}"}}}}}}')
     outputs = {f"EdgetrainSite{name}": "x" for name in ("Bucket", "Courier", "Wake", "StateMachine", "Policy")}
     monkeypatch.setattr(InAccount, "_outputs", lambda _: outputs)
@@ -115,7 +117,8 @@ def test_a_denied_role_notes_the_cause_and_the_remedy(tmp_path, code, message, r
         def get(self, *_, **__):
             raise ClientError({"Error": {"Code": code, "Message": message}}, "GetObject")
 
-    store, data = MemoryStore(), Denying()
+    store = MemoryStore()
+    data = Denying()
     data.put("toy/a.npz", b"x")
     policy = policy_of({**SETTINGS, "tasks": {"toy": {"data": DATA}}}, "policy")
     Worker(store, in_buckets(lambda _: data, tmp_path / "copies")).read(policy, "a1")

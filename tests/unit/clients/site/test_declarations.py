@@ -47,7 +47,8 @@ def test_a_declaration_follows_the_policy_and_the_ledger_and_is_sent_once(operat
 def test_a_site_works_with_a_deployment_that_knows_no_declarations_and_declares_after_its_upgrade(
     operator: Operator, monkeypatch: pytest.MonkeyPatch, refusal: Answer
 ) -> None:
-    north, current = operator.sites["north"], operator.request
+    north = operator.sites["north"]
+    current = operator.request
 
     def earlier(method: str, url: str, *rest: Any) -> Answer:
         return refusal if url.endswith(ROUTE) else current(method, url, *rest)
@@ -98,7 +99,8 @@ def test_a_single_step_that_the_sites_would_refuse_is_named_before_the_run(opera
 
 
 def test_a_deployment_that_knows_no_min_steps_gets_the_rest(operator: Operator, monkeypatch) -> None:
-    north, current = operator.sites["north"], operator.request
+    north = operator.sites["north"]
+    current = operator.request
     monkeypatch.setattr(
         operator, "request", lambda *sent: UNKNOWN_FIELD if "min_steps" in str(sent) else current(*sent)
     )

@@ -27,7 +27,8 @@ STEP = ExamplePrivacy(clip_norm=1, noise_multiplier=2, sampling_rate=0.25)
 
 
 def with_trainer(operator: Operator, folder: Path, declared: str = AS_ASKED, budget: float = 8) -> PlayedSite:
-    built, north = load_or_build(task_of_file(noisy_trainer(folder, declared))), operator.sites["north"]
+    built = load_or_build(task_of_file(noisy_trainer(folder, declared)))
+    north = operator.sites["north"]
     upload_program(operator.stores.models, "toy", built.program_id, built.files)
     program = program_hash(*(sha256(built.files[name]).hexdigest() for name in (keys.TRAINER_FILE, keys.SPEC_FILE)))
     north.allow(
@@ -104,7 +105,8 @@ def test_the_code_gets_one_row_of_each_person(operator: Operator, tmp_path: Path
 
 @pytest.mark.parametrize(("declared", "states"), [(AS_ASKED, ["counted", "refused"]), ("[]", ["refused"] * 2)])
 def test_a_device_with_a_policy_is_charged_alike(tmp_path: Path, declared: str, states: list[str]) -> None:
-    owner, one_round = Owner(Client(tmp_path), is_site=False), compute_rdp_epsilon([(STEP, STEPS)], 1e-5)
+    owner = Owner(Client(tmp_path), is_site=False)
+    one_round = compute_rdp_epsilon([(STEP, STEPS)], 1e-5)
     owner.offer(noisy_trainer(tmp_path, declared))
     owner.client._load = load_program
     rules = f'data = "data"\nprograms = ["{owner.program}"]\ntrainers = ["{owner.code}"]\nmin_examples = 5'

@@ -82,7 +82,8 @@ def assert_as_pandas(description, frame, slack):
         assert abs(own.isna().sum() - column.gaps) <= slack
         assert column.values + column.gaps == len(frame)
         if column.mean is not None and own.dtype.kind in "fi":
-            ordered, near = np.sort(own.dropna()), own.std() * (0.05 if slack else 1e-9)
+            ordered = np.sort(own.dropna())
+            near = own.std() * (0.05 if slack else 1e-9)
             shortened = ordered.clip(ordered[slack], ordered[-1 - slack])  # without the tails that sites may hide
             for found, of in ((column.mean, np.mean), (column.deviation, np.std)):
                 low, high = sorted([of(ordered), of(shortened)])
@@ -153,7 +154,8 @@ def test_the_titanic(tmp_path, min_group):
 
 
 def test_columns_that_differ_between_sites(tmp_path):
-    one, other = patients(), patients(seed=1)
+    one = patients()
+    other = patients(seed=1)
     other = (
         other.drop(columns="age")
         .rename(columns={"ward": "WARD"})
@@ -179,8 +181,10 @@ def test_nothing_shows_a_few_rows(tmp_path):
         {"dose": [5.0] + [0] * 59 + [5] * 40, "ward": ["East"] * 60 + ["West"] * 40, "secret": range(0, 700, 7)}
     )
     rare = usual.copy()
-    rare.loc[:2, "dose"], rare.loc[:2, "ward"] = [87_000, np.nan, -3], ["Psychiatry", None, "EAST"]
-    folders, options = sites(tmp_path, usual, rare), SiteData(ignore_column="secret")
+    rare.loc[:2, "dose"] = [87_000, np.nan, -3]
+    rare.loc[:2, "ward"] = ["Psychiatry", None, "EAST"]
+    folders = sites(tmp_path, usual, rare)
+    options = SiteData(ignore_column="secret")
     asked = {
         "sums": True,
         "words": ("Psychiatry", "East", "West", "87000", "0"),
@@ -482,7 +486,8 @@ def test_trees_train_on_a_described_task(tmp_path):
     folders = sites(tmp_path, patients(), patients(seed=1))
     write_task(described(folders, 10), tmp_path / "ward.py", "outcome", None, "trees")
     spec = load_or_build(get_task(str(tmp_path / "ward.py")), None).spec
-    program, own = StandaloneProgram(spec), read_examples(folders[0], spec, "a", USUAL)
+    program = StandaloneProgram(spec)
+    own = read_examples(folders[0], spec, "a", USUAL)
     first = program.learner.make_initial_model()
     model, _ = train_alone(program, first, own.x, own.y, spec.client, 5, seed=0, client="a")
     assert metrics_on(program, model, own.x, own.y)["loss"] < metrics_on(program, first, own.x, own.y)["loss"]
@@ -496,10 +501,8 @@ def test_the_task_reads_each_sites_files_with_its_settings(tmp_path):
     source, reasons = propose_task_source(described(folders, 10), "died", None)
     assert "A class with fewer than 10 rows at each site may be missing" in reasons[-2]
     spec = spec_of(task_of(tmp_path, source))
-    first, second = (
-        read_examples(folders[0], spec, "a", USUAL),
-        read_examples(folders[1], spec, "a", SiteData(date_order="month-first")),
-    )
+    first = read_examples(folders[0], spec, "a", USUAL)
+    second = read_examples(folders[1], spec, "a", SiteData(date_order="month-first"))
     assert first.y.keys() == {"y", "sample_weight"}
     np.testing.assert_array_equal(first.x, second.x)
 

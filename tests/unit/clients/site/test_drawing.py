@@ -31,7 +31,8 @@ class BatchedProgram(ToyProgram):
     seen: list = field(default_factory=list)
 
     def train(self, base, x, y, settings, rng, **more):
-        planned, one = [*batches(len(x), settings, rng)], settings.model_copy(update={"epochs": 1})
+        planned = [*batches(len(x), settings, rng)]
+        one = settings.model_copy(update={"epochs": 1})
         self.seen.append((x, settings, planned))
         for rows in filter(len, planned):
             outcome = super().train(base, x[rows], {"label": y["label"][rows]}, one, rng, **more)
@@ -79,7 +80,8 @@ def test_two_runs_that_differ_in_their_seed_show_no_row(north: PlayedSite, order
         done = north.worker._turns.take(asked, model, weights.decode(base), examples, north.policy.tasks["toy"], **more)
         return weights.decode(done.update)
 
-    first, second = update(1), update(2)
+    first = update(1)
+    second = update(2)
     change = np.append(*(np.float64(first[name] - second[name])[..., 0] for name in ("kernel", "bias")))
     # Is the difference that of two single rows' gradients? Each is a multiple of its row with a 1 for the bias.
     rows = np.c_[examples.x, np.ones(120)]
@@ -126,7 +128,8 @@ def test_a_run_can_neither_keep_the_files_order_nor_go_below_the_tasks_batches(n
 def test_even_batches_cover_each_pass_and_none_is_small(examples, size, least, steps):
     settings = EvenBatches.of(ClientSettings(batch_size=size, steps=steps, epochs=2), least)
     planned = [*batches(examples, settings, np.random.default_rng(0))]
-    sizes, times = [*map(len, planned)], np.bincount(np.concatenate(planned), minlength=examples)
+    sizes = [*map(len, planned)]
+    times = np.bincount(np.concatenate(planned), minlength=examples)
 
     assert min(examples, least) <= min(sizes) >= max(sizes) - 1
     assert times.max() - times.min() <= (steps is not None)

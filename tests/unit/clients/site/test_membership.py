@@ -27,7 +27,8 @@ from tests.helpers.fakes.stores import MemoryStore
 from tests.helpers.rounds.federation import RUN
 from tests.helpers.sites.operator import Operator
 
-ACCOUNT, OTHER = "111122223333", "999999999999"
+ACCOUNT = "111122223333"
+OTHER = "999999999999"
 PAUSED = AuditRecord(event="paused", policy="0" * 64)
 
 
@@ -36,7 +37,8 @@ def api_of(operator: Operator, name: str) -> DeviceApi:
 
 
 def device_of(operator: Operator) -> DeviceApi:
-    key, code = new_key(), add_code(operator.devices, operator.publisher, "porch", operator.date() + timedelta(hours=1))
+    key = new_key()
+    code = add_code(operator.devices, operator.publisher, "porch", operator.date() + timedelta(hours=1))
     return DeviceApi(enrol_key(operator, API, code, key), key, operator)
 
 
@@ -59,7 +61,8 @@ def test_an_invitation_for_another_account_changes_nothing(empty: Operator, tmp_
     ],
 )
 def test_a_site_that_cannot_be_woken_does_not_join_and_keeps_its_invitation(empty: Operator, tmp_path, error, sentence):
-    code, site = empty.code("north", ACCOUNT), empty.new_site("north", ACCOUNT, tmp_path)
+    code = empty.code("north", ACCOUNT)
+    site = empty.new_site("north", ACCOUNT, tmp_path)
     empty.denied["north"] = error
     with pytest.raises(SiteInvalid, match=sentence):
         site.join(code)
@@ -71,7 +74,8 @@ def test_a_site_that_cannot_be_woken_does_not_join_and_keeps_its_invitation(empt
 
 @pytest.mark.parametrize("fault", ["used", "expired"])
 def test_an_invitation_is_good_once_for_fourteen_days(empty: Operator, tmp_path, fault):
-    code, site = empty.code("north", ACCOUNT), empty.new_site("north", ACCOUNT, tmp_path)
+    code = empty.code("north", ACCOUNT)
+    site = empty.new_site("north", ACCOUNT, tmp_path)
     if fault == "used":
         empty.new_site("north", ACCOUNT, tmp_path).join(code)
     else:
@@ -82,7 +86,8 @@ def test_an_invitation_is_good_once_for_fourteen_days(empty: Operator, tmp_path,
 
 
 def test_a_join_whose_response_was_lost_is_repeated(empty: Operator, tmp_path):
-    code, site = empty.code("north", ACCOUNT), empty.new_site("north", ACCOUNT, tmp_path)
+    code = empty.code("north", ACCOUNT)
+    site = empty.new_site("north", ACCOUNT, tmp_path)
     empty.lost.add("enrolment")
     with pytest.raises(ApiUnavailable):
         site.join(code)
@@ -103,7 +108,8 @@ def test_a_site_trains_only_the_tasks_of_its_invitation(empty: Operator, tmp_pat
 
 
 def test_a_site_that_has_left_is_out_and_can_come_back(operator: Operator):
-    north, before = operator.sites["north"], api_of(operator, "north")
+    north = operator.sites["north"]
+    before = api_of(operator, "north")
     north.run(None)
     north.courier.serve(SiteStep(step="leave", policy=north.policy))
     assert list(north.store.keys(layout.IDENTITY)) == []
@@ -132,7 +138,8 @@ def test_sites_and_devices_have_their_own_routes_and_rounds(operator: Operator):
 def test_a_site_cannot_answer_for_another(operator: Operator):
     operator.begin()
     operator.open()
-    north, theirs = api_of(operator, "north"), api_of(operator, "south").site_work(RUN)
+    north = api_of(operator, "north")
+    theirs = api_of(operator, "south").site_work(RUN)
     with pytest.raises(ApiRefused) as refused:
         north.site_answer(SiteAnswer(run_id=RUN, ticket=theirs.ticket, result=SiteResult()))
     assert refused.value.code == "ticket_unknown"
@@ -145,7 +152,8 @@ def test_an_invalid_update_is_refused_and_ends_the_wait(operator: Operator):
     operator.begin(min_clients=2)
     operator.open()
     operator.let_work("south", "west")
-    north, body = api_of(operator, "north"), b"not an update"
+    north = api_of(operator, "north")
+    body = b"not an update"
     work = north.site_work(RUN)
     offer = UpdateOffer(
         ticket=work.training.ticket, num_examples=1, size=len(body), sha256=hashlib.sha256(body).hexdigest()
@@ -196,7 +204,9 @@ def test_the_same_message_starts_one_execution_and_rubbish_none():
 
 
 def test_all_instances_share_the_limit_of_a_day():
-    store, executions, now = MemoryStore(), MemoryExecutions(), [0.0]
+    store = MemoryStore()
+    executions = MemoryExecutions()
+    now = [0.0]
     instances = [Waking(store, executions, 5, lambda: now[0]) for _ in range(3)]
     for number in range(1, 10):
         instances[number % 3].wake(message(number))
@@ -264,7 +274,8 @@ def test_a_site_names_its_version_when_it_fetches_work(operator: Operator):
 
 
 def test_a_copy_of_a_sites_answer_is_refused(operator, monkeypatch):
-    request, sent = operator.request, []
+    request = operator.request
+    sent = []
     monkeypatch.setattr(operator, "request", lambda *asked: sent.append(asked) or request(*asked))
     operator.begin()
     operator.open()

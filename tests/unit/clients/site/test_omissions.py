@@ -36,9 +36,11 @@ def measure(operator: Operator, **given):
 
 def count_right(operator: Operator, key: str) -> int:
     """Return the right answers among the 65 test examples of the task's classes."""
-    model, right = weights.decode(operator.runs.get(key)), 0
+    model = weights.decode(operator.runs.get(key))
+    right = 0
     for name, (_, count) in SITES.items():
-        (x, y), held = examples_of(name, count), HoldOut(0.2).rows(name, count)
+        x, y = examples_of(name, count)
+        held = HoldOut(0.2).rows(name, count)
         right += round(scores(model, x[held], y[held])["accuracy"] * held.sum())
     return right
 
@@ -54,8 +56,10 @@ def test_a_runs_figure_counts_a_fifth_of_the_other_examples_as_wrong(operator: O
     operator.play(1)
     operator.collect(1)
     key = publish_model(operator.stores, PublishModelRequest(run_id=RUN)).manifest_key
-    manifest, facts = read_record(operator.stores.models, key, Manifest), read_facts(operator.stores, RUN)
-    right, found = count_right(operator, keys.global_model(RUN, 1)), facts.verdict.assessment
+    manifest = read_record(operator.stores.models, key, Manifest)
+    facts = read_facts(operator.stores, RUN)
+    right = count_right(operator, keys.global_model(RUN, 1))
+    found = facts.verdict.assessment
     assert (found.examples, manifest.metrics["accuracy"]) == (100, pytest.approx(right / 100))
     assert found.intervals["accuracy"] == pytest.approx(binomtest(right, 100).proportion_ci(method="wilson"), abs=1e-3)
     assert (found.omissions.lacking_classes, facts.verdict.remarks) == (2, ())

@@ -96,7 +96,8 @@ def test_the_policy_and_the_check_say_whose_the_keeper_is(changes, words):
 
 
 def test_several_tasks_have_their_own_data_and_a_place_stays_text():
-    tasks, place = {"toy": InvitedTask(), "other": InvitedTask()}, 's3://ward-data/year=2026/"\\ Müller\n[x]/'
+    tasks = {"toy": InvitedTask(), "other": InvitedTask()}
+    place = 's3://ward-data/year=2026/"\\ Müller\n[x]/'
     Path("north.json").write_text(invitation(tasks=tasks).model_dump_json())
     assert (
         CliRunner()

@@ -165,7 +165,8 @@ def test_neither_the_stored_bytes_nor_the_keeper_open_less_than_the_sum_of_all(o
     sent = b"".join(body for _, body in operator.heard)
     assert b'"seed"' not in sent
     for site in operator.sites.values():
-        secret, seeds = site.store.get(layout.PEER_KEY_FILE), site.courier._last[1].peers
+        secret = site.store.get(layout.PEER_KEY_FILE)
+        seeds = site.courier._last[1].peers
         readable = b"".join(site.store.get(key) for key in site.store.keys("") if not key.startswith(layout.IDENTITY))
         for spelling in (secret, secret.hex().encode(), base64.b64encode(secret)):
             assert spelling not in sent + readable
@@ -192,7 +193,8 @@ def test_a_run_that_could_single_out_a_site_does_not_start(peers: Operator, give
 
 
 def test_the_start_names_who_has_pinned_what_differently(peers: Operator):
-    west, right = peers.sites["west"], peers.sites["west"].policy.peers
+    west = peers.sites["west"]
+    right = peers.sites["west"].policy.peers
     pin(west, {})
     with pytest.raises(InvalidRunInput, match="west has pinned no peers"):
         begin(peers)
@@ -235,7 +237,8 @@ def test_a_site_itself_refuses_such_work_before_it_reads_data(operator: Operator
     pin_all(operator)
     begin(operator)
     operator.open()
-    north, job = operator.sites["north"], operator.rows.job("north", RUN)
+    north = operator.sites["north"]
+    job = operator.rows.job("north", RUN)
     masks = job.training.masks
     cases = [
         ("cohort", {"sites": ("north", "south")}, {}),

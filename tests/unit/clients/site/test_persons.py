@@ -15,7 +15,8 @@ from edgetrain.sdk.sites.checking import check_task
 from tests.helpers.fakes.site_data import spec_of
 from tests.helpers.fakes.tasks import LABELS, edited
 
-SPEC, BY_PERSON = spec_of(edited()), SiteData(person_column="patient")
+SPEC = spec_of(edited())
+BY_PERSON = SiteData(person_column="patient")
 
 
 def visits(ids, first=0):
@@ -112,7 +113,8 @@ def checked(folder, text, top=None, spec=SPEC, **task):
 
 @pytest.mark.parametrize("spec", [SPEC, None])
 def test_the_check_points_out_ids_and_says_what_the_budget_means_for_a_person(tmp_path, spec):
-    text, budget = visits([f"P{one}" for one in (*range(100), 7, 7)]), {"max_example_epsilon": 2}
+    text = visits([f"P{one}" for one in (*range(100), 7, 7)])
+    budget = {"max_example_epsilon": 2}
 
     notes = " ".join(checked(tmp_path, text, budget, spec).notes)
     named = checked(tmp_path, text, budget, spec, read={"person_column": "patient"})

@@ -135,7 +135,8 @@ def test_commands_at_the_same_time_lose_no_peer():
 
 
 def test_a_server_follows_the_peers_in_its_file_but_no_invalid_one(monkeypatch):
-    site, used = server(), []
+    site = server()
+    used = []
     pinned = f'peers.south = "{SOUTH}"\n{FILE.read_text()}'
 
     def keep_working(work, *_):
@@ -165,10 +166,8 @@ def test_the_check_says_what_peers_hide_and_what_two_of_them_mean():
 
 def test_the_seeds_are_those_that_the_protocol_describes():
     """Sites of different versions have to derive the same masks."""
-    south, west = (
-        derive_pairwise_seeds(PRIVATE[0], "south", {"west": WEST}, "0" * 64),
-        derive_pairwise_seeds(PRIVATE[1], "west", {"south": SOUTH}, "0" * 64),
-    )
+    south = derive_pairwise_seeds(PRIVATE[0], "south", {"west": WEST}, "0" * 64)
+    west = derive_pairwise_seeds(PRIVATE[1], "west", {"south": SOUTH}, "0" * 64)
     seed = "3c1525c39859a0282dbb632b73da624e424ad6dd948285e11a97dbf9a730a086"
     assert (south.added, south.subtracted) == (west.subtracted, west.added) == ((seed,), ())
     assert [derive_pairwise_mask(south, part).added[0].hex()[:16] for part in ("update", "tally")] == [

@@ -168,7 +168,8 @@ def test_of_two_results_that_fit_the_budget_alone_only_one_leaves(operator: Oper
     ],
 )
 def test_a_changed_ticket_is_refused(operator: Operator, monkeypatch, old, new, code):
-    north, request = operator.sites["north"], operator.request
+    north = operator.sites["north"]
+    request = operator.request
 
     def changed(*asked):
         answer = request(*asked)

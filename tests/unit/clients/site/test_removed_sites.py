@@ -86,7 +86,8 @@ def test_among_peers_the_run_fails_at_once_and_resumes_when_the_site_is_back(ope
 
 def test_a_removal_while_the_work_is_handed_out_is_not_missed(operator: Operator, monkeypatch):
     operator.begin(min_clients=2)
-    rows, jobs_in = operator.stores.sites, operator.stores.sites.jobs_in
+    rows = operator.stores.sites
+    jobs_in = operator.stores.sites.jobs_in
 
     def removing(*arguments):
         monkeypatch.undo()

@@ -32,7 +32,8 @@ IMAGES = edited(("cat", "dog"), x=TensorSpec(name="x", shape=(6, 6, 3)))
 
 def imported(task, model=None, **options):
     """Import data, and return the task's description and what is stored for each client: its training examples and its test set."""
-    federation, source = memory_federation(), DataOptions(**options).data(task, 0)
+    federation = memory_federation()
+    source = DataOptions(**options).data(task, 0)
     task = source.fit(task, model)
     index = import_clients(federation, task, source)
     tests = {entry.client: load(federation.data.get(entry.key)) for entry in index.client_tests}
@@ -204,10 +205,13 @@ def test_folders_of_classes(tmp_path, monkeypatch, splits):
 
 def boxes(folder, form, clients):
     """Write twenty images with a box for each client, in a folder of its name."""
-    files, images, things = {}, [], []
+    files = {}
+    images = []
+    things = []
     for at, name in enumerate(f"{client}/{number}" for client in clients for number in range(20)):
         make_image(folder / f"{name}.png", at)
-        left, label = at % 20, at % 2
+        left = at % 20
+        label = at % 2
         corners = f"<xmin>{left}</xmin><ymin>2</ymin><xmax>{left + 10}</xmax><ymax>12</ymax>"
         if form == "voc":
             files[f"{name}.xml"] = box_sets.voc(box_sets.thing(("cat", "dog")[label], corners), size=(40, 20))

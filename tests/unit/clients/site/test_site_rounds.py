@@ -48,7 +48,8 @@ def test_the_model_is_the_weighted_mean_of_the_sites_models_although_the_operato
 ):
     operator.begin(secure_aggregation=masks)
     operator.play()
-    base, parts = weights.decode(operator.model(0)), held(operator).values()
+    base = weights.decode(operator.model(0))
+    parts = held(operator).values()
     for name, found in weights.decode(operator.model()).items():
         wanted = np.average([trained(base, part)[name] for part in parts], 0, [len(part.x) for part in parts])
         np.testing.assert_allclose(found, wanted, atol=1e-6)
@@ -84,15 +85,11 @@ def test_reported_metrics_are_those_of_all_test_sets_together(operator: Operator
     assert operator.play(2).last_evaluation.round == 2
     operator.collect(2)
     parts = held(operator)
-    x, y = (
-        np.concatenate([part.test_x for part in parts.values()]),
-        np.concatenate([part.test_y["label"] for part in parts.values()]),
-    )
+    x = np.concatenate([part.test_x for part in parts.values()])
+    y = np.concatenate([part.test_y["label"] for part in parts.values()])
     for number in (1, 2):
-        model, reported = (
-            weights.decode(operator.model(number)),
-            operator.record(keys.reported_round(RUN, number), ReportedRound),
-        )
+        model = weights.decode(operator.model(number))
+        reported = operator.record(keys.reported_round(RUN, number), ReportedRound)
         assert reported.metrics == pytest.approx(scores(model, x, y), abs=1e-5)
         assert (reported.examples, reported.sites) == (len(x), tuple(SITES))
         (own,) = reported.clients
@@ -137,7 +134,8 @@ def test_a_site_learns_what_it_has_gained_and_tells_nobody(operator: Operator):
     operator.play(1)
     operator.play(2)
     operator.collect(2)
-    north, part = operator.sites["north"], held(operator)["north"]
+    north = operator.sites["north"]
+    part = held(operator)["north"]
     comparison = read_log(north.store, north.policy, None).comparison
     alone = trained(trained(weights.decode(operator.model(0)), part), part)
     assert comparison.alone == pytest.approx(scores(alone, part.test_x, part.test_y["label"]), abs=1e-5)
@@ -149,7 +147,8 @@ def test_a_site_learns_what_it_has_gained_and_tells_nobody(operator: Operator):
 
 
 def test_the_audit_log_has_what_the_operator_got_before_it_leaves(operator: Operator, monkeypatch):
-    north, request = operator.sites["north"], operator.request
+    north = operator.sites["north"]
+    request = operator.request
     known = []
 
     def watched(method, url, *rest):
@@ -369,7 +368,8 @@ def test_a_pause_stops_work_in_progress(operator: Operator):
 def test_a_marker_in_the_data_is_only_in_the_owners_notes(operator: Operator, fault, caplog, capfd, recwarn):
     import warnings
 
-    north, marker = operator.sites["north"], "Erika Mustermann"
+    north = operator.sites["north"]
+    marker = "Erika Mustermann"
 
     def fail(_: int) -> None:
         if fault == "exception":
@@ -456,7 +456,8 @@ def slow_down_west(operator: Operator, monkeypatch, step: str, seconds: int):
             return super().train(*given, **options)
 
     site = operator.sites["west"]
-    site.program, work = Heavy(), getattr(site.worker, step)
+    site.program = Heavy()
+    work = getattr(site.worker, step)
     monkeypatch.setattr("edgetrain.clients.site.worker.TrainingProgram", Heavy)
     monkeypatch.setattr(site.worker, step, lambda policy, attempt: work(policy, attempt, operator.now + 5))
     return site

@@ -37,10 +37,8 @@ def test_scaffolds_variate_is_the_mean_of_those_that_the_sites_keep(operator: Op
         for site in operator.sites.values():
             site.restart()
     updates = operator.closed(3).updates
-    own, sizes = (
-        [newest_state(operator, one.client)["kernel"] for one in updates],
-        [one.num_examples for one in updates],
-    )
+    own = [newest_state(operator, one.client)["kernel"] for one in updates]
+    sizes = [one.num_examples for one in updates]
     assert len(own) == 3
     assert np.abs(own[0] - own[1]).max() > 1e-3
     np.testing.assert_allclose(weights.decode(operator.model(3))["c//kernel"], np.average(own, 0, sizes), atol=1e-6)
@@ -80,7 +78,8 @@ def test_a_tasks_own_trainer_needs_its_hash_in_the_policy_too(operator: Operator
     operator.begin()
     operator.select()
     terms = make_round_terms(read_run_record(operator.stores.runs, RUN), operator.cohort_record())
-    terms, rules = terms.model_copy(update={"trainer": "a" * 64}), operator.sites["west"].policy.tasks["toy"]
+    terms = terms.model_copy(update={"trainer": "a" * 64})
+    rules = operator.sites["west"].policy.tasks["toy"]
     check_code(rules.model_copy(update={"trainers": ("a" * 64,)}), terms)
     with pytest.raises(WorkRefused, match=r"trainers does not have a{64}") as refused:
         check_code(rules.model_copy(update={"strategies": ("a" * 64,)}), terms)

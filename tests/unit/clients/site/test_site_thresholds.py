@@ -34,17 +34,21 @@ def set_task_thresholds(operator: Operator, thresholds) -> None:
 
 def publish(operator: Operator, thresholds) -> None:
     put_version(operator.stores)
-    models, key = operator.stores.models, keys.model_file("toy", 1, keys.MANIFEST_FILE)
-    manifest, body = read_record(models, key, Manifest), SPEC.with_thresholds(thresholds).model_dump_json().encode()
+    models = operator.stores.models
+    key = keys.model_file("toy", 1, keys.MANIFEST_FILE)
+    manifest = read_record(models, key, Manifest)
+    body = SPEC.with_thresholds(thresholds).model_dump_json().encode()
     entry = manifest.files[1].model_copy(update={"sha256": hashlib.sha256(body).hexdigest(), "size": len(body)})
     models.put(entry.key, body)
     models.put(key, manifest.model_copy(update={"files": (manifest.files[0], entry)}).model_dump_json().encode())
 
 
 def compute_accuracy(operator: Operator, names, threshold: float, number: int = 0) -> float:
-    model, right = weights.decode(operator.runs.get(keys.global_model(RUN, number))), []
+    model = weights.decode(operator.runs.get(keys.global_model(RUN, number)))
+    right = []
     for name in names:
-        (x, y), held = examples_of(name, SITES[name][1]), HoldOut(0.2).rows(name, SITES[name][1])
+        x, y = examples_of(name, SITES[name][1])
+        held = HoldOut(0.2).rows(name, SITES[name][1])
         logits = x[held] @ model["kernel"] + model["bias"]
         right += [*((1 / (1 + np.exp(logits[:, 0] - logits[:, 1])) >= threshold) == y[held])]
     return np.mean(right)
@@ -71,7 +75,8 @@ def test_a_version_is_measured_by_its_own_thresholds(operator: Operator, monkeyp
     set_task_thresholds(operator, of_task)
     operator.begin(rounds=0, base_version=1)
     evaluate_last(operator, 1, monkeypatch)
-    found, able = read_facts(operator.stores, RUN).evaluation, ("north", "south")
+    found = read_facts(operator.stores, RUN).evaluation
+    able = ("north", "south")
     others = {compute_accuracy(operator, able, threshold) for threshold in (0.5, 0.9)}
     assert found.metrics["accuracy"] == pytest.approx(expected := compute_accuracy(operator, able, 0.45))
     assert expected not in others

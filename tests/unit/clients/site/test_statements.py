@@ -129,7 +129,8 @@ def test_a_description_leaves_out_a_site_with_too_few_rows(operator: Operator):
 
 @pytest.mark.parametrize("deletes", [False, True])
 def test_a_paused_result_leaves_only_if_its_files_are_unchanged(operator: Operator, deletes):
-    north, (x, y) = operator.sites["north"], examples_of("south", 100)
+    north = operator.sites["north"]
+    x, y = examples_of("south", 100)
     north.allow({"max_example_epsilon": 8}, shares=[], read={"test_share": 0})
     np.savez(wrong := north.folder / "no_consent.npz", x=x, y=y)
     operator.begin(sites=["north"], **DP_SGD)
@@ -147,7 +148,8 @@ def test_a_paused_result_leaves_only_if_its_files_are_unchanged(operator: Operat
 
 
 def test_work_whose_file_is_deleted_meanwhile_is_refused(operator: Operator):
-    north, (x, y) = operator.sites["north"], examples_of("south", 100)
+    north = operator.sites["north"]
+    x, y = examples_of("south", 100)
     np.savez(wrong := north.folder / "no_consent.npz", x=x, y=y)
     north.program.fault = lambda *_: wrong.unlink(missing_ok=True)
     operator.begin()
@@ -158,7 +160,8 @@ def test_work_whose_file_is_deleted_meanwhile_is_refused(operator: Operator):
 
 @pytest.mark.parametrize("rows", [20, 149, 150])
 def test_only_the_declared_size_leaves(operator: Operator, rows):
-    north, (x, y) = operator.sites["north"], examples_of("north", rows)
+    north = operator.sites["north"]
+    x, y = examples_of("north", rows)
     north.allow({"max_example_epsilon": 8}, shares=[], declared_examples=200)
     np.savez(north.folder / "patients.npz", x=x, y=y)
     operator.begin(sites=["north"], **DP_SGD)

@@ -18,8 +18,10 @@ class Link:
     """Carries 40 bytes of each transfer in a second. `moved` counts those that have arrived."""
 
     def __init__(self, operator: Operator, monkeypatch: pytest.MonkeyPatch) -> None:
-        self.moved, self.is_down = {"down": 0, "up": 0}, False
-        pieces, request = operator.pieces, operator.request
+        self.moved = {"down": 0, "up": 0}
+        self.is_down = False
+        pieces = operator.pieces
+        request = operator.request
 
         def download(url, start=0):
             rest = b"".join(pieces(url, start))
@@ -89,7 +91,8 @@ def test_a_failed_upload_repeats_neither_download_nor_training(operator: Operato
     link.is_down = True
     with pytest.raises(ApiUnavailable):
         north.run()
-    before, link.is_down = (link.moved["down"], north.program.calls), False
+    before = (link.moved["down"], north.program.calls)
+    link.is_down = False
     north.restart()
     north.run()
     assert (link.moved["down"], north.program.calls, link.moved["up"]) == (*before, len(update_of(operator)))
@@ -148,7 +151,8 @@ def test_giving_up_old_work_leaves_the_next_round_alone(operator: Operator, nort
 
 
 def test_a_download_whose_parts_other_work_has_taken_continues(operator: Operator, north: PlayedSite, monkeypatch):
-    pieces, taken = operator.pieces, []
+    pieces = operator.pieces
+    taken = []
 
     def take_parts(url, start=0):
         if not taken and list(north.store.keys(layout.PARTS)):

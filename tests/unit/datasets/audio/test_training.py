@@ -45,7 +45,8 @@ def propose(folder, classes=(), model="small", **options):
         model=model,
         say=print,
     )
-    proposal, names = propose_task(request), {}
+    proposal = propose_task(request)
+    names = {}
     exec(proposal.source, names)  # noqa: S102
     return (names["input_kind"], names["highest_hz"], names["silence_db"]), " ".join(proposal.reasons)
 

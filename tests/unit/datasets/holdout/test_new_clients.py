@@ -25,7 +25,8 @@ EXAMPLES = 6
 @pytest.fixture(params=KINDS)
 def store(request, tmp_path):
     """Return a function that imports clients with these classes, each time into the same deployment."""
-    federation, kind = memory_federation(), KINDS[request.param]
+    federation = memory_federation()
+    kind = KINDS[request.param]
 
     def store_files(classes, origin=None, learner=None, **options):
         for client, own in enumerate(classes):

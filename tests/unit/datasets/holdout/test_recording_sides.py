@@ -23,8 +23,11 @@ class Imports:
     """Imports one folder again and again, as if a model trained on each data set."""
 
     def __init__(self, folder, origin):
-        self.folder, self.origin, self.federation = folder, origin, memory_federation()
-        self.history, self.trained = SideHistory(), set()
+        self.folder = folder
+        self.origin = origin
+        self.federation = memory_federation()
+        self.history = SideHistory()
+        self.trained = set()
 
     def add(self, kind, seed=0, **options):
         """Return the caveats of a further import, and the rows or files that it tests on."""

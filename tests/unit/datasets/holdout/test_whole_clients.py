@@ -123,7 +123,8 @@ def test_a_detector_gets_an_interval_over_its_cameras():
 
 
 def test_new_clients_move_no_client_from_training_to_the_test():
-    choice, trained = ClientChoice.parse("20%", 3), set()
+    choice = ClientChoice.parse("20%", 3)
+    trained = set()
     for count in range(3, 200):
         chosen = choice.choose(clients := {*map(str, range(count))})
         assert chosen
@@ -151,7 +152,8 @@ def test_the_interval_of_equal_clients_is_the_t_interval_of_their_scores(kind, c
     labels = (
         np.zeros(len(answers), int) if kind == "classification" else np.full(answers.shape, float(kind == "multilabel"))
     )
-    spec, scores = ABC.model_copy(update={"kind": kind}), is_right.mean(1)
+    spec = ABC.model_copy(update={"kind": kind})
+    scores = is_right.mean(1)
     found = assess_answers(spec, {}, labels, answers, clients=np.arange(count).repeat(100).tolist())
     wanted = stats.t.interval(0.95, count - 1, scores.mean(), stats.sem(scores))
     assert next(iter(found.intervals.values())) == pytest.approx(wanted, abs=3e-4)

@@ -23,7 +23,8 @@ def saved(image: Image.Image, kind: str = "JPEG", **options: Any) -> bytes:
 
 
 def test_another_size_quality_format_or_orientation_tag_is_a_copy() -> None:
-    image, exif = photograph(0), Image.Exif()
+    image = photograph(0)
+    exif = Image.Exif()
     exif[ORIENTATION] = 6
     copies = [
         saved(image, "PNG"),

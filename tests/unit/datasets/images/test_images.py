@@ -172,7 +172,8 @@ def test_images_with_the_same_content_stay_two(coco, tmp_path):
 
 
 def test_scenes_depend_only_on_their_number():
-    few, many = GeneratedScenes(40, seed=3), GeneratedScenes(60, seed=3)
+    few = GeneratedScenes(40, seed=3)
+    many = GeneratedScenes(60, seed=3)
     body = {image.name: (image.read(), image.boxes) for image in many}
     assert len(body) == 60
     for image in few:

@@ -82,7 +82,8 @@ def test_a_file_a_stream_and_a_kept_example_of_several_sensors_agree(tmp_path):
     settings = generate(tmp_path, {"anna": IN_TURNS})[0]["input_kind"]
     assert "several_sensors" in list_program_features(spec_of(declare(settings)))
     np.testing.assert_array_equal(predict(settings, STACKED), WINDOWS)
-    follower, table = LogFollower(settings), read_table(tmp_path / "anna.csv", Reading())
+    follower = LogFollower(settings)
+    table = read_table(tmp_path / "anna.csv", Reading())
     stream = follower.open_cutter(InputOrigin("-"))
     batches = [stream.feed(table.rows(slice(at, at + 1))) for at in range(len(table))]
     np.testing.assert_array_equal(np.concatenate([one.x for one in (*batches, stream.finish())]), WINDOWS)

@@ -84,13 +84,17 @@ def test_a_column_separates_the_rows_of_clients_or_persons(tmp_path):
     [(ImportHoldOut(0.2), {}), (ImportHoldOut(0.2), {"clients": 3}), (StableHoldOut(0.3), {"owner": "site"})],
 )
 def test_the_test_set_has_each_class_and_no_trained_row_also_after_the_log_has_grown(tmp_path, hold_out, options):
-    known, trained, tested, sizes = NOTHING_KNOWN, set(), set(), []
+    known = NOTHING_KNOWN
+    trained = set()
+    tested = set()
+    sizes = []
     for more in (0, 0, 900):
         write_log(tmp_path / "one.csv", ["sit"] * 900 + ["walk"] * (900 + more))
         source = open_logs(tmp_path, hold_out, **options)
         source.earlier_sides = known
         parts = [*source]
-        earlier, tested = tested, collect_rows(parts, held_out=True)
+        earlier = tested
+        tested = collect_rows(parts, held_out=True)
         trained |= collect_rows(parts, held_out=False)
         assert earlier <= tested
         assert not tested & trained

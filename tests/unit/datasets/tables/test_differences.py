@@ -100,7 +100,8 @@ def test_fahrenheit_is_found_among_clients_with_their_own_levels():
 
 @pytest.mark.parametrize(("related", "load", "notes"), [(1, 9, 1), (1.5, 9, 0), (1.5, 1000, 1), (9, 9, 7)])
 def test_a_client_that_is_extreme_in_most_columns_has_no_wrong_unit(related, load, notes):
-    rng, names = np.random.default_rng(0), [*"abcdef"]
+    rng = np.random.default_rng(0)
+    names = [*"abcdef"]
     frames = [patient(at).assign(**{name: rng.normal(50, 5, 60) for name in names}) for at in range(12)]
     frames[0][names] *= related
     frames[0]["load"] *= load
@@ -117,7 +118,8 @@ def import_table(path, client=None, label=None, *ignored):
 @pytest.mark.tensorflow
 def test_real_clients_get_few_notes_and_planted_faults_are_found(tmp_path, monkeypatch):
     """ADR 54 has the figures."""
-    heart, paths = real("heart"), {name: real(name) for name in UNSEEN}
+    heart = real("heart")
+    paths = {name: real(name) for name in UNSEEN}
     monkeypatch.chdir(tmp_path)
     hospitals = import_table(heart)
     (note,) = hospitals.list_notes(hospitals.clients, hospitals.inputs)

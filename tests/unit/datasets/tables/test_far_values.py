@@ -27,7 +27,8 @@ def test_the_cell_is_named_with_both_deviations_and_stays_out_of_the_task(tmp_pa
     cells = [*ORDINARY[:70], far, *ORDINARY[71:]]
     found = survey(tmp_path, cells, files=files)
     (note,) = found.far_values
-    usual, inflated = np.std(np.delete(ORDINARY, 70)), np.std(np.array(cells, float))
+    usual = np.std(np.delete(ORDINARY, 70))
+    inflated = np.std(np.array(cells, float))
     assert (
         f"{place}: size is '{far}'. This value raises the column's deviation from {usual:.3g} to {inflated:.3g}" in note
     )

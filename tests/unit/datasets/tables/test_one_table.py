@@ -11,7 +11,8 @@ from tests.helpers.fakes.tables import table_source
 from tests.helpers.fakes.tasks import edited
 
 ONE = TensorSpec(name="x", shape=(1,))
-CLASSES, PRICES = edited(("no", "yes"), x=ONE), edited(("price",), x=TensorSpec(name="x", shape=(2,)), loss="mse")
+CLASSES = edited(("no", "yes"), x=ONE)
+PRICES = edited(("price",), x=TensorSpec(name="x", shape=(2,)), loss="mse")
 ALL = HoldOut(0)
 
 

@@ -82,7 +82,8 @@ def test_a_heartbeat_is_used_only_if_it_is_shorter_than_the_wait(
 
 @pytest.mark.parametrize(("refusals", "passed"), [(20, 0), (9, 45)], ids=["before the deadline", "after it"])
 def test_a_throttled_batch_is_retried_until_the_deadline(bench: Bench, refusals: int, passed: int) -> None:
-    rounds, tries = Rounds(bench, rounds=1), []
+    rounds = Rounds(bench, rounds=1)
+    tries = []
 
     def train(request: Any) -> Any:
         if request["batch"]["batch"] == 1:
@@ -101,7 +102,8 @@ def test_a_throttled_batch_is_retried_until_the_deadline(bench: Bench, refusals:
 
 
 def test_a_batch_that_fails_after_throttling_does_not_count_as_throttled(bench: Bench) -> None:
-    rounds, errors = Rounds(bench, rounds=1), ["Lambda.TooManyRequestsException"] * 4
+    rounds = Rounds(bench, rounds=1)
+    errors = ["Lambda.TooManyRequestsException"] * 4
 
     def train(request: Any) -> Any:
         if request["batch"]["batch"] == 1:

@@ -42,7 +42,8 @@ def test_a_day_of_stages_is_priced_as_a_devices_process_spends_it(tmp_path) -> N
     command = [sys.executable, "-m", "tests.helpers.devices.metered_day", str(tmp_path)]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=500)
     assert done.returncode == 0, done.stderr
-    used, day = json.loads(done.stdout.splitlines()[-1]), fleet_price.DAY_SECONDS
+    used = json.loads(done.stdout.splitlines()[-1])
+    day = fleet_price.DAY_SECONDS
     priced = fleet_price.price_month(1, (fleet_price.MODEL,), is_awake=True)
     assert used["is_staged"]
     assert used["requests"] == pytest.approx(priced["requests"] / 30, rel=0.03)

@@ -54,7 +54,8 @@ def test_a_roll_out_halts_after_too_many_failures(devices: int, failures: int):
 
 
 def test_a_code_speaks_of_one_publisher():
-    ours, other = new_key().public_key(), new_key().public_key()
+    ours = new_key().public_key()
+    other = new_key().public_key()
     code = new_code(ours)
     assert is_publisher(f" {code.lower()}\n", ours)
     assert not is_publisher(code, other)

@@ -26,7 +26,8 @@ def count(**classes):
     return Counts(answers=sum(classes.values()), histograms=(Histogram(subject="answer", categories=classes),))
 
 
-USUAL, CONSTANT = count(ok=350, worn=150), count(worn=500)
+USUAL = count(ok=350, worn=150)
+CONSTANT = count(worn=500)
 
 
 class Fleet:
@@ -35,7 +36,8 @@ class Fleet:
     def __init__(self, size=12, stages="20,60,100", *, needs_counts=True, comparison=None):
         self.cloud = cloud = Deployment()
         self.monitoring = MonitoringStore(TableRows(cloud.table, "table"))
-        self.plan, self.names = parse_stage_plan(stages, needs_counts=needs_counts), [f"d{n}" for n in range(size)]
+        self.plan = parse_stage_plan(stages, needs_counts=needs_counts)
+        self.names = [f"d{n}" for n in range(size)]
         cloud.roll_out(1)
         for name in self.names:
             cloud.devices.add_device(DeviceRow(device=name, name=name, public_key="", enrolled_at=""))
@@ -58,7 +60,8 @@ class Fleet:
         return report
 
     def share(self, name, version, stage=None, **days):
-        began, watch = self.row.stages.began_at, Watch(version=version, **days)
+        began = self.row.stages.began_at
+        watch = Watch(version=version, **days)
         row = WatchRow(source=name, watch=watch, updated_at=began, stage_began_at=began, stage=stage)
         self.monitoring.change_watch("objects", version, name, lambda _: row)
 
@@ -220,7 +223,8 @@ def test_a_stage_is_widened_only_by_a_few_devices_and_within_its_plan():
 def test_the_same_plan_keeps_its_progress_and_a_percentage_ends_it():
     fleet = Fleet()
     fleet.answer()
-    row, again = fleet.tick(), fleet.cloud.rollouts.roll_out(fleet.manifest, 100, plan=fleet.plan)
+    row = fleet.tick()
+    again = fleet.cloud.rollouts.roll_out(fleet.manifest, 100, plan=fleet.plan)
     assert (again.stages, again.percent) == (row.stages, 60)
     fleet.cloud.rollouts.roll_out(fleet.manifest, 70)
     assert (fleet.tick().stages, fleet.row.percent) == (None, 70)
@@ -291,8 +295,11 @@ def office(answers, light, previous=None):
     return Counts(answers=answers.answers, histograms=(*answers.histograms, column, *shadow))
 
 
-EMPTY, BUSY, FULL = count(empty=500), count(empty=200, used=300), count(used=500)
-FRIDAY, SUNDAY = office(BUSY, 5), office(EMPTY, 0)
+EMPTY = count(empty=500)
+BUSY = count(empty=200, used=300)
+FULL = count(used=500)
+FRIDAY = office(BUSY, 5)
+SUNDAY = office(EMPTY, 0)
 #: The device's counts in the stage, what it has counted with the previous version, and the outcome.
 OFFICES = {
     "unchanged on its first Saturday": (office(EMPTY, 0, EMPTY), {"last_day": FRIDAY, "baseline": FRIDAY}, "pass"),

@@ -20,7 +20,9 @@ from tests.helpers.fakes.predictors import spec_for
 #: From a sample of small machines in one hall, all with 230 volts.
 COLUMNS = Columns(Number("size", 60, 2), Number("volts", 230, 23), Category("hall", ["east"]))
 INTERFACE = describe_interface(spec_for((3,), ("wear",), "regression", table_columns=COLUMNS.to_json()))
-SMALL, LARGE, HUGE = (60, 230, 1), (120, 400, 0), (900, 6_000, 0)
+SMALL = (60, 230, 1)
+LARGE = (120, 400, 0)
+HUGE = (900, 6_000, 0)
 UNKNOWN = Reference.model_validate_json(EMPTY_REFERENCE)
 
 
@@ -35,7 +37,8 @@ def train(tmp_path):
     """Returns the reference after some rounds, given the rows of each round's clients."""
 
     def train_rounds(*rounds):
-        learner, runs = make_learner(COLUMNS), FolderStore(tmp_path)
+        learner = make_learner(COLUMNS)
+        runs = FolderStore(tmp_path)
         model = learner.make_initial_model()
         for number, clients in enumerate(rounds, 1):
             step = Step(number, 0)
@@ -50,7 +53,8 @@ def train(tmp_path):
 
 def judge(reference, *days):
     """Return the last day's judgement, the names of its notes, and whether it would be judged at once."""
-    monitor, watch = Monitor(INTERFACE, COLUMNS, reference), Watch(version=1)
+    monitor = Monitor(INTERFACE, COLUMNS, reference)
+    watch = Watch(version=1)
     for x in days:
         values = monitor.meter.measure(x)
         counts = monitor.count(values, Answers(INTERFACE, np.zeros((len(x), 1))))

@@ -35,12 +35,11 @@ class Functions:
     def invoke(self, *, FunctionName: str, Payload: str) -> dict[str, Any]:  # noqa: N803
         assert FunctionName == "keeper"
         try:
-            answer, failed = self.handler(json.loads(Payload), FakeContext()), {}
+            answer = self.handler(json.loads(Payload), FakeContext())
+            failed = {}
         except Exception as error:
-            answer, failed = (
-                {"errorType": type(error).__name__, "errorMessage": str(error)},
-                {"FunctionError": "Unhandled"},
-            )
+            answer = {"errorType": type(error).__name__, "errorMessage": str(error)}
+            failed = {"FunctionError": "Unhandled"}
         return {"Payload": io.BytesIO(json.dumps(answer).encode()), **failed}
 
 

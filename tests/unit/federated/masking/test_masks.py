@@ -129,7 +129,9 @@ def test_the_keeper_names_clients_with_unreadable_seeds():
 
 
 def test_the_keeper_leaves_the_noise_that_clients_were_promised_in_the_sum():
-    keeper, count, sigma = Keeper(KEY, MemoryAnswers()), 20_000, 2**40
+    keeper = Keeper(KEY, MemoryAnswers())
+    count = 20_000
+    sigma = 2**40
     noise = {}
     for nonce in ("ab" * 16, "cd" * 16):
         seeds = {client: sealed(client, nonce=nonce, noise=sigma) for client in "ab"}
@@ -175,7 +177,8 @@ def test_seeds_cannot_be_opened_for_another_width_or_version(asked):
 
 @pytest.mark.parametrize("version", [1, 2])
 def test_the_keeper_adds_noise_only_to_numbers_of_eight_bytes(version):
-    keeper, narrow = Keeper(KEY, MemoryAnswers()), {"version": version, "noise": 2**40, "masked_bytes": 6}
+    keeper = Keeper(KEY, MemoryAnswers())
+    narrow = {"version": version, "noise": 2**40, "masked_bytes": 6}
     with pytest.raises(MasksRefused, match="noise was requested for numbers of 6 bytes: expected 8"):
         keeper.masks(question({client: sealed(client, **narrow) for client in "ab"}, **narrow))
     wide = narrow | {"masked_bytes": 8}
@@ -189,7 +192,8 @@ def test_a_question_cannot_shift_or_omit_the_parts_of_a_context(changed):
 
 
 def test_the_smallest_cohort_of_the_owner_holds_whatever_the_question_says():
-    keeper, seeds = Keeper(KEY, MemoryAnswers(), fewest=4), {client: sealed(client) for client in "abcd"}
+    keeper = Keeper(KEY, MemoryAnswers(), fewest=4)
+    seeds = {client: sealed(client) for client in "abcd"}
     with pytest.raises(MasksRefused, match="the masks of 3 clients were requested: expected at least 4"):
         keeper.masks(question({client: seeds[client] for client in "abc"}))
     assert len(keeper.masks(question(seeds))) == 80

@@ -31,7 +31,8 @@ def read(body):
 
 
 def follow(body, cuts=()):
-    stream, edges = SoundStream(Sound(), "the stream"), [0, *sorted(cuts)]
+    stream = SoundStream(Sound(), "the stream")
+    edges = [0, *sorted(cuts)]
     pieces = [body[first:end] for first, end in zip(edges, [*edges[1:], len(body)], strict=True)]
     return join([*map(stream.feed, pieces), stream.finish()])
 
@@ -120,7 +121,8 @@ def test_tags_after_the_samples_are_no_sound():
 
 
 def test_a_stream_keeps_its_size_and_its_time_for_another_model():
-    stream, sizes = SoundStream(Sound(), "the stream"), []
+    stream = SoundStream(Sound(), "the stream")
+    sizes = []
     for _ in range(6):
         last = stream.feed(save_sound(np.zeros(24_000), 8_000))
         sizes.append(measure_contents(stream))

@@ -79,7 +79,8 @@ def test_16_bits_a_channel(colour, row, expected):
 
 
 def test_what_is_transparent_is_white():
-    clear, half = (200, 0, 0, 0), (0, 0, 0, 128)
+    clear = (200, 0, 0, 0)
+    half = (0, 0, 0, 128)
     body = png(3, 1, colour=images.RGB_ALPHA, rows=bytes((*clear, *half, 9, 8, 7, 255)))
     assert read_image(body).rgb.tolist() == [[WHITE, [127] * 3, [9, 8, 7]]]
     palette = chunk(b"PLTE", bytes((1, 2, 3, 4, 5, 6))) + chunk(b"tRNS", bytes((0,)))
@@ -174,8 +175,10 @@ def test_fitting(width, height, side):
 def by_the_formula(rgb, out, axis):
     """Evaluate the formula in `resize`'s docstring along one axis."""
     size = rgb.shape[axis]
-    scale, moved = size / out, np.moveaxis(rgb, axis, 0).astype(np.int64)
-    reach, result = max(scale, 1.0), []
+    scale = size / out
+    moved = np.moveaxis(rgb, axis, 0).astype(np.int64)
+    reach = max(scale, 1.0)
+    result = []
     for i in range(out):
         centre = (i + 0.5) * scale
         j = np.arange(max(int(centre - reach + 0.5), 0), min(int(centre + reach + 0.5), size))

@@ -76,7 +76,8 @@ def test_tables_are_no_frames():
 def test_a_pngs_size_and_metadata():
     body = file_of(gradient(40, 30))
     assert (essence(body).width, essence(body).height, essence(body).body) == (40, 30, body)
-    plain, upright = png(), chunk(b"eXIf", exif(6)[6:])
+    plain = png()
+    upright = chunk(b"eXIf", exif(6)[6:])
     beside = b"".join(map(chunk, (b"iCCP", b"zTXt", b"iTXt", b"tEXt", b"gAMA", b"fcTL", b"fdAT", b"abCd")))
     assert essence(png(before=beside, after=beside)).body == plain
     assert essence(plain + b"and more").body == plain

@@ -60,7 +60,8 @@ def test_no_window_has_a_reading_from_after_its_end(seed):
 @pytest.mark.parametrize("size", [1, 7])
 def test_windows_and_counts_do_not_depend_on_the_pieces(size):
     seconds, values = make_rough_log(size)
-    whole, stream = ForecastCutter(PLAIN), ForecastCutter(PLAIN)
+    whole = ForecastCutter(PLAIN)
+    stream = ForecastCutter(PLAIN)
     pieces = [stream.feed(seconds[a:b], values[a:b]) for a, b in pairwise(range(0, 210, size))]
     np.testing.assert_array_equal(Cut.join(pieces).x, whole.feed(seconds, values).x)
     assert stream.counts == whole.counts

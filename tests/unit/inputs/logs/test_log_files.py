@@ -61,7 +61,8 @@ def test_each_notation_gives_the_same_windows_in_the_logs_own_time(tmp_path, nam
     x, spans = encode_text(path.read_text())
     np.testing.assert_array_equal(x, EXPECTED)
     assert spans[1][0] == start
-    table, reader = read_table(path, Reading()), LogReader(SETTINGS)
+    table = read_table(path, Reading())
+    reader = LogReader(SETTINGS)
     streamed = Cut.join([*(reader.feed(table.rows(slice(at, at + 3))) for at in range(0, 104, 3)), reader.finish()])
     np.testing.assert_array_equal(streamed.x, EXPECTED)
     assert reader.format_time(streamed.starts[1]) == start
@@ -110,7 +111,8 @@ def test_no_rate_is_taken_from_times_that_are_rounded_away_or_those_of_bursts(tm
 
 @pytest.mark.parametrize("writing", ["rounded", "jitter", "packets", "lost rows"])
 def test_the_rate_is_found_from_an_uneven_clock(writing):
-    draws, times = np.random.default_rng(0), np.r_[0:3000, 9000:12000] / 128
+    draws = np.random.default_rng(0)
+    times = np.r_[0:3000, 9000:12000] / 128
     written = {
         "rounded": times.round(3),
         "jitter": times + draws.normal(0, 0.004, 6000),

@@ -29,7 +29,8 @@ def find_error(found):
 
 @pytest.mark.parametrize("writing", ["clean", "since 1970", "late", "twice", "tenths", "whole seconds"])
 def test_windows_are_the_rows_themselves_and_span_no_gap(writing):
-    rows, offset = np.arange(len(TIMES)), 1.8e9 if writing == "since 1970" else 0
+    rows = np.arange(len(TIMES))
+    offset = 1.8e9 if writing == "since 1970" else 0
     if writing == "late":
         rows[:200] = rows[:200].reshape(-1, 8)[:, ::-1].ravel()
     if writing == "twice":
@@ -59,7 +60,8 @@ def test_jitter_and_short_runs_of_missing_values_are_interpolated():
     values[::7, 0] = values[100:103, 1] = np.nan
     found = cut(seconds, values)
     assert len(found) == 17
-    wanted, known = found.starts[:, None] + np.arange(32) / 50, ~np.isnan(values)
+    wanted = found.starts[:, None] + np.arange(32) / 50
+    known = ~np.isnan(values)
     straight = [np.interp(wanted, seconds[rows], values[rows, at]) for at, rows in enumerate(known.T)]
     assert find_error(found) < 0.8 * find_error(Cut(np.stack(straight, -1), found.starts, found.ends))
 
@@ -75,7 +77,8 @@ def test_no_window_spans_a_channels_gap_or_a_restart_of_the_clock():
 def test_the_pieces_change_neither_windows_nor_notes(seed):
     draws = np.random.default_rng(seed)
     steps = draws.choice([0.02, 0.007, 0, -0.03, 0.5, -3], 400, p=[0.65, 0.2, 0.1, 0.04, 0.005, 0.005])
-    seconds, values = steps.cumsum().round(1 + seed), draws.choice([0, 1, np.nan], (400, 2), p=[0.45, 0.45, 0.1])
+    seconds = steps.cumsum().round(1 + seed)
+    values = draws.choice([0, 1, np.nan], (400, 2), p=[0.45, 0.45, 0.1])
     whole = cut(seconds, values, cutter=(first := WindowCutter(SETTINGS)))
     assert len(whole) > 2
     for size in (1, 37):
@@ -85,7 +88,8 @@ def test_the_pieces_change_neither_windows_nor_notes(seed):
 
 
 def test_memory_does_not_grow_even_if_the_clock_stands_still(monkeypatch):
-    cutter, sizes = WindowCutter(SETTINGS), []
+    cutter = WindowCutter(SETTINGS)
+    sizes = []
     for seconds in np.arange(6400).reshape(-1, 64) / 50:
         cutter.feed(seconds, measure(seconds))
         sizes.append(measure_contents(cutter))

@@ -56,8 +56,10 @@ KINDS = [
 
 
 def write_file(rng, path):
-    kinds, separator = rng.choices(KINDS, k=rng.randint(1, 4)), rng.choice([",", ",", ", ", ";", "\t", "  "])
-    names, oddness = separator.join(f"c{at}" for at in range(len(kinds))), rng.choice([0, 0.02, 0.1])
+    kinds = rng.choices(KINDS, k=rng.randint(1, 4))
+    separator = rng.choice([",", ",", ", ", ";", "\t", "  "])
+    names = separator.join(f"c{at}" for at in range(len(kinds)))
+    oddness = rng.choice([0, 0.02, 0.1])
     lines = [names]
     for _ in range(30):
         lines.append(separator.join(rng.choice(ODD_CELLS) if rng.random() < oddness else kind(rng) for kind in kinds))
@@ -89,7 +91,8 @@ def ask_everything(path, reading):
     for part in (table.rows(rows[::-2]), *table.rows(slice(1, None)).split([rows[:-1:2], rows[1:-1:2]])):
         answers += [(cells.tolist(), repr(part.numbers(at).values.tolist())) for at, cells in enumerate(part.columns)]
     for at, name in enumerate(table.names):
-        numbers, survey = table.numbers(at), ColumnSurvey(name)
+        numbers = table.numbers(at)
+        survey = ColumnSurvey(name)
         different, codes = distinct(table.columns[at])
         survey.add(table, at)
         proposal = attempt(survey.proposal)
@@ -119,7 +122,8 @@ def small_pieces(monkeypatch):
 
 @pytest.mark.parametrize("seed", range(60))
 def test_the_fast_path_equals_the_careful_one(seed, tmp_path, monkeypatch, small_pieces):
-    rng, path = random.Random(seed), tmp_path / "table.csv"
+    rng = random.Random(seed)
+    path = tmp_path / "table.csv"
     write_file(rng, path)
     reading = Reading(
         names=["c0"],
@@ -137,7 +141,8 @@ def test_the_fast_path_equals_the_careful_one(seed, tmp_path, monkeypatch, small
 
 
 def test_a_block_has_the_cells_that_csv_finds():
-    rng, blocks = random.Random(0), 0
+    rng = random.Random(0)
+    blocks = 0
     for _ in range(1500):
         text = "".join(rng.choices(["a", "é", ",", " ", '"', '"b,"', "\n", "\r"], k=rng.randint(1, 9)))
         separator = rng.choice(", ")
@@ -172,7 +177,8 @@ def test_a_large_parquet_file_is_read_as_a_small_one(tmp_path, small_pieces):
     parquet.write_table(pa.table(columns), path := tmp_path / "table.parquet")
 
     def read():
-        table, surveys = read_table(path, Reading()), [ColumnSurvey(name, is_kept=True) for name in columns]
+        table = read_table(path, Reading())
+        surveys = [ColumnSurvey(name, is_kept=True) for name in columns]
         for at, survey in enumerate(surveys):
             survey.add(table, at)
         proposals = [survey.proposal() for survey in surveys]

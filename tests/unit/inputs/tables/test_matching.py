@@ -16,7 +16,8 @@ ROWS = {
 OLD = Columns(
     Number("Heat", 70, 5, gaps=True), Category("Line", ["A", "B"], gaps=True), Date("Day", ["hour", "year"], 24)
 )
-HEAT, LINE = Number("heat", 75, 9, gaps=True), Category("Line", ["D", "b", "A"], gaps=True)
+HEAT = Number("heat", 75, 9, gaps=True)
+LINE = Category("Line", ["D", "b", "A"], gaps=True)
 DAY = Date("Day", ["year", "season", "hour"], 25, gaps=True)
 
 
@@ -47,7 +48,8 @@ def test_names_match_in_any_unambiguous_spelling(old: str, new: str, places: tup
     ],
 )
 def test_examples_are_converted_exactly_except_in_the_named_rows(new: Columns, inexact: list[int]) -> None:
-    table, match = table_of_frame("rows", pd.DataFrame(ROWS)), match_columns(OLD, new)
+    table = table_of_frame("rows", pd.DataFrame(ROWS))
+    match = match_columns(OLD, new)
     x = new.encode(table)
 
     assert np.flatnonzero((match.encode_for_old(x) != OLD.encode(table)).any(1)).tolist() == inexact

@@ -38,7 +38,9 @@ def difference(images):
 
 
 def test_a_fixed_camera_looks_alike_despite_objects_and_light_and_a_moving_one_does_not():
-    scene, thing, rng = data.astronaut()[::4, ::4], data.chelsea()[::16, ::24], np.random.default_rng(0)
+    scene = data.astronaut()[::4, ::4]
+    thing = data.chelsea()[::16, ::24]
+    rng = np.random.default_rng(0)
     fixed = []
     for _ in range(40):
         frame = scene.copy()

@@ -8,7 +8,8 @@ from edgetrain.models.detection.output_formats import find_format, read_candidat
 
 SIZE = (200, 400)
 EXPECTED = [[2, 0.9, 0.25, 0.25, 0.75, 0.75], [0, 0.6, 0.0, 0.0, 0.25, 0.5]]
-CORNERS, CENTRES = [[0, 0, 100, 100], [100, 50, 300, 150]], [[0.125, 0.25, 0.25, 0.5], [0.5, 0.5, 0.5, 0.5]]
+CORNERS = [[0, 0, 100, 100], [100, 50, 300, 150]]
+CENTRES = [[0.125, 0.25, 0.25, 0.5], [0.5, 0.5, 0.5, 0.5]]
 CHANCES = np.array([[0.6, 0.1, 0.1], [0.02, 0.03, 0.9]])
 #: The third anchor overlaps the second.
 RAW = np.array([[50, 50, 100, 100, *CHANCES[0]], [200, 100, 200, 100, *CHANCES[1]], [204, 100, 200, 100, 0, 0, 0.8]]).T

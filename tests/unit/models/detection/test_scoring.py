@@ -15,7 +15,9 @@ from edgetrain.models.detection.centres import with_mirrored
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.detection.thresholds import counts_of, lowest_doubtful, thresholds_of
 
-LEFT, RIGHT, NOBODY = (0.0, 0.0, 0.25, 0.5), (0.75, 0.0, 1.0, 0.5), (-1, 0, 0, 0, 0, 0)
+LEFT = (0.0, 0.0, 0.25, 0.5)
+RIGHT = (0.75, 0.0, 1.0, 0.5)
+NOBODY = (-1, 0, 0, 0, 0, 0)
 
 
 def make_images(*boxes):
@@ -74,7 +76,8 @@ def test_one_doubtful_object_among_many_does_not_pull_the_threshold_to_its_score
 
 
 def test_one_detection_for_four_images_is_doubtful_on_either_side_of_the_threshold():
-    right, wrong = [0.9] * 8 + [0.625, 0.565, 0.535, 0.505], [0.495, 0.455, 0.355, 0.1]
+    right = [0.9] * 8 + [0.625, 0.565, 0.535, 0.505]
+    wrong = [0.495, 0.455, 0.355, 0.1]
     found = [[Detection(0, score, *LEFT)] for score in right]
     found[0] += [Detection(0, score, *RIGHT) for score in wrong]
     least, doubt = thresholds_of(counts_of(found, make_images(*[LEFT] * 12), ("a",)))
@@ -89,8 +92,11 @@ def test_a_certain_detector_has_no_doubts_about_its_usual_scores():
 
 
 def test_the_best_box_of_a_grid_from_counts_that_add():
-    objects, boxes = make_images(LEFT, LEFT, LEFT, RIGHT, RIGHT), grid_boxes(100)
-    objects[0, 1], objects[1, 1] = (0, *LEFT, 0), (1, *LEFT, 1)  # a box hits one object, and a crowd is none
+    objects = make_images(LEFT, LEFT, LEFT, RIGHT, RIGHT)
+    boxes = grid_boxes(100)
+    # a box hits one object, and a crowd is none
+    objects[0, 1] = (0, *LEFT, 0)
+    objects[1, 1] = (1, *LEFT, 1)
     counts = count_hits(objects[:2], 2, boxes) + count_hits(objects[2:], 2, boxes)
     assert (len(boxes), boxes.min(), boxes.max(), len(grid_boxes(99))) == (100, 0, 1, 36)
     assert best_constant(counts, 5) == pytest.approx(3 / 5 * 3 / 6)

@@ -6,17 +6,20 @@ import pytest
 from edgetrain.models.detection.views import GENTLE, OUTSIDE, STRONG, Strength, Views
 from edgetrain.models.runtime.signatures import check_objects
 
-HEIGHT, WIDTH = 80, 120
+HEIGHT = 80
+WIDTH = 120
 BOX = (0.1, 0.3, 0.4, 0.8)
 
 
 def examples(count=3, room=8, box=BOX, crowd=0):
     """Return images that have one object each. Its class is the number of its bright channel."""
-    x, y = np.zeros((count, HEIGHT, WIDTH, 3), np.uint8), np.zeros((count, room, 6), np.float32)
+    x = np.zeros((count, HEIGHT, WIDTH, 3), np.uint8)
+    y = np.zeros((count, room, 6), np.float32)
     left, top, right, bottom = np.rint(np.multiply(box, (WIDTH, HEIGHT) * 2)).astype(int)
     y[..., 0] = -1
     for row in range(count):
-        x[row, top:bottom, left:right, row % 3], y[row, -1] = 255, (row % 3, *box, crowd)
+        x[row, top:bottom, left:right, row % 3] = 255
+        y[row, -1] = (row % 3, *box, crowd)
     return x, y
 
 

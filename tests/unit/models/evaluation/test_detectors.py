@@ -46,7 +46,8 @@ def counted_by_coco(detected, objects, min_score):
         if one.score >= min_score
     ]
     evaluation = COCOeval(truth, truth.loadRes(results), "bbox")
-    evaluation.params.iouThrs, evaluation.params.areaRng = np.array([0.5]), [[0, 1e10]]
+    evaluation.params.iouThrs = np.array([0.5])
+    evaluation.params.areaRng = [[0, 1e10]]
     evaluation.evaluate()
     counts = np.zeros((len(objects), 3, 3), int)
     for case in filter(None, evaluation.evalImgs):
@@ -59,7 +60,9 @@ def counted_by_coco(detected, objects, min_score):
 @pytest.mark.parametrize("min_score", [0.1, 0.6])
 def test_the_counts_and_the_worst_images_are_those_of_cocos_matches(min_score):
     program, x, y = detections()
-    detected, objects, labels = detections_in(program.spec, x[:IMAGES]), y[:IMAGES], program.spec.labels
+    detected = detections_in(program.spec, x[:IMAGES])
+    objects = y[:IMAGES]
+    labels = program.spec.labels
     wanted = counted_by_coco(detected, objects, min_score)
     found = findings_in(detected, objects, labels, min_score)
     assert {name: [one.objects, one.right, one.wrong] for name, one in found.classes.items()} == {

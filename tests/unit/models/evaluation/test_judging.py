@@ -90,7 +90,8 @@ def test_only_a_round_beyond_the_interval_is_clearly_better(earlier, is_named):
     ],
 )
 def test_versions_are_compared_by_their_first_metric(metric, new, old, words):
-    one, other = version(2, {"loss": 0.1, metric: new}), version(1, {"loss": 9.0, metric: old})
+    one = version(2, {"loss": 0.1, metric: new})
+    other = version(1, {"loss": 9.0, metric: old})
     comparison = compare_versions(one, other)
     assert (words in comparison.summary, comparison.is_worse) == (True, "worse" in words)
     assert (warn_about(one, comparison) or "").startswith("Warning: version 2 is worse") == comparison.is_worse

@@ -17,7 +17,8 @@ from tests.helpers.rounds.privacy import published, world
 NUMBERS = Category("zone", ["a", "b"]), Number("steady", mean=3, gaps=True), Number("spiky")
 TRUTH = np.arange(1000, dtype=np.float32)[:, None]
 #: The column steady is always wrong by 2, and spiky in each hundredth row by 100.
-STEADY, SPIKY = TRUTH + 2, TRUTH + 100 * (TRUTH % 100 == 0)
+STEADY = TRUTH + 2
+SPIKY = TRUTH + 100 * (TRUTH % 100 == 0)
 
 
 def judge(answers, metric="mae", *, more_columns=(), rows=slice(None), truth=TRUTH):

@@ -20,7 +20,8 @@ from edgetrain.tables import Category, Columns, Number
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.fakes.trainers import session_of, simulated
 
-HEAT, LINE = Number("Heat", mean=5), Category("Line", ["A", "B"])
+HEAT = Number("Heat", mean=5)
+LINE = Category("Line", ["A", "B"])
 LIVE = Manifest(task="toy", version=1, created_at="", files=(), metrics={"accuracy": 0.98}, lineage={})
 
 
@@ -88,7 +89,8 @@ def test_lacking_and_removed_classes_count_as_wrong(
 ):
     (tmp_path / keys.MODEL_FILE).touch()
     monkeypatch.setattr("edgetrain.models.runtime.frozen.answers_of", lambda _, x, __: np.stack([*x]))
-    x, y = np.eye(len(own))[[*map(own.index, answers)]] - 500, np.array([*map(labels.index, truth)])
+    x = np.eye(len(own))[[*map(own.index, answers)]] - 500
+    y = np.array([*map(labels.index, truth)])
     spec = make_spec(labels=labels)
     measured = measure_by_names(partial(measure, tmp_path, spec, x, y, ()), 1, make_spec(labels=own), spec)
     assert measured.metrics == pytest.approx({"accuracy": accuracy, "recall": recall})
@@ -97,7 +99,8 @@ def test_lacking_and_removed_classes_count_as_wrong(
 
 
 def test_stored_rows_are_converted_only_if_they_are_exact():
-    old, new = make_spec(), make_spec(Category("Line", ["B", "C"]), Number("Heat", mean=7))
+    old = make_spec()
+    new = make_spec(Category("Line", ["B", "C"]), Number("Heat", mean=7))
     x = np.array([[1, 0, 7], [0, 1, 2], [0, 0, 3]], np.float32)
     assert convert_inputs(old, new, x[:2], ()).tolist() == [[7, 0, 1], [2, 0, 0]]
     with pytest.raises(NotComparable, match="category A of Line"):
@@ -124,7 +127,8 @@ def test_two_versions_of_a_trainer_are_compared_by_the_names_of_their_classes(tm
     for folder, labels in ((old := tmp_path / "old", "ba"), (new := tmp_path / "new", "abc")):
         folder.mkdir()
         simulated(folder, TRAINER.format(labels))
-    session, later = session_of(old, []), session_of(new, []).federation.models
+    session = session_of(old, [])
+    later = session_of(new, []).federation.models
     for key in later.keys(keys.model_file("toy", 1, "")):
         body = later.get(key)
         if key.endswith(keys.MANIFEST_FILE):

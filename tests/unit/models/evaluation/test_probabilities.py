@@ -109,7 +109,8 @@ def test_the_histograms_of_sites_give_nearly_the_same_table_and_warning(rare):
     order = slice(None, None, -1 if rare else 1)
     spec = PUMPS.model_copy(update={"labels": PUMPS.labels[order], "thresholds": (0.04, 0.96)[order]})
     truth, logits = draw([0.01, 0.99][order], 4000)
-    exact, summed = assess_answers(spec, {}, truth, logits), add_tallies(spec, truth, logits)
+    exact = assess_answers(spec, {}, truth, logits)
+    summed = add_tallies(spec, truth, logits)
     assert (summed.trades[0].label, summed.trades[0].is_estimate, summed.miscalibration) == ("fails", True, None)
     for row, right in zip(summed.trades[0].rows, exact.trades[0].rows, strict=True):
         assert row.threshold == right.threshold
@@ -131,7 +132,8 @@ def test_without_histograms_the_verdict_says_how_sites_measure_another_threshold
 @pytest.mark.parametrize("examples", [30, 300, 3000])
 @pytest.mark.parametrize("shares", [[0.5, 0.5], [0.99, 0.01], [0.9, 0.07, 0.03], [0.1] * 10, [0.02] * 50], ids=len)
 def test_calibrated_models_seldom_get_a_warning(shares, examples):
-    spec, trials = name_classes(len(shares)), 40 if examples * len(shares) > 10_000 else 200
+    spec = name_classes(len(shares))
+    trials = 40 if examples * len(shares) > 10_000 else 200
     draws = (draw(shares, examples, seed, spread=(0.5, 1.5, 4)[seed % 3]) for seed in range(trials))
     warnings = sum(find_miscalibration(spec, truth, softmax(logits, 1)) is not None for truth, logits in draws)
     assert warnings <= trials / 100

@@ -36,14 +36,16 @@ def test_the_strongest_detector_is_not_sent_to_a_weaker_one():
 
 def judge_classifier(model="efficientnet", shape=(224, 224, 3), right=83, **lineage):
     spec = SPEC.model_copy(update={"model": model, "x": TensorSpec(name="x", shape=shape)})
-    truth, metrics = np.arange(100) % 2, {"accuracy": right / 100}
+    truth = np.arange(100) % 2
+    metrics = {"accuracy": right / 100}
     found = assess_answers(spec, metrics, truth, np.eye(2, dtype="f4")[truth ^ (np.arange(100) >= right)])
     lineage |= found.to_lineage()
     return verdict_on(Manifest(task="toy", version=1, created_at="", files=(), metrics=metrics, lineage=lineage))
 
 
 def test_a_weak_classifier_gets_the_option_with_both_prices():
-    (size, time), (own_size, own_time) = CLASSIFIERS["dinov2"], CLASSIFIERS["efficientnet"]
+    size, time = CLASSIFIERS["dinov2"]
+    own_size, own_time = CLASSIFIERS["efficientnet"]
     assert judge_classifier().sentences()[-1] == (
         f"For a model that is often more accurate, generate a new task with `--model dinov2`. It takes about {time} ms for an image "
         f"on one core instead of {own_time}, and has {size} MB instead of {own_size} (docs/central.md#which-model)."

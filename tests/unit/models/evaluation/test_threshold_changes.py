@@ -51,7 +51,8 @@ def test_other_classes_get_both_lists():
 
 @pytest.mark.parametrize("accuracy", [0.8, 0.95])
 def test_other_weights_are_still_judged_and_the_warning_has_the_change_once(accuracy):
-    new, old = make_version(3, {"yes": 0.07, "no": 0.93}, accuracy), make_version(2, {"yes": 0.3, "no": 0.7})
+    new = make_version(3, {"yes": 0.07, "no": 0.93}, accuracy)
+    old = make_version(2, {"yes": 0.3, "no": 0.7})
     comparison = add_threshold_change(compare_versions(new, old), new, old)
     assert comparison.is_worse == (accuracy == 0.8)
     assert warn_about(new, comparison).count('"yes" from 0.3 to 0.07') == 1

@@ -104,7 +104,8 @@ def test_without_a_reference_only_stated_deviations_give_notes(load):
 
 
 def test_files_and_batches_share_one_note(load, tmp_path):
-    predictor, files = load(describe_table(HOUSES), make_houses()), [tmp_path / "a.csv", tmp_path / "b.csv"]
+    predictor = load(describe_table(HOUSES), make_houses())
+    files = [tmp_path / "a.csv", tmp_path / "b.csv"]
     for file in files:
         file.write_text("lat,shore,lot\n47.5,0,99\n0,0,99\n")
     assert predict(tmp_path / "model", files).notes == (
@@ -144,9 +145,11 @@ def test_each_kind_of_column_is_counted_without_a_cells_text(load):
 
 
 def test_bins_agree_with_numpy_however_the_rows_are_divided(load):
-    predictor, x = load(describe_table(HOUSES), make_houses()), make_houses(333)
+    predictor = load(describe_table(HOUSES), make_houses())
+    x = make_houses(333)
     _, whole, first, second = (predictor.predict(part, count=True).counts for part in (x[-1:], x, x[:1], x[1:]))
-    added, sizes = add_counts(first, second), {"histograms": {"__all__": {"steps": {"size"}}}}
+    added = add_counts(first, second)
+    sizes = {"histograms": {"__all__": {"steps": {"size"}}}}
     assert added.model_dump(exclude=sizes) == whole.model_dump(exclude=sizes)
     steps = np.abs(x[:, 0] - np.roll(x[:, 0], 1))
     assert [one.histograms[1].steps.size for one in (added, whole)] == pytest.approx(
@@ -183,7 +186,8 @@ class ThreeObjects:
 
 @pytest.mark.parametrize("options", [{}, {"min_score": 0.1}, {"min_score": 0.9}, {"max_detections": 1}])
 def test_a_detectors_counts_do_not_depend_on_the_callers_options(load, options):
-    predictor, x = load(spec_for((4, 4, 3), ("cat", "dog"))), np.stack([np.ones((4, 4, 3)), np.zeros((4, 4, 3))])
+    predictor = load(spec_for((4, 4, 3), ("cat", "dog")))
+    x = np.stack([np.ones((4, 4, 3)), np.zeros((4, 4, 3))])
     predictor.detector = ThreeObjects()
     answers = predictor.predict(x, count=True, **options)
     assert answers.detections == predictor.predict(x, **options).detections
@@ -254,7 +258,8 @@ def test_a_channel_in_another_unit_gets_a_note(load):
 
 
 def test_a_black_image_is_named_and_decoded_once(load, tmp_path, monkeypatch):
-    test, decoded = np.random.default_rng(1).integers(100, 256, (60, 8, 8, 3), np.uint8), []
+    test = np.random.default_rng(1).integers(100, 256, (60, 8, 8, 3), np.uint8)
+    decoded = []
     load(spec_for((8, 8, 3), ("a", "b")), test)
     for name, pixels in {"a.png": test[0], "b.png": 0 * test[0]}.items():
         Image.fromarray(pixels).save(tmp_path / name)

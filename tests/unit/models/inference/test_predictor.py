@@ -167,7 +167,8 @@ def test_input_that_overflows_is_the_callers_fault_and_other_nan_the_models(tmp_
 def test_images_are_scaled_as_in_training_also_with_16_bits(tmp_path):
     spec = spec_for((2, 2, 1), tuple("abcd"), "regression", x_range=[0, 256])
     predictor = Predictor(write_version(tmp_path / "model", spec, np.eye(4)))
-    coloured, deep = png(np.full((9, 5, 3), (30, 60, 0), np.uint8)), png(np.full((3, 3), 384, np.uint16))
+    coloured = png(np.full((9, 5, 3), (30, 60, 0), np.uint8))
+    deep = png(np.full((3, 3), 384, np.uint16))
     instances = [{"data": base64.b64encode(body).decode()} for body in (coloured, deep)]
     assert ask(predictor, instances).values.tolist() == [[30] * 4, [1.5] * 4]
     with pytest.raises(InputInvalid, match="row 1: "):
@@ -214,7 +215,8 @@ def test_a_detector_is_one_case(tmp_path):
 
 
 def test_a_version_has_to_repeat_its_published_answer(tmp_path):
-    spec, matrix = spec_for((300,), ("a", "b")), np.random.default_rng(0).normal(size=(300, 2))
+    spec = spec_for((300,), ("a", "b"))
+    matrix = np.random.default_rng(0).normal(size=(300, 2))
     write_version(tmp_path, spec, matrix)
     (tmp_path / keys.SELF_TEST_FILE).write_bytes(make_self_test((tmp_path / keys.MODEL_FILE).read_bytes(), spec))
     assert load_tested(write_version(tmp_path, spec, matrix * 1.0001), None).interface.task == "pumps"
@@ -248,7 +250,8 @@ def test_programs_give_rows_in_any_form(tmp_path):
 
 def test_the_rule_of_thresholds_is_said_if_a_class_reaches_its_own_and_loses(tmp_path):
     model = write_version(tmp_path / "model", spec_for((3,), ("a", "b", "c")), np.eye(3))
-    outweighed, clear = np.log([[0.03, 0.9, 0.07]]), np.log([[0.01, 0.9, 0.09]])
+    outweighed = np.log([[0.03, 0.9, 0.07]])
+    clear = np.log([[0.01, 0.9, 0.09]])
     found = edgetrain.predict(model, outweighed, thresholds="a=0.02")
     assert found.classes == ("b",)
     assert "largest probability divided by its threshold" in found.notes[0]
@@ -278,7 +281,8 @@ def test_several_files_are_named_and_steps_have_a_row_each(tmp_path, monkeypatch
 
 @pytest.mark.parametrize(("kind", "takes"), [("pictures", "pictures"), ("sites", "pictures"), ("arrays", "arrays")])
 def test_an_import_of_arrays_is_recorded(kind, takes):
-    spec, index = spec_for((8, 8, 1), ("a", "b")), DataIndex.without_data("pumps")
+    spec = spec_for((8, 8, 1), ("a", "b"))
+    index = DataIndex.without_data("pumps")
     if kind != "sites":
         index = index.model_copy(update={"dataset_id": "d1", "source": {"kind": kind}})
     assert describe_interface(spec_for((8, 8, 1), ("a", "b"), **make_from_arrays_entry(spec, index))).takes == takes

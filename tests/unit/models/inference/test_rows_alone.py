@@ -95,7 +95,8 @@ def test_every_row_gets_the_same_answer_alone_in_any_batch_and_in_any_order(tmp_
     draws = random.Random(seed)
     number, word, date = (draws.choice(settings) for _, settings in KINDS.values())
     columns = Number("number", **number), Category("word", gaps=True, **word), Date("date", ["hour", "year"], **date)
-    predictor, separator = Predictor(version_with(tmp_path, *columns)), ",;"[seed % 2]
+    predictor = Predictor(version_with(tmp_path, *columns))
+    separator = ",;"[seed % 2]
     rows = [row for _ in range(24) if any(row := tuple(draws.choice(cells) for cells, _ in KINDS.values()))]
     alone = {row: ask_api(predictor, [row], "json", separator) for row in rows}
     good = [row for row in rows if alone[row] != 0]
@@ -174,7 +175,8 @@ def years(*moment):
 
 
 def test_an_order_of_dates_that_training_has_not_shown_is_not_guessed(tmp_path):
-    unknown, american = Date("it", ["year"]), Date("it", ["year"], day_first=False)
+    unknown = Date("it", ["year"])
+    american = Date("it", ["year"], day_first=False)
     assert read_cell(tmp_path, unknown, "07.02.2023") == years(2023, 2, 7)
     assert read_cell(tmp_path, unknown, "02/13/2023") == years(2023, 2, 13)
     assert read_cell(tmp_path, american, "07/02/2023") == years(2023, 7, 2)
@@ -191,7 +193,8 @@ def test_an_order_of_dates_that_training_has_not_shown_is_not_guessed(tmp_path):
 
 
 def test_each_entrance_names_its_own_remedy(tmp_path):
-    predictor, row = Predictor(version_with(tmp_path, Date("it", ["year"]))), {"it": "07/02/2023"}
+    predictor = Predictor(version_with(tmp_path, Date("it", ["year"])))
+    row = {"it": "07/02/2023"}
     body = json.dumps({"instances": [row]}).encode()
     with pytest.raises(InputInvalid, match=r"or the query date_order=day-first or month-first$"):
         predictor.predict(read_body(predictor, body, "application/json"))

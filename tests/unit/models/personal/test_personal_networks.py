@@ -32,7 +32,8 @@ def network(request):
     import keras
 
     keras.utils.set_random_seed(0)
-    has_heads, row = request.param == "heads", keras.Input((12,))
+    has_heads = request.param == "heads"
+    row = keras.Input((12,))
     hidden = keras.layers.Dense(8, "tanh", trainable=has_heads)(row)
     outputs = [keras.layers.Dense(2, name="team")(hidden), keras.layers.Dense(1, name="hours")(hidden)]
     losses = [keras.losses.SparseCategoricalCrossentropy(from_logits=True), "mse"]
@@ -108,7 +109,8 @@ def tagger(request):
     import keras
 
     keras.utils.set_random_seed(0)
-    is_masked, has_classes = "masked" in request.param, "classes" in request.param
+    is_masked = "masked" in request.param
+    has_classes = "classes" in request.param
     words = keras.layers.Embedding(9, 4, mask_zero=is_masked)
     model = keras.Sequential([keras.Input((6,)), words, keras.layers.Dense(3 if has_classes else 1)])
     loss = keras.losses.SparseCategoricalCrossentropy(from_logits=True) if has_classes else "mse"
@@ -138,7 +140,8 @@ def test_a_client_with_other_labels_for_each_step_gets_a_better_network(tagger, 
 
 def test_labels_of_padding_count_only_without_a_mask(tagger):
     program, shared, draw = tagger
-    own, held = draw(200, 0), draw(20, 0)
+    own = draw(200, 0)
+    held = draw(20, 0)
     for x, y in (own, held):
         y["y"][x == 0] = 2
     made = make_personal_model(program, shared, own, held)

@@ -46,7 +46,8 @@ def make_layer(kind="regression", labels=1, **more):
 
 def draw(program, count, seed, *, is_odd=False):
     """Return rows with gaps and categories. At an odd client, the size has the opposite effect."""
-    rng, spec = np.random.default_rng(seed), program.spec
+    rng = np.random.default_rng(seed)
+    spec = program.spec
     size, age, gap = rng.random((3, count))
     shop = rng.integers(8, size=count)
     x = np.column_stack([size, np.where(gap < 0.2, 0.5, age), gap < 0.2, shop[:, None] == np.arange(7)])
@@ -64,7 +65,8 @@ def train(program, examples):
 
 
 def measure_error(program, weights, examples):
-    answers, labels = program.infer(weights, examples.x), examples.y["y"]
+    answers = program.infer(weights, examples.x)
+    labels = examples.y["y"]
     if program.spec.kind == "regression":
         return mean_absolute_error(labels, answers)
     return np.mean(labels != (answers > 0 if program.spec.kind == "multilabel" else answers.argmax(1)))
@@ -98,7 +100,8 @@ def test_personal_trees_answer_alike_in_litert_and_onnx(kind, labels, version):
     own, held, new = (draw(program, count, count, is_odd=True) for count in (100, 30, 200))
     weights = make_personal_model(program, shared, own, held).weights
     assert len(weights["roots"]) > len(shared["roots"])
-    frozen, wanted = program.learner.export(weights), program.infer(weights, new.x)
+    frozen = program.learner.export(weights)
+    wanted = program.infer(weights, new.x)
     np.testing.assert_allclose(answers_of(frozen, new.x), wanted, atol=1e-4)
     session = load_onnx_runtime().InferenceSession(export_trees(program.spec, weights, frozen))
     np.testing.assert_allclose(session.run(None, {"input": new.x})[0], wanted, atol=1e-4)
@@ -140,7 +143,8 @@ def test_a_forecast_is_refitted_in_units_of_its_usual_change(monkeypatch):
         references = np.hstack([change, last, 0 * last])
         return Examples(np.float32(np.hstack([x, references])), {"y": compute_forecast(y["y"], change, last, 0)})
 
-    shared, new = train(program, draw_windows(800, is_odd=False)), draw_windows(500, is_odd=True)
+    shared = train(program, draw_windows(800, is_odd=False))
+    new = draw_windows(500, is_odd=True)
     made = make_personal_model(program, shared, draw_windows(200, is_odd=True), draw_windows(30, is_odd=True))
     assert made.choice == "continued"
     assert measure_error(program, made.weights, new) < measure_error(program, shared, new) / 10
@@ -221,7 +225,8 @@ def test_held_out_copies_are_no_evidence(trees):
     assert make_personal_model(program, shared, own, own).reason == "no_held_out_examples"
     four = whole.select(np.arange(100, 104).repeat(9))
     assert make_personal_model(program, shared, own, four).reason == "too_few_examples"
-    held, seen = whole.select(slice(100, None)), whole.select(slice(10))
+    held = whole.select(slice(100, None))
+    seen = whole.select(slice(10))
     once = make_personal_model(program, shared, own, held)
     overlapping = whole.select(np.r_[0:10, 100:120, 100:120])
     made = make_personal_model(program, shared, own, overlapping)
@@ -233,7 +238,8 @@ def test_held_out_copies_are_no_evidence(trees):
 
 
 def test_examples_that_are_equal_by_chance_all_count(trees):
-    program, rng = trees[0], np.random.default_rng(0)
+    program = trees[0]
+    rng = np.random.default_rng(0)
     categories = Examples(np.float32(rng.integers(2, size=(200, 3)) + 2), {"y": np.zeros((200, 1), np.float32)})
     idle = draw(program, 200, 0)
     idle.x[::2] = 0
@@ -280,7 +286,8 @@ def test_a_repeated_sound_goes_with_its_noisy_versions(trees):
 
 def test_only_held_out_examples_judge(trees):
     program, shared = trees
-    own, held = draw(program, 100, 1, is_odd=True), draw(program, 30, 2)
+    own = draw(program, 100, 1, is_odd=True)
+    held = draw(program, 30, 2)
     made = make_personal_model(program, shared, own, held)
     assert (made.choice, made.reason) == ("shared", "no_clear_gain")
     assert made.measure() == pytest.approx(evaluate(program, shared, *held), rel=1e-4)
@@ -288,9 +295,11 @@ def test_only_held_out_examples_judge(trees):
 
 def test_the_figure_is_that_of_choices_without_each_example_and_adds_up(trees):
     program, shared = trees
-    own, held = draw(program, 100, 1, is_odd=True), draw(program, 30, 2, is_odd=True)
+    own = draw(program, 100, 1, is_odd=True)
+    held = draw(program, 30, 2, is_odd=True)
     held.y["y"][:15] = draw(program, 30, 2).y["y"][:15]
-    made, errors = make_personal_model(program, shared, own, held), 0
+    made = make_personal_model(program, shared, own, held)
+    errors = 0
     assert sorted(np.concatenate([fold.rows for fold in made.folds])) == [*range(30)]
     for rows, _ in made.folds:
         without = make_personal_model(program, shared, own, held.select(np.setdiff1d(np.arange(30), rows)))
@@ -331,7 +340,8 @@ def test_a_client_without_the_rare_class_does_not_unlearn_it(rule, odds):
         x, _ = draw(program, count, seed)
         return Examples(x, {"y": np.float32(x[:, 0] > 0.9)})
 
-    shared, new = train(program, draw_rare(1500, 0)), draw_rare(1000, 3)
+    shared = train(program, draw_rare(1500, 0))
+    new = draw_rare(1000, 3)
     own, held = (one.select(one.y["y"] == 0) for one in (draw_rare(200, 1), draw_rare(30, 2)))
     logits = program.infer(make_personal_model(program, shared, own, held).weights, new.x)
     assert balanced_accuracy_score(new.y["y"], logits[:, 1] - logits[:, 0] > np.log(odds)) > 0.9

@@ -25,8 +25,10 @@ FIRST = PROGRAM.learner.make_initial_model()
 def test_few_examples_stop_six_rounds_after_their_loss_has(
     monkeypatch, examples, stops_early, flat_from, last_round, last_count
 ):
-    compute, refine = TreesLearner.compute_sums, quantiles.refine
-    rounds, counted = [], []
+    compute = TreesLearner.compute_sums
+    refine = quantiles.refine
+    rounds = []
+    counted = []
 
     def compute_with_loss(learner, model, batch, step):
         rounds.append(step.round)

@@ -73,7 +73,9 @@ def test_the_interval_is_that_of_scipy(right, examples):
 
 
 def test_the_interval_of_the_balanced_accuracy_has_the_true_value_19_times_in_20():
-    rng, truth, covered = np.random.default_rng(0), np.repeat([0, 1], [300, 15]), []
+    rng = np.random.default_rng(0)
+    truth = np.repeat([0, 1], [300, 15])
+    covered = []
     for _ in range(600):
         chosen = np.where(rng.random(len(truth)) < np.array([0.9, 0.7])[truth], truth, 1 - truth)
         low, high = assess_answers(SPEC, {}, truth, np.eye(2, dtype="f4")[chosen]).intervals["balanced_accuracy"]
@@ -83,11 +85,13 @@ def test_the_interval_of_the_balanced_accuracy_has_the_true_value_19_times_in_20
 
 def test_the_weakest_of_many_clients_are_kept_with_a_sample_of_answers():
     rng = np.random.default_rng(5)
-    owners, truth = rng.integers(150, size=900).astype(str), rng.normal(size=(900, 1))
+    owners = rng.integers(150, size=900).astype(str)
+    truth = rng.normal(size=(900, 1))
     spec = SPEC.model_copy(update={"kind": "regression", "labels": ("a",)})
     found = assess_answers(spec, {}, truth, 3 * truth, owners=owners.tolist())
     errors = {name: 2 * truth[owners == name] for name in {*owners}}
-    sizes, ranked = {name: np.abs(own).mean() for name, own in errors.items()}, found.by_client
+    sizes = {name: np.abs(own).mean() for name, own in errors.items()}
+    ranked = found.by_client
     assert [one.client for one in ranked.weakest] == sorted(sizes, key=sizes.get, reverse=True)[:100]
     for one in ranked.weakest:
         own = errors[one.client]
@@ -100,13 +104,15 @@ def test_the_weakest_of_many_clients_are_kept_with_a_sample_of_answers():
 
 
 def test_a_clients_accuracy_leaves_out_padding():
-    labels, counted = np.array([[0, 1], [1, 1], [0, 0], [0, 0]]), np.array([[1, 1], [1, 0], [1, 0], [0, 0]], bool)
+    labels = np.array([[0, 1], [1, 1], [0, 0], [0, 0]])
+    counted = np.array([[1, 1], [1, 0], [1, 0], [0, 0]], bool)
     _, found = score_clients("classification", labels, np.tile([1.0, 0], (4, 2, 1)), counted, ["a", "a", "b", "c"])
     assert [(one.client, one.examples, one.value) for one in found] == [("a", 2, 1 / 3), ("b", 1, 1)]
 
 
 def test_a_detectors_clients_are_ranked_by_their_f1_score():
-    right, wrong = Detection(0, 0.9, 0, 0, 0.5, 0.5), Detection(0, 0.9, 0.6, 0.6, 1, 1)
+    right = Detection(0, 0.9, 0, 0, 0.5, 0.5)
+    wrong = Detection(0, 0.9, 0.6, 0.6, 1, 1)
     objects = np.float32([[[label, 0, 0, 0.5, 0.5, 0]] for label in (0, 0, 0, -1)])
     found = findings_in([[right], [right, wrong], [], []], objects, ["cat"], 0.5, owners=["a", "b", "b", "c"])
     assert [(one.client, one.value) for one in found.by_client.weakest] == [("b", 0.5), ("a", 1)]

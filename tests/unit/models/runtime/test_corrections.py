@@ -21,16 +21,19 @@ pytestmark = pytest.mark.tensorflow
 @pytest.mark.parametrize(("momentum", "pull"), [(None, 0.0), (0.9, 0.0), (None, 0.5)])
 def test_a_correction_is_a_term_of_the_loss(momentum, pull):
     """A constant c in the gradient is <c, w> in the loss, and a pull is the squared distance from the anchor."""
-    built, rng = load_or_build(Digits(), "mlp"), np.random.default_rng(0)
+    built = load_or_build(Digits(), "mlp")
+    rng = np.random.default_rng(0)
     base = decode(built.files[keys.WEIGHTS_FILE])
     base = {tensor.name: base[tensor.name] for tensor in built.spec.weights}
     constant, anchor = ({name: np.float32(rng.normal(0, 0.1, one.shape)) for name, one in base.items()} for _ in "ca")
-    x, y = rng.random((70, *built.spec.x.shape), np.float32), rng.integers(0, 10, 70)
+    x = rng.random((70, *built.spec.x.shape), np.float32)
+    y = rng.integers(0, 10, 70)
     more = {} if momentum is None else {"momentum": momentum}
     settings = ClientSettings(epochs=2, batch_size=32, shuffle=False, learning_rate=0.05, proximal_mu=pull, **more)
     program = TrainingProgram(built.files[keys.PROGRAM_FILE], built.spec)
     found = program.train(base, x, {"y": y}, settings, rng, deadline=None, correction=Correction(constant, anchor))
-    model, optimizer = keras_model(Digits(), built.spec, base), keras.optimizers.SGD(0.05, **more)
+    model = keras_model(Digits(), built.spec, base)
+    optimizer = keras.optimizers.SGD(0.05, **more)
     for rows in np.split(np.arange(70), [32, 64]) * 2:
         with tf.GradientTape() as tape:
             loss = tf.reduce_mean(keras.losses.sparse_categorical_crossentropy(y[rows], model(x[rows]), True))

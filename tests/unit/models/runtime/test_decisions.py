@@ -57,7 +57,8 @@ def test_large_logits_do_not_overflow():
 
 
 def test_metrics_and_tallies_count_the_predicted_classes():
-    program, y = ToyProgram(RARE), {"label": Y}
+    program = ToyProgram(RARE)
+    y = {"label": Y}
     assert evaluate(program, WEIGHTS, X, y) == pytest.approx(EXPECTED)
     assert metrics_of(RARE, tally_of(program, WEIGHTS, X, y)) == pytest.approx(EXPECTED, abs=2e-3)
     noisy = noisy_accuracy_of(RARE, noisy_tally_of(program, WEIGHTS, X, Y, 0))

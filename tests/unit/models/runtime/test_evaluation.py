@@ -57,8 +57,10 @@ def test_real_images_are_evaluated_as_one():
     from edgetrain.models.runtime.training_program import TrainingProgram
 
     digits = exported("digits-mlp")
-    program, data = TrainingProgram(digits.program, digits.spec), get_task("digits").load()
-    x, y = data.test_x[:50], data.test_y[:50]
+    program = TrainingProgram(digits.program, digits.spec)
+    data = get_task("digits").load()
+    x = data.test_x[:50]
+    y = data.test_y[:50]
     whole = evaluate(program, digits.weights, x, {"y": y})
     parts = [evaluate(program, digits.weights, x[a:b], {"y": y[a:b]}) for a, b in ((0, 13), (13, 50))]
     for name in ("loss", "accuracy"):

@@ -15,7 +15,8 @@ from edgetrain.models.runtime.interpreters import Interpreters
 from tests.helpers.fakes.disks import full
 from tests.helpers.fakes.programs import SPEC
 
-SHAPE, ROW_BYTES = (2, 3, 1), 24
+SHAPE = (2, 3, 1)
+ROW_BYTES = 24
 IMAGES = SPEC.model_copy(update={"x": TensorSpec(name="x", shape=SHAPE)})
 FROZEN = IMAGES.model_copy(update={"features": TensorSpec(name="features", shape=SHAPE)})
 ROUNDED = IMAGES.model_copy(update={"features": TensorSpec(name="rounded_features", shape=SHAPE)})
@@ -50,7 +51,8 @@ def test_later_rows_are_the_mirrored_images(spec, factor):
 def test_features_beyond_the_memory_are_computed_once_too(monkeypatch):
     monkeypatch.setattr(limits, "KEPT_FEATURES_BYTES", 5 * ROW_BYTES)
     layers = Doubling()
-    features, clients = Features(only(layers), FROZEN), [make_images(4, seed) for seed in range(10)]
+    features = Features(only(layers), FROZEN)
+    clients = [make_images(4, seed) for seed in range(10)]
     for x in clients * 3:
         np.testing.assert_array_equal(features.of(x)(np.arange(4)), 2.0 * x)
     assert layers.calls == len(clients)
@@ -68,7 +70,8 @@ def test_the_cache_keeps_to_its_limits_in_memory_and_on_disk(monkeypatch, most, 
 
 
 def test_a_full_cache_never_returns_another_clients_features():
-    rng, features = np.random.default_rng(1), Features(only(Doubling()), FROZEN, most_bytes=20 * ROW_BYTES)
+    rng = np.random.default_rng(1)
+    features = Features(only(Doubling()), FROZEN, most_bytes=20 * ROW_BYTES)
     clients = [make_images(count, count) for count in (1, 2, 3, 5, 7, 9, 19, 20, 33)]
     for number in rng.integers(len(clients), size=500):
         x = clients[number]
@@ -77,7 +80,8 @@ def test_a_full_cache_never_returns_another_clients_features():
 
 
 def test_only_the_needed_batches_are_computed_and_none_is_wasted():
-    layers, x = Doubling(), make_images(12)
+    layers = Doubling()
+    x = make_images(12)
     seen = Features(only(layers), FROZEN).of(x)
     seen(np.array([7]))
     assert layers.calls == 1
@@ -87,7 +91,8 @@ def test_only_the_needed_batches_are_computed_and_none_is_wasted():
 
 
 def test_only_new_examples_are_computed_whatever_their_places():
-    layers, x = Doubling(), make_images(16)
+    layers = Doubling()
+    x = make_images(16)
     features = Features(only(layers), FROZEN)
     features.of(x[:12], mirrored=True)(np.arange(24))
     assert layers.calls == 24 // FROZEN.program_batch
@@ -100,7 +105,8 @@ def test_only_new_examples_are_computed_whatever_their_places():
 
 def test_a_disk_that_becomes_full_costs_only_time(monkeypatch):
     monkeypatch.setattr(limits, "KEPT_FEATURES_BYTES", 5 * ROW_BYTES)
-    features, x = Features(only(Doubling()), FROZEN), make_images(12)
+    features = Features(only(Doubling()), FROZEN)
+    x = make_images(12)
     seen = features.of(x)
     np.testing.assert_array_equal(seen(np.arange(8)), 2.0 * x[:8])
     with monkeypatch.context() as meanwhile:
@@ -115,7 +121,9 @@ def saving(cache, layers, program=b"program", spec=FROZEN):
 
 
 def test_saved_features_are_computed_once_for_each_program_unless_they_are_damaged(tmp_path):
-    x, rows, layers = make_images(3), np.arange(6), Doubling()
+    x = make_images(3)
+    rows = np.arange(6)
+    layers = Doubling()
     wanted = 2.0 * np.concatenate([x, x[:, :, ::-1]])
 
     def count_calls(program):
@@ -146,7 +154,8 @@ def test_the_saved_features_keep_to_their_limit_and_the_oldest_go_first(tmp_path
 
 
 def test_large_features_are_not_saved_and_a_cache_that_fails_costs_only_time(tmp_path, monkeypatch):
-    x, rows = make_images(2), np.arange(2)
+    x = make_images(2)
+    rows = np.arange(2)
     (tmp_path / "file").touch()
     np.testing.assert_array_equal(saving(tmp_path / "file" / "cache", Doubling()).of(x)(rows), 2.0 * x)
     seen = saving(tmp_path / "cache", Doubling()).of(x)
@@ -161,7 +170,8 @@ class Rounding:
     """An interpreter whose features are bytes. It counts its examples."""
 
     def __init__(self, shift=0):
-        self.shift, self.examples = shift, 0
+        self.shift = shift
+        self.examples = 0
 
     def compute(self, x):
         return ((x.astype(np.float32) + self.shift) % 256 - 128) / 16
@@ -200,7 +210,8 @@ def test_features_that_bytes_would_change_are_refused(layers):
 @pytest.mark.parametrize(("variable", "notes"), [("", 1), ("0.5", 0)])
 def test_a_cache_that_is_too_small_says_so_once_and_its_remedy_works(monkeypatch, clients, count, variable, notes):
     monkeypatch.setenv(SIZE_VARIABLE, variable)
-    features, said = Features(only(Rounding()), ROUNDED, most_bytes=5 * 6), []
+    features = Features(only(Rounding()), ROUNDED, most_bytes=5 * 6)
+    said = []
     for _ in range(3):
         for seed in range(clients):
             features.of(make_images(count, seed))(np.arange(count))
@@ -220,7 +231,8 @@ def test_two_writers_share_the_limit_and_keep_the_rest_themselves(tmp_path, monk
     monkeypatch.setattr(limits, "SAVED_FEATURES_BYTES", 7 * (6 + 4))
     if is_disk_full:
         monkeypatch.setattr("pathlib.Path.replace", lambda *_: full())
-    layers, clients = Rounding(), [make_images(6, seed) for seed in range(2)]
+    layers = Rounding()
+    clients = [make_images(6, seed) for seed in range(2)]
     writers = [saving(tmp_path, layers, spec=ROUNDED).of(x) for x in clients]
     for row in [*range(6)] * 2:
         for seen, x in zip(writers, clients, strict=True):
@@ -233,7 +245,8 @@ def test_a_guard_interrupts_one_large_batch_and_what_is_computed_stays():
         if layers.calls == 2:
             raise TimeoutError
 
-    layers, x = Doubling(), make_images(3 * FROZEN.program_batch)
+    layers = Doubling()
+    x = make_images(3 * FROZEN.program_batch)
     features = Features(only(layers), FROZEN)
     features.guard = allow_two
     with pytest.raises(TimeoutError):

@@ -33,7 +33,8 @@ def step_of(folder: Path, more: str, **settings) -> float:
     built = load_or_build(task_of_file(app_file(folder, more)))
     program = load_program(built.files["trainer.tar.gz"], built.spec, built.delivery)
     (x,) = program.read({"train": node_folder(folder / "data", 10, 10)}, Reader("north"))
-    client, rng = built.spec.client.model_copy(update=settings), np.random.default_rng(0)
+    client = built.spec.client.model_copy(update=settings)
+    rng = np.random.default_rng(0)
     outcome = program.train({"mean": np.zeros(1, np.float32)}, x, {}, client, rng, deadline=None, round_number=3)
     return outcome.weights["mean"].item()
 
@@ -174,7 +175,8 @@ class Client:
         self.evaluate = lambda parameters, config: (1.0, len(data), {{"accuracy": config["score"]}})
 initial_weights, train, evaluate = from_flower(Client, lambda: [np.zeros(1)], evaluate_config={{"score": 0.5}})
 """)
-    data, test = {name: numbers_in(tmp_path / name, range(5)) for name in "ab"}, numbers_in(tmp_path / "t", range(2))
+    data = {name: numbers_in(tmp_path / name, range(5)) for name in "ab"}
+    test = numbers_in(tmp_path / "t", range(2))
     found = edgetrain.simulate(file, data=data, test=test, rounds=1, processes=1, progress=False)
     assert (found.weights["0"].item(), found.run.rounds[0].metrics) == (2, {"loss": 1, "accuracy": 0.5})
 

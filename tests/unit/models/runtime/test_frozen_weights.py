@@ -56,9 +56,11 @@ def simulated(file: Path, **options):
 
 def trained(folder: Path, more: str, delivery: Delivery | None = None, mu: float = 0):
     built = built_from(tuned(folder, FROZEN + more))
-    program, spec = load_program(built.files[keys.TRAINER_FILE], built.spec, delivery or built.delivery), built.spec
+    program = load_program(built.files[keys.TRAINER_FILE], built.spec, delivery or built.delivery)
+    spec = built.spec
     base = {tensor.name: np.zeros(tensor.shape, np.float32) for tensor in spec.weights}
-    settings, rng = spec.client.model_copy(update={"proximal_mu": mu}), np.random.default_rng(0)
+    settings = spec.client.model_copy(update={"proximal_mu": mu})
+    rng = np.random.default_rng(0)
     return program.train(base, X, {spec.y[0].name: Y}, settings, rng, deadline=None)
 
 

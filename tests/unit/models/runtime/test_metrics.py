@@ -63,7 +63,8 @@ def test_every_named_metric_can_be_measured():
 def test_numbers_have_kerass_metrics(numbers, name):
     truth, predicted = numbers
     if name == "kl_divergence":
-        truth, predicted = softmax(truth), softmax(predicted)
+        truth = softmax(truth)
+        predicted = softmax(predicted)
     over_examples = {"axis": 0} if name.endswith("correlation") else {}
     found = kerass(name, truth, predicted, **over_examples)
     assert NUMBER_METRICS[name](truth, predicted) == pytest.approx(found, rel=1e-4)
@@ -89,7 +90,8 @@ def test_a_number_that_never_differs(name, found):
     ],
 )
 def test_classes_have_kerass_metrics(classes, name):
-    truth, count = np.eye(classes.raw.shape[1])[classes.given], classes.raw.shape[1]
+    truth = np.eye(classes.raw.shape[1])[classes.given]
+    count = classes.raw.shape[1]
     chances = softmax(classes.logits)
     named, settings = ("OneHotMeanIoU", {"num_classes": count}) if name == "mean_io_u" else (name, {})
     assert CLASS_METRICS[name](classes) == pytest.approx(kerass(named, truth, chances, **settings), rel=1e-4)

@@ -59,7 +59,8 @@ def test_weights_with_names_are_not_guessed_at() -> None:
 
 def simulated(folder: Path, line: str = "", **options):
     (file := folder / "listed.py").write_text(TRAINER + line)
-    x, y = np.zeros((20, 1), np.float32), np.arange(20) % 2
+    x = np.zeros((20, 1), np.float32)
+    y = np.arange(20) % 2
     data = dict.fromkeys("ab", (x, y))
     return edgetrain.simulate(file, data=data, test=(x, y), rounds=2, processes=1, **options)
 

@@ -11,7 +11,8 @@ from tests.helpers.models.networks import BATCH, exported_of
 
 pytestmark = pytest.mark.tensorflow
 
-FIRST, SECOND = ("first/moving_mean", "first/moving_variance"), ("second/moving_mean", "second/moving_variance")
+FIRST = ("first/moving_mean", "first/moving_variance")
+SECOND = ("second/moving_mean", "second/moving_variance")
 
 
 def deep():
@@ -47,7 +48,8 @@ def test_they_are_the_means_over_batches(made, program, count):
     x, y = examples(count)
     found = with_statistics_of(program, made.weights, x, y)
     batches = x[np.random.default_rng(0).permutation(count)].astype(np.float64).reshape(-1, min(count, BATCH), 3)
-    means, variances = batches.mean(1), batches.var(1)
+    means = batches.mean(1)
+    variances = batches.var(1)
     np.testing.assert_allclose(found[FIRST[0]], means.mean(0), rtol=1e-5)
     np.testing.assert_allclose(found[FIRST[1]], variances.mean(0), rtol=1e-3)
     seen = (batches - means[:, None]) / np.sqrt(variances[:, None] + 1e-3)

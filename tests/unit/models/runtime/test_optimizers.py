@@ -32,9 +32,11 @@ pytestmark = pytest.mark.tensorflow
     ],
 )
 def test_a_client_trains_as_fit_does(kind, settings):
-    built, rng = load_or_build(Digits(), "mlp"), np.random.default_rng(0)
+    built = load_or_build(Digits(), "mlp")
+    rng = np.random.default_rng(0)
     base = decode(built.files[keys.WEIGHTS_FILE])
-    x, y = rng.random((70, *built.spec.x.shape), np.float32), rng.integers(0, 10, 70)
+    x = rng.random((70, *built.spec.x.shape), np.float32)
+    y = rng.integers(0, 10, 70)
     model = keras_model(Digits(), built.spec, base)
     model.compile(
         kind(0.01, **settings), keras.losses.SparseCategoricalCrossentropy(from_logits=True), run_eagerly=True
@@ -85,7 +87,8 @@ def test_a_run_keeps_the_settings_that_it_leaves_out_unless_they_are_for_another
 
 
 def test_a_training_does_not_depend_on_the_programs_earlier_ones(network, examples):
-    base, (x, y) = network.weights, examples(20)
+    base = network.weights
+    x, y = examples(20)
     adam = ClientSettings(optimizer="adam", learning_rate=0.01, batch_size=8)
     used = TrainingProgram(network.program, network.spec)
     for settings in (adam, adam, adam.changed({"beta_1": 0.5}), adam.changed({"optimizer": "rmsprop"})):

@@ -26,7 +26,8 @@ PRIVATE = ClientSettings(example_privacy=STEP, steps=8)
 
 def trained(folder: Path, declared: str = AS_ASKED, parameters: str = "dp_sgd=None", settings=PRIVATE):
     built = load_or_build(task_of_file(noisy_trainer(folder, declared, parameters)))
-    program, spec = load_program(built.files["trainer.tar.gz"], built.spec), built.spec
+    program = load_program(built.files["trainer.tar.gz"], built.spec)
+    spec = built.spec
     base = {tensor.name: np.zeros(tensor.shape, np.float32) for tensor in spec.weights}
     return program.train(base, X, {spec.y[0].name: Y}, settings, np.random.default_rng(0), deadline=None)
 

@@ -61,7 +61,8 @@ def fixed_secrets(monkeypatch):
 @pytest.mark.parametrize("engine", ["native", "litert"])
 def test_a_step_is_the_sum_of_tensorflows_clipped_gradients_over_the_expected_batch(network, examples, engine):
     x, y = examples(100)
-    rows, gradients = list(range(5, 75)), []
+    rows = list(range(5, 75))
+    gradients = []
     for row in rows:
         with tf.GradientTape() as tape:
             logits = network.model(x[row : row + 1])
@@ -80,7 +81,8 @@ def test_a_step_is_the_sum_of_tensorflows_clipped_gradients_over_the_expected_ba
 @pytest.mark.parametrize(("value", "moved"), [(1e6, 0.5), (math.nan, 0), (math.inf, 0)])
 def test_an_extreme_example_moves_the_sum_by_at_most_the_clip_norm_and_causes_no_error(engine, value, moved):
     made = exported_of("linear", linear)
-    program, x = TrainingProgram(made.program, made.spec, engine), np.ones((4, 3), np.float32)
+    program = TrainingProgram(made.program, made.spec, engine)
+    x = np.ones((4, 3), np.float32)
     x[1] = value
     y = {"y": np.full(4, program.infer(made.weights, np.full((1, 3), 1e6, np.float32)).argmin())}
     with_it, without = (step_of(program, made.weights, x, y, private(0.5), rows) for rows in ([0, 1, 2], [0, 2]))
@@ -94,8 +96,10 @@ def test_an_examples_padding_does_not_change_the_gradients_of_others(engine):
     changes = {"y": (TensorSpec(name="y", shape=(4,)),), "masked": True, "weighted": True}
     spec = exporting.with_layers_of(model, described(model, "padded").model_copy(update=changes))
     assert spec.plan
-    program, base = TrainingProgram(exporting.export_program(model, spec), spec, engine), program_weights(model)
-    x, y = np.float32([[1, 2, 3, 4], [3, 0, 0, 0]]), {"y": np.int32([[0, 1, 2, 3], [1, 0, 0, 0]])}
+    program = TrainingProgram(exporting.export_program(model, spec), spec, engine)
+    base = program_weights(model)
+    x = np.float32([[1, 2, 3, 4], [3, 0, 0, 0]])
+    y = {"y": np.int32([[0, 1, 2, 3], [1, 0, 0, 0]])}
     both, *each = (step_of(program, base, x, y, private(10), rows) for rows in ([0, 1], [0], [1], []))
     np.testing.assert_allclose(both, sum(each), atol=1e-7)
     assert np.abs(both).max() > 0.01
@@ -157,8 +161,10 @@ def test_the_seed_does_not_determine_the_noise(network, program, examples):
 @pytest.mark.usefixtures("no_noise")
 @pytest.mark.parametrize(("build", "rate"), [(linear, 0.5), (dropped, 1.0)])
 def test_the_seed_determines_neither_batches_nor_dropout(build, rate):
-    made, rng = exported_of(build.__name__, build), np.random.default_rng(0)
-    x, y = rng.standard_normal((60, 3), np.float32), {"y": rng.integers(0, 4, 60)}
+    made = exported_of(build.__name__, build)
+    rng = np.random.default_rng(0)
+    x = rng.standard_normal((60, 3), np.float32)
+    y = {"y": rng.integers(0, 4, 60)}
     program = TrainingProgram(made.program, made.spec)
     first, second = (step_of(program, made.weights, x, y, private(rate=rate)) for _ in range(2))
     assert not np.array_equal(first, second)
@@ -187,7 +193,8 @@ def test_an_update_has_no_loss(network, program, examples, shared_moments):
 
 
 def test_a_client_refuses_what_the_noise_cannot_cover():
-    x, y = np.ones((4, 3), np.float32), {"y": np.zeros(4, np.int32)}
+    x = np.ones((4, 3), np.float32)
+    y = {"y": np.zeros(4, np.int32)}
     made = exported_of("normalised", normalised)
     with pytest.raises(DataInvalid, match="norm/moving_mean is computed from whole batches: expected LayerNorm"):
         step_of(TrainingProgram(made.program, made.spec), made.weights, x, y, private())

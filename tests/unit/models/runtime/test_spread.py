@@ -17,7 +17,8 @@ def evaluations(*of_clients: tuple[int, float, float]) -> list[ClientEvaluation]
 def test_by_hand() -> None:
     """There are three clients with 1, 1 and 8 examples. The 10th percentile is a fifth of the way from the first value to the second."""
     found = spread_of(evaluations((1, 0.5, 2.0), (1, 0.0, 4.0), (8, 1.0, 1.0)))
-    accuracy, loss = found["accuracy"], found["loss"]
+    accuracy = found["accuracy"]
+    loss = found["loss"]
     assert (accuracy.clients, accuracy.mean, accuracy.weighted_mean) == (3, 0.5, 0.85)
     assert (accuracy.p10, accuracy.p50, accuracy.p90) == (0.1, 0.5, 0.9)
     assert (accuracy.worst, accuracy.worst_client) == (0.0, "c1")
@@ -32,7 +33,8 @@ def test_without_clients_there_are_no_metrics() -> None:
 def test_all_percentiles_are_between_the_extremes(of_clients: list[tuple[int, float, float]]) -> None:
     for metric, spread in spread_of(evaluations(*of_clients)).items():
         values = [scores[1 if metric == "accuracy" else 2] for scores in of_clients]
-        low, high = min(values) - 1e-9, max(values) + 1e-9
+        low = min(values) - 1e-9
+        high = max(values) + 1e-9
         assert low <= spread.p10 <= spread.p50 + 1e-9
         assert spread.p50 <= spread.p90 + 1e-9 <= high + 1e-9
         assert low <= spread.mean <= high

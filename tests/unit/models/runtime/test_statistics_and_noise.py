@@ -15,7 +15,8 @@ from tests.helpers.models.training import MOMENTUM, dropped, normalised
 
 pytestmark = pytest.mark.tensorflow
 
-MEAN, VARIANCE = "norm/moving_mean", "norm/moving_variance"
+MEAN = "norm/moving_mean"
+VARIANCE = "norm/moving_variance"
 
 
 @pytest.fixture(scope="module")

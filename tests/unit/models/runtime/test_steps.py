@@ -96,7 +96,8 @@ def test_adam_compared_with_keras() -> None:
 
     rng = np.random.default_rng(3)
     w = rng.normal(size=(3, 4)).astype(np.float32)
-    variable, theirs = keras.Variable(w), keras.optimizers.Adam(0.01, epsilon=1e-8)
+    variable = keras.Variable(w)
+    theirs = keras.optimizers.Adam(0.01, epsilon=1e-8)
     ours = Adam([w.shape])
     for _ in range(20):
         gradient = rng.normal(0.1, 3, w.shape).astype(np.float32)

@@ -105,7 +105,8 @@ def test_one_logit_for_two_classes():
 
 def test_padding_does_not_count():
     x, y = sample("classification", 4, (300, 5))
-    x[:60, 1:], x[0] = 0, 0
+    x[:60, 1:] = 0
+    x[0] = 0
     program = echo("classification", 4, (*ALL, "first_score"), (5,), masked=True)
     assert_as_evaluated(program, x, y)
     assert not tally_of(program, {}, x[:1], {"y": y[:1]}).any()
@@ -124,7 +125,8 @@ def test_metrics_that_divide_by_zero(kind, only_defined):
 def test_scikit_learn_agrees():
     x, y = sample("classification", 5)
     program = echo("classification", 5, ("accuracy", "f1", "precision", "recall", "auc"))
-    chances, chosen = np.exp(x) / np.exp(x).sum(1, keepdims=True), x.argmax(1)
+    chances = np.exp(x) / np.exp(x).sum(1, keepdims=True)
+    chosen = x.argmax(1)
     assert metrics_of(program.spec, summed(program, x, y)) == {
         "loss": pytest.approx(sk.log_loss(y, chances)),
         "accuracy": pytest.approx(sk.accuracy_score(y, chosen)),
@@ -139,7 +141,8 @@ def test_scikit_learn_agrees():
 def test_numbers_of_any_size(scale, mean):
     x, y = (np.float32(values * scale + mean) for values in sample("regression", 2))
     program = echo("regression", 2, ("mae", "r2"))
-    x64, y64 = x.astype(np.float64), y.astype(np.float64)
+    x64 = x.astype(np.float64)
+    y64 = y.astype(np.float64)
     wanted = {
         "loss": sk.mean_squared_error(y64, x64),
         "mae": sk.mean_absolute_error(y64, x64),
@@ -185,7 +188,8 @@ def test_a_metric_that_is_not_a_number_at_one_site_is_left_out():
 def test_metrics_that_do_not_fit_are_left_out(width, kept):
     program = echo("classification", width, ("auc", "f1", "accuracy"))
     x, y = sample("classification", width, (200,))
-    found, wanted = metrics_of(program.spec, summed(program, x, y)), evaluate(program, {}, x, {"y": y})
+    found = metrics_of(program.spec, summed(program, x, y))
+    wanted = evaluate(program, {}, x, {"y": y})
     assert tally_size(program.spec) <= limits.TALLY_NUMBERS
     assert found == pytest.approx({name: wanted[name] for name in ("loss", *kept)}, abs=0.003)
 
@@ -198,7 +202,8 @@ def test_a_detectors_average_precision():
 @pytest.mark.parametrize("constant_box", [False, True])
 def test_a_detectors_thresholds_and_constant_box_are_those_of_the_pooled_images(constant_box):
     program, x, y = detections()
-    y, layout = y.copy(), {"constant_box": constant_box}
+    y = y.copy()
+    layout = {"constant_box": constant_box}
     y[:120, 1] = (2, 0.25, 0.25, 0.75, 1, 0)
     total = sum(tally_of(program, {}, x[a:b], {"y": y[a:b]}, **layout) for a, b in pairwise(CUTS))
     assert contradiction_in(program.spec, total, **layout) is None
@@ -215,7 +220,8 @@ def test_thresholds_from_a_tally_are_as_good_as_the_exact_ones_where_the_best_f1
 
     def judged(least, doubt):
         """Return the F1 score, and the doubtful detections for each image."""
-        shown, found = counts.scores >= least, counts.right + counts.wrong
+        shown = counts.scores >= least
+        found = counts.right + counts.wrong
         doubtful = (counts.scores >= lowest_doubtful(least, doubt)) & (counts.scores < doubt)
         return 2 * counts.right[shown].sum() / (found[shown].sum() + counts.objects), found[doubtful].sum() / len(x)
 

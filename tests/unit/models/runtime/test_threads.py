@@ -24,7 +24,9 @@ PRIVATE = {"steps": 2, "example_privacy": ExamplePrivacy(clip_norm=1, noise_mult
 class Dropping(PhotographDetection):
     """A detector with frozen layers and Dropout."""
 
-    name, labels, x = "dropping", ("spot",), TensorSpec(name="x", shape=(32, 32, 3))
+    name = "dropping"
+    labels = ("spot",)
+    x = TensorSpec(name="x", shape=(32, 32, 3))
 
     def models(self):
         from keras import Sequential, layers
@@ -47,12 +49,15 @@ def _all_threads(monkeypatch):
 
 def results(program, base, settings):
     """Return the bytes of a training and of its evaluation."""
-    x, y = np.random.default_rng(1).integers(0, 256, (23, 32, 32, 3), np.uint8), np.zeros((23, 16, 6), np.float32)
-    y[:, 0], y[:, 1:, 0] = (0, 0.3, 0.2, 0.7, 0.6, 0), -1
+    x = np.random.default_rng(1).integers(0, 256, (23, 32, 32, 3), np.uint8)
+    y = np.zeros((23, 16, 6), np.float32)
+    y[:, 0] = (0, 0.3, 0.2, 0.7, 0.6, 0)
+    y[:, 1:, 0] = -1
     wanted = ClientSettings(**{"epochs": 2, "batch_size": 3, "learning_rate": 0.001, **settings})
     outcome = program.train(base, x, {"y": y}, wanted, np.random.default_rng(0), deadline=None)
     assert any((outcome.weights[name] != base[name]).any() for name in base)
-    answers, loss = program.infer(outcome.weights, ~x), program.loss(outcome.weights, ~x, {"y": y})
+    answers = program.infer(outcome.weights, ~x)
+    loss = program.loss(outcome.weights, ~x, {"y": y})
     return [one.tobytes() for one in outcome.weights.values()], outcome.loss, answers.tobytes(), loss
 
 
@@ -68,7 +73,8 @@ def threads_of(engine) -> int:
 def test_features_training_and_evaluation_have_the_same_bytes(built, monkeypatch, engine, settings):
     monkeypatch.setattr("edgetrain.models.runtime.training_program.secret_draws", partial(np.random.default_rng, 5))
     monkeypatch.setattr(private_steps.SecretNoise, "fill", lambda _, total, threads: total.fill(7))
-    base, found = decode(built.files[keys.WEIGHTS_FILE]), []
+    base = decode(built.files[keys.WEIGHTS_FILE])
+    found = []
     for threads in (1, 2, 3):
         program = TrainingProgram(built.files[keys.PROGRAM_FILE], built.spec, engine, threads)
         found.append(results(program, base, settings))

@@ -40,7 +40,8 @@ def simulated(file: Path, **options) -> list[float]:
 
 
 def test_every_module_finds_the_named_files_and_not_those_of_the_current_folder(tmp_path: Path, monkeypatch) -> None:
-    file, notes = trainer_in(tmp_path / "app"), []
+    file = trainer_in(tmp_path / "app")
+    notes = []
     monkeypatch.chdir(trainer_in(tmp_path / "other", config="7").parent)
     monkeypatch.setenv("TMPDIR", str(temporary := tmp_path / "tmp"))
     monkeypatch.setattr("tempfile.tempdir", str(temporary))
@@ -130,7 +131,8 @@ def test_a_wrong_list_is_refused_by_name(tmp_path: Path, line: str, message: str
 
 
 def test_the_hash_covers_contents_and_paths_and_is_unchanged_without_files(tmp_path: Path) -> None:
-    file, models = trainer_in(tmp_path / "app"), MemoryStore()
+    file = trainer_in(tmp_path / "app")
+    models = MemoryStore()
     first = built_from(file)
     upload_program(models, "toy", first.program_id, first.files)
     assert identify_code(str(trainer_in(tmp_path / "copy"))).sha256 == first.spec.trainer.code
@@ -151,7 +153,9 @@ def test_the_hash_covers_contents_and_paths_and_is_unchanged_without_files(tmp_p
 
 
 def test_a_content_is_uploaded_once_and_only_as_it_was_built(tmp_path: Path) -> None:
-    file, models, read = trainer_in(tmp_path / "app"), MemoryStore(), []
+    file = trainer_in(tmp_path / "app")
+    models = MemoryStore()
+    read = []
     for config in ("1", "1", "22"):
         (file.parent / "config.json").write_text(config)
         built = built_from(file)
@@ -170,7 +174,8 @@ def test_a_content_is_uploaded_once_and_only_as_it_was_built(tmp_path: Path) -> 
 
 def test_only_what_the_hash_covers_is_written_and_run(tmp_path: Path) -> None:
     built = built_from(trainer_in(tmp_path / "app"))
-    body, trainer = built.files[keys.TRAINER_FILE], built.spec.trainer
+    body = built.files[keys.TRAINER_FILE]
+    trainer = built.spec.trainer
     with pytest.raises(ProgramInvalid, match="has other content than its hash covers"):
         load_program(body, built.spec, Delivery(lambda _: [b"7"]))
     with pytest.raises(ProgramInvalid, match="was not delivered"):
@@ -208,7 +213,8 @@ def test_the_folder_of_a_killed_process_is_removed_and_that_of_a_running_one_sta
 
 
 def test_a_large_file_is_never_in_memory(tmp_path: Path) -> None:
-    file, models = trainer_in(tmp_path / "app"), FolderStore(tmp_path / "models")
+    file = trainer_in(tmp_path / "app")
+    models = FolderStore(tmp_path / "models")
     os.truncate(file.parent / "base/model.safetensors", size := 32 * limits.MIB)
     built_from(trainer_in(tmp_path / "warm"))
     tracemalloc.start()

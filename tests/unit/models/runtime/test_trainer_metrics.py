@@ -64,7 +64,8 @@ def measured(folder: Path, settings: str, *clients: Sequence) -> dict[str, float
 
 def make_images(classes: int) -> list[tuple[np.ndarray, np.ndarray]]:
     """Return logits and masks in batches of different shapes. The first has only background."""
-    rng, batches = RNG(0), []
+    rng = RNG(0)
+    batches = []
     for most, shape in ((1, (2, 5, 7)), (classes, (1, 9, 3)), (classes, (3, 2, 2)), (classes, (4, 8, 8))):
         masks = rng.integers(most, size=shape)
         batches.append((np.eye(classes)[masks] + rng.normal(size=(*shape, classes)), masks))
@@ -92,7 +93,8 @@ def test_a_segmentation_gets_the_metrics_of_all_clients_pixels(tmp_path: Path, c
     settings = f"labels, metrics = range({classes}), ['dice', 'iou', 'accuracy', 'auc']"
     found = measured(tmp_path, settings, given[:1], given[1:])
     chances = np.concatenate([softmax(logits, -1).reshape(-1, classes) for logits, _ in batches])
-    truth, chosen = np.concatenate([masks.reshape(-1) for _, masks in batches]), chances.argmax(1)
+    truth = np.concatenate([masks.reshape(-1) for _, masks in batches])
+    chosen = chances.argmax(1)
     auc = sk.roc_auc_score(truth, chances if classes > 2 else chances[:, 1], multi_class="ovr")
     assert found.pop("auc") == pytest.approx(auc, abs=0.003)
     assert found == pytest.approx(

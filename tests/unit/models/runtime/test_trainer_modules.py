@@ -35,12 +35,14 @@ class Client:
     """A client with four numbers, whose trainer is `MEAN` with these changes."""
 
     def __init__(self, folder: Path, more: str) -> None:
-        self.program, self.folder = reading_program(folder, more), numbers_in(folder / "data", range(4))
+        self.program = reading_program(folder, more)
+        self.folder = numbers_in(folder / "data", range(4))
         self.data = read_own(self.program, self.folder, Reader("north"), StableHoldOut(0)).x
         self.weights = {"mean": np.zeros(1, np.float32)}
 
     def train(self) -> float:
-        settings, rng = self.program.spec.client, np.random.default_rng(0)
+        settings = self.program.spec.client
+        rng = np.random.default_rng(0)
         return self.program.train(self.weights, self.data, {}, settings, rng, deadline=None).weights["mean"].item()
 
     def evaluate(self) -> float:
@@ -88,7 +90,8 @@ drawn = np.random.rand(1) + random.random()
 initial_weights = lambda: {"mean": drawn}
 train = lambda weights, data: {"mean": drawn}
 """
-    first, client = decode(built_reader(tmp_path, more).files["weights.safetensors"]), Client(tmp_path, more)
+    first = decode(built_reader(tmp_path, more).files["weights.safetensors"])
+    client = Client(tmp_path, more)
     assert [client.train(), client.train()] == [first["mean"].item()] * 2
 
 
@@ -142,7 +145,9 @@ def train(weights, data):
 
 def test_a_spawned_process_finds_the_code_with_the_same_seed(tmp_path: Path):
     (tmp_path / "helper.py").write_text("def add_two(queue):\n    queue.put(2)\n")
-    client, path, main = Client(tmp_path, SPAWNING), list(sys.path), sys.modules["__main__"].__spec__
+    client = Client(tmp_path, SPAWNING)
+    path = list(sys.path)
+    main = sys.modules["__main__"].__spec__
     (tmp_path / "helper.py").unlink()
     assert client.train() == 2
     assert (sys.path, sys.modules["__main__"].__spec__) == (path, main)

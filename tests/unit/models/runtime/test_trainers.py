@@ -87,9 +87,11 @@ def test_a_file_without_a_name_cannot_lend_its_hash() -> None:
 
 @pytest.mark.parametrize(("named", "allowed"), [("own", None), (None, "own"), ("a" * 64, "a" * 64), ("own", "own")])
 def test_a_device_loads_only_the_code_that_it_has_allowed(tmp_path: Path, named: str, allowed: str) -> None:
-    (code, spec), client = built(tmp_path), Client(tmp_path)
+    code, spec = built(tmp_path)
+    client = Client(tmp_path)
     client.program = load_program(code, spec)
-    hashes, file = {"own": spec.trainer.code}, client.cloud.file
+    hashes = {"own": spec.trainer.code}
+    file = client.cloud.file
     files = {"program": file(code), "spec": file(spec.model_dump_json().encode())}
     ticket = client.cloud.open_round(trainer=hashes.get(named, named), **files)
     done = client.start(codes=[hashes.get(allowed, allowed)] if allowed else []).take_part(ticket)
@@ -103,7 +105,8 @@ def test_functions_do_not_run_a_trainer(tmp_path: Path) -> None:
 
 
 def test_a_module_beside_the_file_travels_with_it_and_counts_in_its_hash(tmp_path: Path) -> None:
-    body, hashes = "{name: step_size.BY + values for name, values in weights.items()}\nimport step_size\n", set()
+    body = "{name: step_size.BY + values for name, values in weights.items()}\nimport step_size\n"
+    hashes = set()
     for by in (1, 2):
         (folder := tmp_path / str(by)).mkdir()
         (module := folder / "step_size.py").write_text(f"BY = {by}\n")

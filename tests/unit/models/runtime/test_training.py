@@ -20,7 +20,8 @@ def tensorflow_epoch(network, x, y, batch_size, seed=1):
     """Return the weights and the mean loss after one epoch of TensorFlow's own SGD on the same batches."""
     model = network.model.__class__.from_config(network.model.get_config())
     model.set_weights(network.model.get_weights())
-    order, total = np.random.default_rng(seed).permutation(len(x)), 0.0
+    order = np.random.default_rng(seed).permutation(len(x))
+    total = 0.0
     for begin in range(0, len(x), batch_size):
         batch = order[begin : begin + batch_size]
         loss, gradients = tensorflow_step(model, x[batch], y["y"][batch], np.ones(len(batch), np.float32))

@@ -83,7 +83,8 @@ def test_a_client_takes_the_bounds_from_the_code_that_its_owner_has_allowed(tmp_
     forged = built.spec.model_copy(
         update={"trainer": built.spec.trainer.model_copy(update={"tunable": {"step": wider}})}
     )
-    program, (x, y) = load_program(built.files["trainer.tar.gz"], forged), DATA["a"]
+    program = load_program(built.files["trainer.tar.gz"], forged)
+    x, y = DATA["a"]
     settings = built.spec.client.changed({"tunable": {"step": 50.0}})
     with pytest.raises(DataInvalid, match=r"step is 50\.0: expected a number from 0\.0 to 1\.0"):
         program.train({"bias": np.zeros(1, np.float32)}, x, {"y": y}, settings, np.random.default_rng(0), deadline=None)

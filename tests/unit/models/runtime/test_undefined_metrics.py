@@ -9,7 +9,8 @@ from edgetrain.models.runtime.metrics.evaluation import spread_of
 from edgetrain.models.runtime.metrics.task_metrics import measured
 
 NAMES = ("accuracy", "auc", "recall", "precision", "f1_score", "pr_auc")
-NO, YES = [1.0, 0.0], [0.0, 1.0]
+NO = [1.0, 0.0]
+YES = [0.0, 1.0]
 
 
 @pytest.mark.parametrize(

@@ -29,8 +29,10 @@ def built():
 
 def trained(built, engine=None, seed=0, **settings):
     """Train on five images for four epochs."""
-    x, y = np.zeros((5, 32, 32, 3), np.uint8), np.full((5, 16, 6), -1, np.float32)
-    x[:, 8:20, 12:24], y[:, 0] = 200, (0, 12 / 32, 8 / 32, 24 / 32, 20 / 32, 0)
+    x = np.zeros((5, 32, 32, 3), np.uint8)
+    y = np.full((5, 16, 6), -1, np.float32)
+    x[:, 8:20, 12:24] = 200
+    y[:, 0] = (0, 12 / 32, 8 / 32, 24 / 32, 20 / 32, 0)
     program = TrainingProgram(built.files[keys.PROGRAM_FILE], built.spec, engine)
     wanted = ClientSettings(**{"epochs": 4, "batch_size": 3, "learning_rate": 0.001, "views": True, **settings})
     base = decode(built.files[keys.WEIGHTS_FILE])
@@ -47,7 +49,10 @@ def test_every_view_is_new_and_no_call_of_the_frozen_layers_is_wasted(built, mon
 
 
 def test_the_seed_decides_the_views_in_every_engine(built):
-    first, again, other, in_litert = trained(built), trained(built), trained(built, seed=1), trained(built, "litert")
+    first = trained(built)
+    again = trained(built)
+    other = trained(built, seed=1)
+    in_litert = trained(built, "litert")
     np.testing.assert_equal(first.weights, again.weights)
     assert in_litert.loss == pytest.approx(first.loss, rel=1e-4)
     assert other.loss != pytest.approx(first.loss, rel=1e-3)
@@ -70,7 +75,8 @@ def test_a_plan_times_the_frozen_layers_for_each_example_without_pillow(built, m
     monkeypatch.setattr(planning, "file_of", lambda _, name: SimpleNamespace(key=name, sha256=""))
     monkeypatch.setattr(planning, "read_verified", lambda files, key, _: files[key])
     monkeypatch.setattr(planning, "MEASURED_NUMBERS", 8 * built.spec.x.size)
-    calls, counted = spied(monkeypatch, Features, "_computed"), spied(monkeypatch, planning, "examples_trained")
+    calls = spied(monkeypatch, Features, "_computed")
+    counted = spied(monkeypatch, planning, "examples_trained")
     stores = SimpleNamespace(models=built.files)
     planning._measured(
         stores, None, SimpleNamespace(frozen_cost=cost), built.spec, ClientSettings(views=True, **settings), 100

@@ -29,7 +29,8 @@ class Version:
 
     def __init__(self, labels, shape, *members, kind="classification", loss=None, **preprocessing):
         self.model = keras.Sequential([keras.Input(shape), *members]) if shape else members[0]
-        self.variables, self.halves = program_variables(self.model), halves_of(self.model)
+        self.variables = program_variables(self.model)
+        self.halves = halves_of(self.model)
         rng = np.random.default_rng([*"".join(labels).encode()])
         for name, variable in self.variables.items():
             variable.assign(rng.uniform(0.5 if "variance" in name else -1, 1, variable.shape))
@@ -77,7 +78,8 @@ def _first_names():
 def assert_same(old, new, x, new_x=None):
     new.start_from(old)
     both = [label for label in old.spec.labels if label in new.spec.labels]
-    found, wanted = new.answer(x if new_x is None else new_x, both), old.answer(x, both)
+    found = new.answer(x if new_x is None else new_x, both)
+    wanted = old.answer(x, both)
     np.testing.assert_allclose(found, wanted, atol=1e-4 * np.abs(wanted).max())
 
 
@@ -93,7 +95,8 @@ def draw_table_model(rng, kind, widths, gaps):
 
     always = [Number("Heat", *scale(70), gaps=gaps), Category("Line", some("BC", "AD"), gaps=gaps)]
     always += [Date("Day", some(["year", "hour"], ["season"] * gaps * (len(widths) > 2)), *scale(24), gaps=gaps)]
-    columns, labels = Columns(*some(always, [Number(name, *scale(5)) for name in "PQ"])), some("ab", "cde")
+    columns = Columns(*some(always, [Number(name, *scale(5)) for name in "PQ"]))
+    labels = some("ab", "cde")
     members = [layers.Normalization(mean=columns.means, variance=columns.variances)]
     members += [*(layers.Dense(width, activation="relu") for width in widths), layers.Dense(len(labels))]
     members += [layers.Rescaling(*scale(100)[::-1])] * (kind == "regression")
@@ -102,7 +105,8 @@ def draw_table_model(rng, kind, widths, gaps):
 
 @pytest.mark.parametrize("seed", range(12))
 def test_tables_with_any_changes(seed):
-    rng, kind = np.random.default_rng(seed), [*LOSSES][seed % 3]
+    rng = np.random.default_rng(seed)
+    kind = [*LOSSES][seed % 3]
     widths = [((), ()), ((5,), (5,)), ((5,), (8, 8)), ((4, 6), (7, 6, 9))][seed % 4]
     old, before = draw_table_model(rng, kind, widths[0], rng.random() < 0.5)
     new, after = draw_table_model(rng, kind, widths[1], True)
@@ -122,7 +126,8 @@ def test_tables_with_any_changes(seed):
 @pytest.mark.parametrize("loss", ["own", None])
 def test_a_single_logit_becomes_three_classes_and_back(loss):
     two = Version("ab", (4,), layers.Dense(1), loss="own")
-    three, back = Version("cba", (4,), layers.Dense(3), loss=loss), Version("ba", (4,), layers.Dense(1), loss="own")
+    three = Version("cba", (4,), layers.Dense(3), loss=loss)
+    back = Version("ba", (4,), layers.Dense(1), loss="own")
     three.start_from(two)
     back.start_from(three)
 
@@ -135,7 +140,8 @@ def test_a_detector_keeps_its_boxes_under_another_range_of_pixels():
         body = [layers.Rescaling(*scaling), layers.Conv2D(6, 2, padding=padding, activation="relu")]
         return Version(labels, (4, 4, 3), *body, answer_layer(len(labels)), layers.Rescaling(8.0), kind="detection")
 
-    old, new = detector("ab", 1 / 255), detector("bca", 1 / 99, -1)
+    old = detector("ab", 1 / 255)
+    new = detector("bca", 1 / 99, -1)
     prior = program_weights(new.model)["answer/bias"][1]
     assert_same(old, new, IMAGES)
     np.testing.assert_allclose(new.answer(IMAGES)[..., -4:], old.answer(IMAGES)[..., -4:], atol=1e-4)

@@ -37,7 +37,9 @@ def trainer(labels="abc", names="pq", hidden=5, mean=0.0, **more):
 
 
 def test_a_trainer_gets_its_rows_and_columns_by_name():
-    old, new, rng = trainer(), trainer("dcea", "rqp"), np.random.default_rng(3)
+    old = trainer()
+    new = trainer("dcea", "rqp")
+    rng = np.random.default_rng(3)
     base, fresh = ({one.name: rng.random(one.shape, np.float32) for one in spec.weights} for spec in (old, new))
     carry = plan_carry(old, new)
     carried = carry.apply(base, fresh)
@@ -67,7 +69,8 @@ def test_nothing_is_guessed(old, new, cause):
 
 @pytest.mark.parametrize("strategy", ["fedavg", "scaffold"])
 def test_a_run_begins_with_the_same_carried_weights_after_an_interrupted_start(strategy, monkeypatch):
-    federation, given = Federation(), {"base_version": 1, "strategy": {"name": strategy}}
+    federation = Federation()
+    given = {"base_version": 1, "strategy": {"name": strategy}}
     stores = federation.stores
     put_data(stores, 6)
     put_program(stores, made=SPEC.model_copy(update={"labels": ("no", "yes")}))

@@ -41,7 +41,8 @@ def test_one_client_gets_all_cores_and_the_same_bytes(monkeypatch, caplog):
     has_cores(monkeypatch, 3)
     shares_short_calls(monkeypatch)
     monkeypatch.setattr("loky.ProcessPoolExecutor", lambda *_, **__: ThreadPoolExecutor(1))  # which can be watched
-    used, results = set(), []
+    used = set()
+    results = []
     for name in ("train", "infer"):
 
         def watched(self, *arguments, name=name, method=getattr(TrainingProgram, name), **more):  # noqa: B008
@@ -55,10 +56,8 @@ def test_one_client_gets_all_cores_and_the_same_bytes(monkeypatch, caplog):
             used.clear()
 
     x = np.random.default_rng(0).standard_normal((300, 6), np.float32)
-    examples, model = (
-        (x, (x.sum(1) > 0).astype(np.int64)),
-        Sequential([Input((6,)), layers.Dense(9, trainable=False), layers.Dense(2)]),
-    )
+    examples = (x, (x.sum(1) > 0).astype(np.int64))
+    model = Sequential([Input((6,)), layers.Dense(9, trainable=False), layers.Dense(2)])
     for cores, threads in ((1, 1), (2, 2), (None, 3)):
         result = edgetrain.simulate(
             model, data=[examples], test=examples, rounds=2, cores=cores, on_round=forget_the_build, progress=False

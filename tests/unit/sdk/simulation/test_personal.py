@@ -35,7 +35,8 @@ def simulate(tmp_path, monkeypatch):
 @pytest.fixture
 def steps(monkeypatch):
     """Each client for which the local step has run, with its result."""
-    found, make = [], local_step.make_personal_model
+    found = []
+    make = local_step.make_personal_model
 
     def watch(*given, **options):
         found.append((options["client"], make(*given, **options)))
@@ -51,7 +52,8 @@ def test_each_client_gets_a_better_model_once_and_the_shared_one_keeps_its_bytes
     assert "personal" not in plain.baselines.model_dump()
     with pytest.raises(UsageError, match="has no models of single clients"):
         plain.for_client("west")
-    trained, train = [], SideRuns.train
+    trained = []
+    train = SideRuns.train
     monkeypatch.setattr(SideRuns, "train", lambda *given: trained.append(given[2]) or train(*given))
 
     result = simulate(save="out")
@@ -126,9 +128,11 @@ def test_a_client_that_keeps_the_shared_model_neither_gains_nor_loses(simulate, 
 
 def test_each_folder_and_result_says_whose_model_it_is_and_takes_the_name_in_the_data(simulate, monkeypatch):
     keep_shared_at(monkeypatch, {"north", "south"})
-    exported, remake = [], sources.remake_model_file
+    exported = []
+    remake = sources.remake_model_file
     monkeypatch.setattr(sources, "remake_model_file", lambda *given: exported.append(1) or remake(*given))
-    notes, data = [], {"north": DATA["north"], "south": DATA["south"], "Far West": DATA["west"]}
+    notes = []
+    data = {"north": DATA["north"], "south": DATA["south"], "Far West": DATA["west"]}
     result = simulate(data=data, save="out", say=notes.append)
     assert len(exported) == 1  # the slowest part of saving
     assert Path("out/clients/north/model.tflite").read_bytes() == Path("out/model.tflite").read_bytes()
@@ -137,7 +141,8 @@ def test_each_folder_and_result_says_whose_model_it_is_and_takes_the_name_in_the
         kept = {row["client"]: row["choice"] == "shared" for row in csv.DictReader(file)}
     assert kept == {"north": True, "south": True, "Far-West": False}
 
-    own, keeping = result.for_client("Far West"), result.for_client("north")
+    own = result.for_client("Far West")
+    keeping = result.for_client("north")
     assert np.array_equal(own.predict(NEW).values, edgetrain.predict("out/clients/Far-West", NEW).values)
     own.save("own")
     edgetrain.export("out/clients/Far-West", "copy")
@@ -187,7 +192,8 @@ def test_a_private_run_measures_no_personal_model_and_says_that_epsilon_does_not
     model = keras.Sequential([keras.Input((1,)), keras.layers.Dense(1)])
     model.compile(keras.optimizers.SGD(0.1), "mse")
     data = {name: (one[["size"]].to_numpy() / 10, one["label"].to_numpy() / 30) for name, one in DATA.items()}
-    notes, given = [], {"data": data, "test": data["west"], "rounds": 2, "processes": 1, "personal": True}
+    notes = []
+    given = {"data": data, "test": data["west"], "rounds": 2, "processes": 1, "personal": True}
     result = edgetrain.simulate(model, **given, noise_multiplier=1.0, privacy_clip_norm=0.1, say=notes.append)
     assert result.baselines is None
     assert "have a personal model" not in result.report

@@ -53,7 +53,8 @@ def test_the_same_input_gives_the_same_model_on_any_number_of_processors(simulat
 
 
 def test_short_batches_are_joined_and_give_the_same_model(simulated, monkeypatch):
-    joins, joined = [], clients.join_batches
+    joins = []
+    joined = clients.join_batches
     monkeypatch.setattr(clients, "join_batches", lambda *given: joins.append(joined(*given)) or joins[-1])
     for seconds, expected in ((0, []), (1e9, [1])):
         monkeypatch.setattr(clients, "SHORT_SECONDS", seconds)
@@ -117,7 +118,8 @@ def test_a_strategy_of_ones_own_from_a_file(tmp_path, simulated):
 
 def test_without_a_folder_the_disk_does_not_fill(tmp_path, monkeypatch):
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
-    sizes, references = [], []
+    sizes = []
+    references = []
 
     def measure(_round):
         references.extend(path.stat().st_size for path in tmp_path.rglob("reference.json"))
@@ -131,8 +133,10 @@ def test_without_a_folder_the_disk_does_not_fill(tmp_path, monkeypatch):
 
 
 def test_a_record_in_memory_is_written_once_like_a_file(tmp_path):
-    store, key = TidyFolder(tmp_path), keys.closed_round("run", 1)
-    first, second = store.put_once(key, b"one"), store.put_once(key, b"two")
+    store = TidyFolder(tmp_path)
+    key = keys.closed_round("run", 1)
+    first = store.put_once(key, b"one")
+    second = store.put_once(key, b"two")
     assert (first.created, second.created, store.get(key), list(tmp_path.iterdir())) == (True, False, b"one", [])
     assert first.stored == second.stored == store.find(key) == FolderStore(tmp_path).put_once(key, b"one").stored
 
@@ -147,7 +151,8 @@ def test_a_script_needs_no_guard(tmp_path):
 def test_a_personalised_run_has_each_clients_own_model_beside_the_global_one(tmp_path):
     given = {"data": Split(clients=6, alpha=0.1, seed=3), "rounds": 3, "clients_per_round": 6, "processes": 1}
     found = edgetrain.simulate("digits", model="mlp", local_layers=["logits"], epochs=2, **given)
-    own, shared = found.for_client("client-001").weights, found.weights
+    own = found.for_client("client-001").weights
+    shared = found.weights
     assert [name for name in own if not np.array_equal(own[name], shared[name])] == ["logits/kernel", "logits/bias"]
     assert found.history["personal_accuracy"][-1] > found.history["global_accuracy"][-1] + 0.2
     assert "--local-layers logits" in found.report

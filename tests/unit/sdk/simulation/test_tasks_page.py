@@ -22,7 +22,9 @@ def agencies(tmp_path_factory):
     folder = tmp_path_factory.mktemp("agencies")
     for number in range(6):
         rng = np.random.default_rng(number)
-        size, km, age = rng.normal(70, 20, 150).clip(20, 200), rng.gamma(2, 3, 150), rng.integers(0, 100, 150)
+        size = rng.normal(70, 20, 150).clip(20, 200)
+        km = rng.gamma(2, 3, 150)
+        age = rng.integers(0, 100, 150)
         rent = 12 * size - 15 * km - age + rng.normal(0, 40, 150)
         rows = np.stack([size.round(), (size / 25).round(), age, km, rent.round()], axis=1)
         np.savetxt(folder / f"agency-{number}.csv", rows, "%.1f", ",", header="size,rooms,age,km,rent", comments="")

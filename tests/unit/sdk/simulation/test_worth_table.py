@@ -84,7 +84,8 @@ def simulate(tmp_path, monkeypatch):
 
 def test_more_small_clients_train_alone_only_if_the_first_ones_cannot_tell(simulate, monkeypatch):
     assert len(simulate("worse").alone.clients) == 10
-    trained, train = [], SideRuns.train
+    trained = []
+    train = SideRuns.train
     monkeypatch.setattr(SideRuns, "train", lambda *given: trained.append(given[2]) or train(*given))
     found = simulate("unclear")
     assert len(found.alone.clients) == 20

@@ -58,7 +58,9 @@ def recorder(table: MemoryTable, routes: dict[str, ApiRoute] = ROUTES, failed=la
 
 @pytest.mark.parametrize("name", ROUTES)
 def test_each_route_that_is_not_excepted_is_recorded_before_it_works(name: str) -> None:
-    recording, seen, key = recorder(MemoryTable()), [], ROUTES[name].key
+    recording = recorder(MemoryTable())
+    seen = []
+    key = ROUTES[name].key
     request = route_entry.request_of(event_of(key))
     request = replace(request, claims=ADA if request.claims else {})
 
@@ -136,7 +138,8 @@ def test_nothing_changes_if_it_cannot_be_recorded(console: Console, monkeypatch:
 
 
 def test_a_change_whose_result_is_lost_keeps_its_record_and_its_answer() -> None:
-    table, failures = MemoryTable(), []
+    table = MemoryTable()
+    failures = []
     recording = recorder(table, failed=lambda: failures.append(True))
 
     def route(_: Request) -> Response:

@@ -37,7 +37,8 @@ def code_of(console: Console, kind: str, name: str = "north") -> str:
 
 def earlier_code(console: Console, kind: str) -> str:
     """Store a code as earlier versions did: as a single row."""
-    cloud, is_site = console.cloud, kind == "sites"
+    cloud = console.cloud
+    is_site = kind == "sites"
     code = new_code(cloud.publisher.public_key())
     valid = timedelta(days=limits.INVITATION_DAYS) if is_site else timedelta(seconds=limits.ENROLMENT_SECONDS)
     row = EnrolmentRow(
@@ -74,7 +75,8 @@ def before_the_next_device_is_added(console: Console, work: Callable[[], None]) 
 @pytest.mark.parametrize("older", [code_of, earlier_code])
 def test_a_new_code_cancels_the_older_ones_of_its_name_only(console: Console, kind: str, older) -> None:
     other_kind = "sites" if kind == "devices" else "devices"
-    lost, others = older(console, kind), [code_of(console, kind, "south"), code_of(console, other_kind)]
+    lost = older(console, kind)
+    others = [code_of(console, kind, "south"), code_of(console, other_kind)]
     newest = code_of(console, kind)
     assert "was cancelled" in refusal(console, lost)
     assert len({join(console, code) for code in (newest, *others)}) == 3
@@ -99,7 +101,9 @@ def test_an_earlier_command_can_still_create_a_code(console: Console, kind: str)
 
 @KINDS
 def test_of_two_earlier_codes_that_are_used_at_once_one_counts(console: Console, kind: str) -> None:
-    first, second, seen = earlier_code(console, kind), earlier_code(console, kind), []
+    first = earlier_code(console, kind)
+    second = earlier_code(console, kind)
+    seen = []
     before_the_next_device_is_added(console, lambda: seen.append(refusal(console, second)))
     device = join(console, first)
     assert "was cancelled" in seen[0]
@@ -107,7 +111,8 @@ def test_of_two_earlier_codes_that_are_used_at_once_one_counts(console: Console,
 
 
 def test_a_code_that_is_created_while_a_device_enrols_gives_its_name_to_no_other(console: Console) -> None:
-    first, seen = code_of(console, "devices"), []
+    first = code_of(console, "devices")
+    seen = []
 
     def meanwhile() -> None:
         seen.append(code_of(console, "devices"))
@@ -141,7 +146,8 @@ def test_a_removal_cancels_spare_codes_and_the_name_can_be_used_again(console: C
 
 
 def test_an_invitation_does_not_outlive_a_removal_by_an_earlier_version(console: Console) -> None:
-    spare, site = earlier_code(console, "sites"), console.add_site("north")
+    spare = earlier_code(console, "sites")
+    site = console.add_site("north")
     console.cloud.now += 1
     console.sites.change_site("north", lambda _: site.model_copy(update={"left_at": utc(console.cloud.now)}))
     assert "was cancelled" in refusal(console, spare)
@@ -157,7 +163,8 @@ def test_repeating_a_revocation_keeps_the_code_of_the_next_device(console: Conso
 
 @pytest.mark.parametrize("made", [code_of, earlier_code])
 def test_the_command_cancels_the_code_of_a_device_that_has_not_enrolled(console: Console, made) -> None:
-    cloud, code = console.cloud, made(console, "devices")
+    cloud = console.cloud
+    code = made(console, "devices")
     assert commands.revoke(cloud.devices, "north", cloud.clock()).devices == ()
     assert "was cancelled" in refusal(console, code)
     with pytest.raises(DeviceNotFound):
@@ -170,7 +177,9 @@ def make_fleet_code(console: Console, count: int, name: str = "pump") -> str:
 
 
 def test_a_fleets_code_enrols_its_count_of_devices_and_each_may_repeat_that(console: Console) -> None:
-    code, first, second = make_fleet_code(console, 2), new_key(), new_key()
+    code = make_fleet_code(console, 2)
+    first = new_key()
+    second = new_key()
     enrolled = [enrol_key(console.cloud, API, code, key) for key in (first, first, second, first, second)]
     assert len({one.name for one in enrolled}) == 2
     assert all(one.name == f"pump-{one.device[:8]}" for one in enrolled)
@@ -182,7 +191,8 @@ def test_a_fleets_code_enrols_its_count_of_devices_and_each_may_repeat_that(cons
 
 def test_a_fleets_code_ends_by_a_newer_one_a_revocation_or_time(console: Console) -> None:
     cloud = console.cloud
-    older, code = make_fleet_code(console, 3), make_fleet_code(console, 3)
+    older = make_fleet_code(console, 3)
+    code = make_fleet_code(console, 3)
     assert "cancelled" in refusal(console, older)
     member = join(console, code)
     commands.revoke(cloud.devices, "pump", cloud.clock())

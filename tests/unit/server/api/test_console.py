@@ -44,9 +44,11 @@ def test_a_golden_event_is_answered_as_described(name: str) -> None:
 
 @pytest.mark.parametrize("caller", CALLERS)
 def test_a_route_needs_its_own_scope_or_group(caller: str) -> None:
-    console, (claims, scopes) = Console().for_golden_events(), CALLERS[caller]
+    console = Console().for_golden_events()
+    claims, scopes = CALLERS[caller]
     for name in sorted(set(NAMES) - FOR_ALL):
-        event, (_, own, _) = event_of(name), ROUTES[name].scopes
+        event = event_of(name)
+        _, own, _ = ROUTES[name].scopes
         event["requestContext"]["authorizer"]["jwt"]["claims"] = claims
         before = str(console.cloud.table.rows), len(console.executions.known)
         answer = console.play(event)
@@ -61,7 +63,8 @@ def test_a_route_needs_its_own_scope_or_group(caller: str) -> None:
 
 def test_a_report_right_after_a_stop_says_that_the_run_was_stopped() -> None:
     console = Console().for_golden_events()
-    arn, route = console.stores.state_table.run(RUN).execution_arn, console.named()["WriteRunReport"]
+    arn = console.stores.state_table.run(RUN).execution_arn
+    route = console.named()["WriteRunReport"]
     console.executions.known[arn] = Execution(arn, "RUNNING")
 
     def report() -> str:

@@ -58,7 +58,8 @@ def dynamodb() -> Iterator[Any]:
 def cloud(dynamodb: Any, request: pytest.FixtureRequest) -> Cloud:
     table = hashlib.sha256(request.node.name.encode()).hexdigest()
     create_state_table(dynamodb, table)
-    clock, waiting = [START], MemoryTasks()
+    clock = [START]
+    waiting = MemoryTasks()
     rounds = Rounds(
         tickets=DynamoTickets(dynamodb, table),
         waiting=waiting,
@@ -101,7 +102,8 @@ def test_who_asks_again_has_the_same_ticket_and_takes_no_second_seat(cloud: Clou
 
 def test_a_silent_ticket_frees_its_seat_and_its_update_still_counts_once(cloud: Cloud) -> None:
     cloud.open(goal=2, seats=2, deadline=START + 600)
-    silent, working = cloud.ticket("d-1"), cloud.ticket("d-2")
+    silent = cloud.ticket("d-1")
+    working = cloud.ticket("d-2")
     for seconds, status in ((29, 204), (2, 200)):
         cloud.clock[0] += seconds
         cloud.beat("d-2", working)
@@ -137,7 +139,8 @@ def test_the_wait_ends_when_all_known_devices_and_enough_of_them_have_answered(c
     cloud.open(goal=2)
     first = cloud.ticket("d-1")
     assert (decline(cloud, "d-1", first), cloud.waiting.succeeded) == (204, []), "a second one may still start"
-    second, third = cloud.ticket("d-2"), cloud.ticket("d-3")
+    second = cloud.ticket("d-2")
+    third = cloud.ticket("d-3")
     decline(cloud, "d-2", second)
     cloud.send("d-3", third, update_of(third))
     assert not cloud.waiting.succeeded
@@ -167,7 +170,8 @@ def test_a_refused_update_frees_its_seat(cloud: Cloud) -> None:
 
 def test_a_heartbeat_leaves_the_row_as_earlier_versions_read_it(cloud: Cloud) -> None:
     cloud.open()
-    ticket, tickets = cloud.ticket("d-1"), cloud.rounds.tickets
+    ticket = cloud.ticket("d-1")
+    tickets = cloud.rounds.tickets
     before = tickets.ticket("run", 1, ticket.ticket)
     cloud.clock[0] += 20
     cloud.beat("d-1", ticket)
@@ -363,7 +367,8 @@ def test_late_updates_are_reported_as_such(cloud: Cloud) -> None:
 
 def test_an_update_that_another_request_has_counted_is_not_called_late(cloud: Cloud) -> None:
     """Its own first request has filled the round."""
-    opened, ticket = cloud.open(goal=1), cloud.ticket("d-1")
+    opened = cloud.open(goal=1)
+    ticket = cloud.ticket("d-1")
     tickets = cloud.rounds.tickets
     (before,) = tickets.tickets("run", 1)
     assert cloud.send("d-1", ticket, update_of(ticket)).counted

@@ -31,7 +31,8 @@ def test_detections_are_returned_best_first_with_version_and_image_id(api: Api) 
 
 
 def test_nothing_found_is_an_empty_list(api: Api) -> None:
-    api.endpoints.rows, api.endpoints.version = [], None
+    api.endpoints.rows = []
+    api.endpoints.version = None
     answer = detect(api)
     assert answer.json == [{"prediction": []}]
     assert "X-Model-Version" not in answer.headers

@@ -83,7 +83,8 @@ def code_of(answer: Answer) -> str:
 
 
 def test_a_code_holds_once(cloud: Deployment):
-    code, key = cloud.code(), new_key()
+    code = cloud.code()
+    key = new_key()
     first = enrol(cloud, code, key)
     assert first.status == 200
     assert enrol(cloud, code, key).body == first.body, "who did not hear the answer asks again"
@@ -257,7 +258,8 @@ def test_enrolled_devices_that_go_to_another_task_do_not_keep_a_roll_out_from_ha
 
 def test_failures_of_an_earlier_roll_out_of_the_version_do_not_halt_the_current_one(cloud: Deployment):
     device = enrolled(cloud)
-    first, second = cloud.publish(1), cloud.publish(2)
+    first = cloud.publish(1)
+    second = cloud.publish(2)
     for manifest in (second, first, second):
         cloud.rollouts.roll_out(manifest, 100)
     report(cloud, device, **failure(sequence=1))
@@ -302,7 +304,8 @@ def test_a_partial_roll_out_reaches_and_counts_only_the_chosen_devices(cloud: De
 
 
 def test_a_device_that_polls_with_its_etag_returns_from_a_halted_version(cloud: Deployment):
-    failing, other = enrolled(cloud), enrolled(cloud, "yard")
+    failing = enrolled(cloud)
+    other = enrolled(cloud, "yard")
     cloud.roll_out(1)
     cloud.roll_out(2)
     etag = model_for(cloud, other).headers["etag"]

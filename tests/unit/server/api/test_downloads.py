@@ -16,7 +16,8 @@ RUN = {"architecture": "federated", "run_id": "of-functions"}
 @pytest.fixture
 def api(monkeypatch) -> Api:
     """A deployment with a run of functions and one of devices."""
-    made, parse = Api(), version_access.parse_record
+    made = Api()
+    parse = version_access.parse_record
     for run_id, devices in {"of-functions": b"", "of-devices": b"5"}.items():
         made.federation.runs.put(keys.run_record(run_id), devices)
 

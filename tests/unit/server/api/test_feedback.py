@@ -66,7 +66,8 @@ def test_the_size_is_that_of_the_upright_image(api: Api) -> None:
 
 
 def test_the_same_sent_twice_is_there_once(api: Api) -> None:
-    first, again = send(api, objects=[BOX]), send(api, objects=[BOX])
+    first = send(api, objects=[BOX])
+    again = send(api, objects=[BOX])
     assert first.json == again.json
     assert len(kept(api)) == 1
     others = [send(api, objects=[]), send(api, objects=[BOX], file=b64(png(9, 9)))]
@@ -135,7 +136,8 @@ def test_what_waits_is_listed_for_reviewers(api: Api) -> None:
 
 def test_a_list_is_read_page_after_page(api: Api) -> None:
     paths = {waiting(api, [0, 0.0, 0.0, 0.5, (number + 1) / 10]) for number in range(5)}
-    seen, query = [], "?limit=2"
+    seen = []
+    query = "?limit=2"
     while True:
         page = api.ask("GET", f"/feedback/objects{query}", claims=REVIEWER).json
         seen += [f"/feedback/objects/{item['id']}" for item in page["feedback"]]

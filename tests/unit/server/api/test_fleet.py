@@ -55,7 +55,8 @@ def console() -> Console:
 
 def names(console: Console, query: str = "", of: str = "devices") -> list[str]:
     """Return the names on all pages."""
-    found, following = [], ""
+    found = []
+    following = ""
     while following is not None:
         page = console.ask("GET", f"/{of}?{query}{following}").json
         found += [entry["name"] for entry in page[of]]
@@ -65,7 +66,8 @@ def names(console: Console, query: str = "", of: str = "devices") -> list[str]:
 
 def enrol(console: Console, name: str) -> tuple[str, DeviceApi]:
     """Enrol a device with a code from the API. Return its id, and its own side of the API."""
-    made, key = console.ask("POST", "/devices", {"name": name}).json, new_key()
+    made = console.ask("POST", "/devices", {"name": name}).json
+    key = new_key()
     identity = enrol_key(console.cloud, made["api"], made["code"], key)
     return identity.device, DeviceApi(identity, key, console.cloud, clock=lambda: console.cloud.now)
 
@@ -178,7 +180,8 @@ class Copies(dict):
 
     def __init__(self, partition: str, sort: str, body: str) -> None:
         super().__init__((self._filled(sort, number), number) for number in range(LARGE))
-        self._partition, self._body = partition, body
+        self._partition = partition
+        self._body = body
 
     @staticmethod
     def _filled(text: str, number: int) -> str:
@@ -351,7 +354,8 @@ def test_a_suspended_site_gets_no_work(console: Console) -> None:
     with pytest.raises(InvalidRunInput, match="north is suspended"):
         console.world.start(sites=["north"], clients_per_round=1)
     assert not hand_out(console.sites, lambda *_: True, {"north": job("north", "run", 100)})
-    rounds, caller = SimpleNamespace(now=lambda: 101), {"device": key, "site": "north"}
+    rounds = SimpleNamespace(now=lambda: 101)
+    caller = {"device": key, "site": "north"}
     assert get_site_work(rounds, console.sites, Request(caller={**caller, "suspended_at": since})).status == 204
     assert get_site_work(rounds, console.sites, Request(caller=caller)).status == 200
     assert console.ask("POST", "/sites/north/resume").json["state"] == "joined"
@@ -368,7 +372,8 @@ def test_a_site_that_misses_a_round_keeps_its_last_visit_and_its_version(console
         (site,) = console.ask("GET", "/sites").json["sites"]
         return site["seen_at"], site["software"]
 
-    row, first = console.add_site("north"), job("north", "run", 100)
+    row = console.add_site("north")
+    first = job("north", "run", 100)
     hand_out(console.sites, lambda *_: True, {"north": first})
     assert seen() == (None, None)
     fetch(120, "edgetrain/1.0")
@@ -399,9 +404,11 @@ def test_questions_go_only_to_sites_that_are_not_suspended(console: Console) -> 
 def test_a_site_and_its_key_agree_after_two_operators_have_changed_them_at_once(
     console: Console, monkeypatch: pytest.MonkeyPatch, first: str, second: str, writes_before: int
 ) -> None:
-    key, table = console.add_site("north").device, console.cloud.table
+    key = console.add_site("north").device
+    table = console.cloud.table
     console.ask("POST", f"/sites/north/{second}")
-    put_item, writes = table.put_item, []
+    put_item = table.put_item
+    writes = []
 
     def interrupted(**asked: object) -> None:
         put_item(**asked)

@@ -69,7 +69,8 @@ def test_python_finds_the_times_in_a_column_or_in_the_index():
 
 
 def test_the_api_and_the_endpoint_name_the_time_that_is_forecast(api):
-    api.endpoints.predictors["pumps"], api.endpoints.version = Predictor(MODEL), "1"
+    api.endpoints.predictors["pumps"] = Predictor(MODEL)
+    api.endpoints.version = "1"
     api.versions.publish("pumps", 1, make_forecaster())
     api.versions.promote("pumps", 1)
     assert list_rows(predict_at_endpoint(api.versions, api.endpoints, "pumps", "log.csv")) == EXPECTED
@@ -85,7 +86,8 @@ def test_every_entrance_names_the_series_of_a_long_table(api):
     save_model(settings)
     table, expected = make_long_table(24)
     table.to_csv("log.csv", index=False)
-    api.endpoints.predictors["pumps"], api.endpoints.version = Predictor(MODEL), "1"
+    api.endpoints.predictors["pumps"] = Predictor(MODEL)
+    api.endpoints.version = "1"
     api.versions.publish("pumps", 1, make_forecaster(settings))
     api.versions.promote("pumps", 1)
     names = [name for name, _ in expected]

@@ -38,11 +38,16 @@ class Simulation:
     """Clients, and three processes of each function, which share only the state table."""
 
     def __init__(self, idle_seconds: int | None = None) -> None:
-        self.now, self.tickets, self.chance = START, MemoryTickets(), random.Random(0)
-        self.requests, self.pauses = Counter[str](), dict[str, float]()
+        self.now = START
+        self.tickets = MemoryTickets()
+        self.chance = random.Random(0)
+        self.requests = Counter[str]()
+        self.pauses = dict[str, float]()
         self._due: list[tuple[float, int, str, Poll]] = []
-        self._numbers, self._reported = itertools.count(), dict[str, float]()
-        models, tickets = Bucket(), self.tickets
+        self._numbers = itertools.count()
+        self._reported = dict[str, float]()
+        models = Bucket()
+        tickets = self.tickets
         tickets.add_browser = lambda *_: 1  # type: ignore[attr-defined]
         for task in ("toy", "other"):
             models.put(keys.program_pointer(task), b"{}")
@@ -219,7 +224,8 @@ def test_a_large_fleet_needs_only_a_small_sample(fleet: Simulation) -> None:
     fleet.add("detector", 30_000, fleet.model, within=150)
     fleet.run(1_800)
     pollers = fleet.tickets.pollers
-    written, read = len(pollers.rows), pollers.read
+    written = len(pollers.rows)
+    read = pollers.read
     assert_paced(fleet.run(2_700))
     assert Census(pollers.current(fleet.now)).group(MODELS).size == pytest.approx(30_000, rel=0.15)
     assert len(pollers.current(fleet.now)) < 2 * SAMPLE
@@ -284,11 +290,13 @@ def test_devices_come_to_an_appointment() -> None:
 
 
 def test_the_price_covers_what_a_thousand_sleeping_devices_use() -> None:
-    fleet, seconds = Simulation(), 4_000
+    fleet = Simulation()
+    seconds = 4_000
     fleet.add("device", 1_000, lambda name: fleet.work(name) * fleet.chance.uniform(1, 1.25), within=600)
     fleet.run(2_500)
     pollers = fleet.tickets.pollers
-    written, read = len(pollers.rows), pollers.read
+    written = len(pollers.rows)
+    read = pollers.read
     priced = fleet_price.estimate_polls(1_000, fleet_price.WORK, fleet_price.compute_pause(1_000, fleet_price.WORK))
     assert fleet.run(seconds) == pytest.approx(priced["API Gateway: requests"], rel=0.05)
     assert (len(pollers.rows) - written) / seconds == pytest.approx(priced["the sample: writes"], rel=0.1)

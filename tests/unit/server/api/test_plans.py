@@ -163,7 +163,8 @@ def test_the_options_have_the_budget_and_the_sites_that_can_take_part(console: C
 
 def change_task(console: Console, **fields: object) -> None:
     """Make another build of the task the current one."""
-    models, key = console.stores.models, keys.program_file("toy", "another", keys.SPEC_FILE)
+    models = console.stores.models
+    key = keys.program_file("toy", "another", keys.SPEC_FILE)
     pointer = read_record(models, keys.program_pointer("toy"), ProgramPointer)
     spec = read_record(models, file_of(pointer, keys.SPEC_FILE).key, TaskSpec)
     models.put(key, spec.model_copy(update=fields).model_dump_json().encode())
@@ -204,7 +205,8 @@ def test_the_options_have_the_rounds_and_clients_of_fedsgd(console: Console) -> 
 def test_a_run_like_another_has_all_its_settings(console: Console, given: dict) -> None:
     console.world.start(**given)
     like = console.ask("GET", f"/plans/options?like={RUN}").json["like"]
-    again, first = check_plan(StoredContext(console.stores, None), like).run, read_run_record(console.stores.runs, RUN)
+    again = check_plan(StoredContext(console.stores, None), like).run
+    first = read_run_record(console.stores.runs, RUN)
     assert (again.input.model_dump(), again.client) == (first.input.model_dump() | {"run_id": None}, first.client)
 
 
@@ -264,7 +266,8 @@ def test_only_readers_of_the_report_get_it_and_the_names_of_sites(console: Conso
 def test_a_running_and_a_stopped_run_get_their_report_on_request(console: Console) -> None:
     console.world.start(rounds=3)
     console.world.play(1)
-    arn, runs = console.stores.state_table.run(RUN).execution_arn, console.stores.runs
+    arn = console.stores.state_table.run(RUN).execution_arn
+    runs = console.stores.runs
     console.executions.known[arn] = Execution(arn, "RUNNING")
 
     def written() -> str:

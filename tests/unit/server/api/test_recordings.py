@@ -36,7 +36,8 @@ from tests.helpers.fakes.images import jpeg
 from tests.helpers.fakes.predictors import spec_for, use_matrices, write_version
 from tests.helpers.sounds import save_sound
 
-WINDOWS, SOUND = Windows(channels=("Höhe", "b"), rate=10, length=10, hop=10), Sound(window=8000, hop=8000)
+WINDOWS = Windows(channels=("Höhe", "b"), rate=10, length=10, hop=10)
+SOUND = Sound(window=8000, hop=8000)
 #: Seconds 100 to 103, of which the second one goes down.
 ROWS = [{"time": 100_000 + 100 * at, "Höhe": (0.5, -0.5, 0.25)[at // 10], "b": 0} for at in range(30)]
 EXPECTED = [(100_000, 101_000, "up"), (101_000, 102_000, "down"), (102_000, 103_000, "up")]
@@ -65,7 +66,8 @@ def serve(api, tmp_path, monkeypatch):
     def publish(settings):
         spec = make_spec(settings)
         folder = write_version(tmp_path / "model", spec, np.tile([-1, 1], (spec.x.size, 1)) / spec.x.size)
-        api.endpoints.predictors["pumps"], api.endpoints.version = Predictor(folder), "1"
+        api.endpoints.predictors["pumps"] = Predictor(folder)
+        api.endpoints.version = "1"
         api.versions.publish("pumps", 1, {path.name: path.read_bytes() for path in folder.iterdir()})
         api.versions.promote("pumps", 1)
         return lambda body, kind="application/json", query="": api.ask(
@@ -89,7 +91,8 @@ def test_a_slow_channel_may_be_in_a_single_row_of_a_request(serve):
 
 
 def test_a_log_gets_a_line_for_each_window_by_every_entrance(serve, api):
-    ask, body = serve(WINDOWS), Path("log.csv").read_bytes()
+    ask = serve(WINDOWS)
+    body = Path("log.csv").read_bytes()
     for data in ("log.csv", body, ROWS, {name: [row[name] for row in ROWS] for name in ROWS[0]}):
         assert list_windows(edgetrain.predict("model", data)) == EXPECTED
     assert list_windows(predict_at_endpoint(api.versions, api.endpoints, "pumps", "log.csv")) == EXPECTED
@@ -106,7 +109,8 @@ def test_a_log_gets_a_line_for_each_window_by_every_entrance(serve, api):
 
 
 def test_the_caller_says_where_the_times_are(serve):
-    ask, untimed = serve(WINDOWS), format_log(ROWS, ("Höhe", "b")).encode()
+    ask = serve(WINDOWS)
+    untimed = format_log(ROWS, ("Höhe", "b")).encode()
     assert "the query rate=" in ask(untimed, "text/csv").json["error"]["message"]
     Path("log.csv").write_bytes(untimed)
     slow = list_windows(edgetrain.predict("model", edgetrain.DataOptions(csv="log.csv", rate="5")))
@@ -154,7 +158,8 @@ def test_a_longer_log_needs_no_more_memory(serve, monkeypatch):
 
 
 def test_a_clip_gets_one_answer_a_recording_several_and_silence_no_class(serve):
-    ask, clip = serve(SOUND), save_sound(np.full(5600, -0.25), 8000, "FLAC")
+    ask = serve(SOUND)
+    clip = save_sound(np.full(5600, -0.25), 8000, "FLAC")
     windows = [(0, 0.5, "up"), (0.5, 1, None), (1, 1.5, "down")]
     for kind in ("audio/wav", "audio/x-wav", "application/octet-stream"):
         assert list_windows(ask(RECORDING, kind)) == windows
@@ -241,7 +246,8 @@ def test_other_settings_are_a_change_of_interface(new, old, refuses, words):
 
 
 def test_stored_windows_serve_another_version_only_if_they_mean_the_same():
-    stored, x = make_spec(WINDOWS), np.arange(40).reshape(2, 10, 2)
+    stored = make_spec(WINDOWS)
+    x = np.arange(40).reshape(2, 10, 2)
     assert (convert_inputs(make_spec(WINDOWS, channels=("b", "höhe"), hop=5), stored, x, ()) == x[..., ::-1]).all()
     with pytest.raises(NotComparable, match="at 20 Hz"):
         convert_inputs(make_spec(WINDOWS, rate=20), stored, x, ())

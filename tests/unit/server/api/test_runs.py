@@ -158,7 +158,8 @@ def test_rows_with_a_strategy_and_a_result_are_searched_and_sorted_among_earlier
     start(api, "earlier").evaluated(1, 0.985)
     table.run_rows["earlier"] = RunRow.model_validate_json(EARLIER_ROW)
     PlayedRun(api.federation, "run-00", ARN, None).evaluated(2, 0.995)  # an earlier version has continued it
-    reads, get = set[str](), api.federation.runs.get
+    reads = set[str]()
+    get = api.federation.runs.get
     api.federation.runs.get = lambda key, **options: reads.add(key.split("/")[1]) or get(key, **options)
     found = listed(api, "?sort=result&search=fedavg")
     assert ([run.run_id for run in found.runs[:4]], found.total) == (["run-00", "run-99", "earlier", "run-98"], 101)
@@ -182,7 +183,8 @@ def test_a_thousand_earlier_runs_cost_the_reads_of_one_page(api: Api) -> None:
     """Their rows have no result, so the order by result reads each run once, over several requests."""
     for number in range(1000):
         start(api, f"run-{number:03d}").evaluated(1, (number * 7 % 1000) / 1000, clients=1)
-    reads, get = list[str](), api.federation.runs.get
+    reads = list[str]()
+    get = api.federation.runs.get
 
     def slowly(key: str, **options: object) -> bytes:
         reads.append(key)
@@ -323,7 +325,8 @@ def test_only_admins_read_a_failures_own_sentence(api: Api) -> None:
 
 
 def test_step_functions_knows_stopped_runs_and_is_rarely_asked(api: Api) -> None:
-    run, asked = start(api, "one"), list[float]()
+    run = start(api, "one")
+    asked = list[float]()
     api.federation.executions.on_look = lambda: asked.append(api.clock)
     assert watched(api, "one").run.status == "RUNNING"
     api.federation.executions.stop(run.arn, "by a test")
@@ -527,7 +530,8 @@ def test_only_administrators_learn_which_sites_are_missing(
 
 
 def test_the_states_of_a_round(api: Api) -> None:
-    run, seen = start(api, "one"), []
+    run = start(api, "one")
+    seen = []
     run.cohort(1)
     for key in (None, keys.sealed_round("one", 1), keys.closed_round("one", 1)):
         if key is not None:

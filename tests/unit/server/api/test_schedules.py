@@ -24,7 +24,8 @@ class ScheduledConsole(Console):
     """The routes of this file, with the stores in which RunSchedules works."""
 
     def __init__(self, cloud):
-        self.cloud, self.signs = cloud, True
+        self.cloud = cloud
+        self.signs = True
 
     def named(self):
         cloud = self.cloud

@@ -38,9 +38,12 @@ def status_of(name: str, route: Route) -> int:
 
 def test_the_golden_events_follow_one_another() -> None:
     rows = TableRows(MemoryTable(), "ledger")
-    sites, devices, rounds = SiteStore(rows), DynamoDevices(rows), SimpleNamespace(now=NOW.timestamp, waiting=None)
+    sites = SiteStore(rows)
+    devices = DynamoDevices(rows)
+    rounds = SimpleNamespace(now=NOW.timestamp, waiting=None)
     sent = event_of("add_site_answer")
-    answer, device = json.loads(sent["body"]), sent["requestContext"]["authorizer"]["lambda"]["device"]
+    answer = json.loads(sent["body"])
+    device = sent["requestContext"]["authorizer"]["lambda"]["device"]
     row = SiteRow(name="north", device=device, account=None, tasks=("sepsis",), wake=None, joined_at=NOW.isoformat())
     job = SiteJob(
         terms=SiteTerms(work="columns", task="sepsis", run_id=answer["run_id"], round=1, sites=("north",)),

@@ -67,7 +67,8 @@ def offered(cloud: Deployment, name: str) -> DeviceModel | None:
 
 
 def check_offer(cloud: Deployment, name: str) -> None:
-    model, publisher = offered(cloud, name), cloud.publisher.public_key()
+    model = offered(cloud, name)
+    publisher = cloud.publisher.public_key()
     offer = verify_offer(model, verify_offered_order(model, "objects", publisher, (0, "")), publisher, 2**30)
     assert offer.manifest.lineage == {"run_id": "monday", "site_count": 2}
     assert "cleveland" not in model.model_dump_json()
@@ -86,7 +87,8 @@ def test_a_device_gets_a_signed_manifest_without_them() -> None:
 
 @pytest.mark.parametrize("is_previous", [False, True])
 def test_a_roll_out_of_an_earlier_release_is_signed_again(is_previous: bool) -> None:
-    cloud, said = Deployment(), []
+    cloud = Deployment()
+    said = []
     cloud.roll_out(1, lineage=LINEAGE)
     del cloud.versions.objects[PUBLIC_SIGNATURE]
     assert offered(cloud, "porch") is None
@@ -101,7 +103,8 @@ def test_a_roll_out_of_an_earlier_release_is_signed_again(is_previous: bool) -> 
 
 
 def test_a_manifest_that_was_changed_since_is_not_signed_again() -> None:
-    cloud, said = Deployment(), []
+    cloud = Deployment()
+    said = []
     cloud.roll_out(1, lineage=LINEAGE)
     del cloud.versions.objects[PUBLIC_SIGNATURE]
     key = keys.model_file("objects", 1, keys.MANIFEST_FILE)

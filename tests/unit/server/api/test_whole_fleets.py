@@ -31,7 +31,8 @@ def code_of(console: Console, name: str, count: int | None = None) -> str:
 
 
 def by_api(console: Console, change: str, fleet: str) -> None:
-    following, body = "", {"confirm": fleet} if change == "revoke" else None
+    following = ""
+    body = {"confirm": fleet} if change == "revoke" else None
     while following is not None:
         page = console.ask("POST", f"/fleets/{fleet}/{change}{following}", body).json
         following = page["next"] and f"?next={page['next']}"
@@ -90,7 +91,8 @@ def test_a_change_reaches_all_of_a_fleet_and_nobody_else(
 
 @pytest.mark.parametrize("change", [by_api, by_command])
 def test_restoring_a_fleet_lifts_both_kinds_of_suspension_but_no_revocation(console: Console, change: Change) -> None:
-    code, cloud = code_of(console, "pump", 3), console.cloud
+    code = code_of(console, "pump", 3)
+    cloud = console.cloud
     gone, refused, other = (join(console, code) for _ in range(3))
     row = CheckIn(client=refused, kind="device", availability=Availability(examples=9), seen_at=60, set_aside_at=JOINED)
     console.tickets.check_in("toy", refused, lambda _: row)
@@ -126,7 +128,8 @@ def test_an_index_of_names_that_release_0_7_completed_is_not_taken_for_one_of_fl
 
 
 def test_a_device_that_enrols_while_its_fleet_is_revoked_does_not_stay(console: Console) -> None:
-    code, devices = code_of(console, "pump", 2), console.cloud.devices
+    code = code_of(console, "pump", 2)
+    devices = console.cloud.devices
 
     def add(row: Any) -> bool:
         del devices.add_device
@@ -158,8 +161,10 @@ def test_a_fleets_name_without_the_option_gets_advice(console: Console) -> None:
 
 @pytest.mark.parametrize("name", [None, "cellar"])
 def test_a_revoked_device_cannot_return_with_its_fleets_code(console: Console, name: str | None) -> None:
-    code, cloud = code_of(console, "pump", 3), console.cloud
-    stolen, other = join(console, code), join(console, code)
+    code = code_of(console, "pump", 3)
+    cloud = console.cloud
+    stolen = join(console, code)
+    other = join(console, code)
     if name is not None:
         rename(console, stolen, name)
     assert commands.revoke(cloud.devices, stolen, cloud.clock()).fleet == "pump"
@@ -169,7 +174,8 @@ def test_a_revoked_device_cannot_return_with_its_fleets_code(console: Console, n
 
 
 def test_a_tasks_devices_are_listed_until_they_are_revoked_and_then_have_no_health(console: Console) -> None:
-    code, cloud = code_of(console, "pump", 3), console.cloud
+    code = code_of(console, "pump", 3)
+    cloud = console.cloud
     *reporting, other = (join(console, code) for _ in range(3))
     for device, task in ((reporting[0], "toy"), (reporting[1], "toy"), (other, "fans")):
         report = REPORT.model_copy(update={"task": task})
@@ -193,7 +199,8 @@ def test_a_tasks_devices_are_listed_until_they_are_revoked_and_then_have_no_heal
 
 
 def test_a_renamed_device_is_found_by_its_new_name_and_frees_the_old_one(console: Console) -> None:
-    cloud, device = console.cloud, join(console, code_of(console, "porch"))
+    cloud = console.cloud
+    device = join(console, code_of(console, "porch"))
     commands.rename(cloud.devices, "porch", "garden", cloud.clock())
     page = console.ask("GET", "/devices?limit=1").json
     assert ([(one["name"], one["device"]) for one in page["devices"]], page["next"]) == ([("garden", device)], None)
@@ -203,7 +210,8 @@ def test_a_renamed_device_is_found_by_its_new_name_and_frees_the_old_one(console
 
 
 def test_no_two_devices_get_one_name(console: Console) -> None:
-    cloud, waiting = console.cloud, code_of(console, "cellar")
+    cloud = console.cloud
+    waiting = code_of(console, "cellar")
     first, second = (join(console, code_of(console, name)) for name in ("porch", "garden"))
     assert [rename(console, first, name).error for name in ("garden", second)] == ["name_taken"] * 2
     assert rename(console, first, "porch").status == 200

@@ -71,7 +71,8 @@ def test_the_first_model_is_good_enough(central, models):
 @pytest.mark.parametrize("is_promoted", [True, False], ids=["promoted", "rolled out"])
 def test_a_training_without_a_base_keeps_an_operators_live_thresholds(central, models, monkeypatch, is_promoted):
     trained(central, models["trained"])
-    store, chosen = central.stores.models, (0.55, *[0.05] * 9)
+    store = central.stores.models
+    chosen = (0.55, *[0.05] * 9)
     first = read_manifest(store, "digits", registered(central).version)
     spec = read_own_spec(store, first).with_thresholds(chosen)
     now = datetime.now(UTC)
@@ -216,7 +217,8 @@ def test_a_version_that_fails_its_test_is_rejected(central, models):
 def test_an_event_that_comes_late_brings_no_earlier_version_back(central, models):
     for name in ("first", "second"):
         trained(central, models["trained"], name)
-    first, second = registered(central, "first").version, registered(central, "second").version
+    first = registered(central, "first").version
+    second = registered(central, "second").version
     promoted(central, first, "first")
     promoted(central, second, "second")
     assert promoted(central, first, "first").state == "PROMOTED"

@@ -29,7 +29,8 @@ def played(**run_input):
 
 def test_the_api_and_the_report_have_the_same_summary_of_a_plain_round():
     history, facts = played()
-    summary, (round_,) = history.evaluated(RUN, 1), facts.rounds
+    summary = history.evaluated(RUN, 1)
+    (round_,) = facts.rounds
     assert summary.updates == {"lambda": round_.accepted}
     assert summary.examples > 0
     assert vars(summary).items() <= vars(round_).items()

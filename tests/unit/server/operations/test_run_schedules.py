@@ -416,7 +416,8 @@ def test_a_central_job_gets_the_time_that_is_left_and_the_other_function_rolls_o
 
 
 def test_the_setting_keeps_its_input_and_a_second_delivery_starts_nothing(cloud, central):
-    given, time = {"task": "toy", "min_feedback": 50}, "2026-03-02T03:00:00Z"
+    given = {"task": "toy", "min_feedback": 50}
+    time = "2026-03-02T03:00:00Z"
     deployed = replace(central, deployed_input=given)
     assert (cloud.tick(services=deployed), len(cloud.schedules.schedules())) == (None, 1)
     cloud.tick(services=deployed, time=time)

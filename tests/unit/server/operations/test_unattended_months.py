@@ -66,7 +66,8 @@ class Fleet:
                 parts.append((x[kept], y[kept]))
         x, y = map(np.concatenate, zip(*parts, strict=True))
         test = (x[1::2], y[1::2])
-        x, y = x[::2], y[::2]
+        x = x[::2]
+        y = y[::2]
         centroids = np.array([x[y == one].mean(0) if one in y else np.full(CLASSES, np.inf) for one in range(CLASSES)])
         training = TrainingData(clients=len(parts), min_examples=len(y), max_examples=len(y))
         return Model(centroids, measure(centroids, *test).model_copy(update={"training": training})), test

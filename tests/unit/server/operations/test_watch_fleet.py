@@ -33,7 +33,8 @@ class Watched:
 
     def __init__(self):
         self.console = Console()
-        self.cloud, self.store = self.console.cloud, self.console.cloud.devices.monitoring
+        self.cloud = self.console.cloud
+        self.store = self.console.cloud.devices.monitoring
         self.cloud.now += 60  # not a full hour
         for name in "abc":
             self.cloud.devices.add_device(DeviceRow(device=f"id-{name}", name=name, public_key="", enrolled_at=""))
@@ -99,7 +100,8 @@ def test_an_idle_tick_writes_logs_and_measures_nothing(fleet, caplog, monkeypatc
 
 
 def test_one_faulty_device_is_named_by_every_entrance_until_it_is_mended(changed):
-    summary, reason = f"Device b {OUTSIDE.format(500)}. It is the only one of 3 devices.", f"it {OUTSIDE.format(500)}"
+    summary = f"Device b {OUTSIDE.format(500)}. It is the only one of 3 devices."
+    reason = f"it {OUTSIDE.format(500)}"
     assert changed.list_summaries() == [summary]
     assert summary in changed.get("/models/objects/1/monitoring")["summary"]
     (device,) = changed.get("/devices?health=unhealthy")["devices"]

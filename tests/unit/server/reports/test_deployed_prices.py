@@ -67,7 +67,8 @@ def test_a_round_of_an_earlier_version_is_priced_at_the_default() -> None:
 
 
 def test_a_plan_has_the_price_of_the_report() -> None:
-    world, wanted = world_with(LARGE), {"task": "toy", "rounds": 3, "clients_per_round": 6}
+    world = world_with(LARGE)
+    wanted = {"task": "toy", "rounds": 3, "clients_per_round": 6}
     play(world, rounds=3, clients=6)
     reported = cost_of(read_facts(world.stores, RUN)).dollars
     assert plan(on_aws(world, LARGE), wanted).dollars == pytest.approx(reported, rel=0.01)
@@ -76,7 +77,8 @@ def test_a_plan_has_the_price_of_the_report() -> None:
 
 def test_a_function_with_half_a_processor_trains_twice_as_long(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(planning, "_measured", lambda *_: 10.0)
-    world, half = world_with(FunctionMemory(client_mb=885)), FunctionMemory(client_mb=885)
+    world = world_with(FunctionMemory(client_mb=885))
+    half = FunctionMemory(client_mb=885)
     whole, small = (plan(on_aws(world, memory), {"task": "toy"}) for memory in (FunctionMemory(), half))
     assert (small.seconds, small.dollars) == pytest.approx((2 * whole.seconds, whole.dollars), rel=0.1)
     play(world, rounds=3, clients=6)
@@ -86,7 +88,8 @@ def test_a_function_with_half_a_processor_trains_twice_as_long(monkeypatch: pyte
 
 
 def test_a_budget_counts_the_deployed_memory() -> None:
-    usual, large = world_with(), world_with(LARGE)
+    usual = world_with()
+    large = world_with(LARGE)
     for world in (usual, large):
         world.start(rounds=9, budget_dollars=1.0)
         world.play(1)
@@ -107,7 +110,8 @@ def test_a_budget_counts_the_deployed_memory() -> None:
     ],
 )
 def test_a_budget_holds_when_a_run_is_resumed_after_a_deployment(before: dict, after: dict, continues: bool) -> None:
-    trial, world = world_with(), world_with()
+    trial = world_with()
+    world = world_with()
     deploy(trial, **before)
     deploy(world, **before)
     trial.start(rounds=9, budget_dollars=1.0)
@@ -125,7 +129,8 @@ def test_a_budget_holds_when_a_run_is_resumed_after_a_deployment(before: dict, a
 def test_the_training_time_of_a_device_is_not_priced() -> None:
     world = world_with()
     play(world, rounds=1, clients=6)
-    sealed, run = world.sealed(), world.record(keys.run_record(RUN), RunRecord)
+    sealed = world.sealed()
+    run = world.record(keys.run_record(RUN), RunRecord)
     found = []
     for seconds in (0.0, 5_000.0):
         device = sealed.accepted[0].model_copy(update={"kind": "device", "seconds": seconds})

@@ -33,7 +33,8 @@ ALONE: dict[str, Any] = {"cohort": {"device": 3}, "clients_per_round": 3, "round
 def fleet() -> Iterator[Mixed]:
     """Return a federation whose three devices have asked for work."""
     with fake_dynamodb() as dynamodb:
-        mixed, devices = make_mixed(dynamodb, "ledger"), DynamoDevices(TableRows(dynamodb, "ledger"))
+        mixed = make_mixed(dynamodb, "ledger")
+        devices = DynamoDevices(TableRows(dynamodb, "ledger"))
         mixed.stores = replace(mixed.stores, devices=devices, keeper=Keeper(new_key(), MemoryAnswers()))
         for place in PLACES:
             row = DeviceRow(device=f"d-{place}", name=place, public_key="key", enrolled_at="today")

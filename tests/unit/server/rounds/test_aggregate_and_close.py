@@ -86,7 +86,8 @@ def test_the_order_of_the_tiles_does_not_matter(sealed: Federation, expected: by
 @pytest.mark.parametrize("number", range(8))
 def test_a_step_that_went_down_anywhere_is_done_again(sealed: Federation, expected: bytes, number: int) -> None:
     """Every write fails once, after it took effect. The step is retried until it succeeds."""
-    count, writes = itertools.count(), sealed.runs.put
+    count = itertools.count()
+    writes = sealed.runs.put
 
     def crashing(key: str, body: bytes, **options: str) -> object:
         stored = writes(key, body, **options)

@@ -24,7 +24,8 @@ def play(federation, first: int, last: int, spoiled_from: int) -> Manifest:
 
 
 def accuracy_on(federation, number: int, rows: slice) -> float:
-    model, test = weights.decode(federation.model(number)), federation.stores.data.get(keys.test_data("toy", "d1"))
+    model = weights.decode(federation.model(number))
+    test = federation.stores.data.get(keys.test_data("toy", "d1"))
     x, y = (weights.decode(test)[name][rows] for name in ("x", "label"))
     return float(np.mean((x @ model["kernel"] + model["bias"]).argmax(1) == y))
 

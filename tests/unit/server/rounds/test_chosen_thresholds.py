@@ -81,7 +81,8 @@ def list_notes(world, **given):
 
 def test_a_choice_is_a_new_version_with_the_same_weights_and_its_own_results():
     world = make_world()
-    models, first = world.stores.models, read_manifest(world.stores.models, "toy", 1)
+    models = world.stores.models
+    first = read_manifest(world.stores.models, "toy", 1)
     write_record(models, keys.model_file("toy", 1, keys.ACCESS_FILE), VersionAccess(is_open=False, decided_at="now"))
     second = choose(world)
     changed = {one.name for one, old in zip(second.files, first.files, strict=True) if one.sha256 != old.sha256}
@@ -146,7 +147,8 @@ def test_any_run_keeps_those_of_the_live_version_unless_it_names_others_or_the_t
 
 def test_the_same_weights_with_other_thresholds_are_a_trade_and_not_worse():
     world = make_world()
-    first, second = read_manifest(world.stores.models, "toy", 1), choose(world, thresholds={"yes": 0.99})
+    first = read_manifest(world.stores.models, "toy", 1)
+    second = choose(world, thresholds={"yes": 0.99})
     assert second.metrics["accuracy"] < first.metrics["accuracy"]
     comparison = read_comparison(world.stores.models.get, second, first)
     assert not comparison.is_worse
@@ -179,7 +181,9 @@ def test_what_does_not_fit_is_refused_by_name(given, named):
 
 def test_a_private_version_gets_other_thresholds_without_a_look_at_its_clients_examples():
     world = make_world({"kind": "csv"}, privacy=PRIVACY)
-    deployed, first, notes = wrap_as_federation(world.stores), read_manifest(world.stores.models, "toy", 1), []
+    deployed = wrap_as_federation(world.stores)
+    first = read_manifest(world.stores.models, "toy", 1)
+    notes = []
     assert "probabilities" not in first.lineage
     with pytest.raises(InvalidRunInput, match="version 1 is private"):
         world.start("choice", **CHOICE)

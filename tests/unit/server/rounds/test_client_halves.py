@@ -18,8 +18,10 @@ from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import RUN, Federation, put_program
 from tests.helpers.rounds.privacy import world
 
-ROUNDS, CLIENTS = 5, [f"client-{number:02d}" for number in range(10)]
-RATE, STEPS = SPEC.client.learning_rate, SPEC.client.epochs
+ROUNDS = 5
+CLIENTS = [f"client-{number:02d}" for number in range(10)]
+RATE = SPEC.client.learning_rate
+STEPS = SPEC.client.epochs
 HALVES = {
     "scaffold": {"strategy": {"name": "scaffold"}},
     "fednova": {"strategy": {"name": "fednova"}},
@@ -46,7 +48,8 @@ def played(**given) -> Federation:
 def with_file(tmp_path: Path, code: str, **given) -> Federation:
     """Start a run with a user's strategy."""
     (file := tmp_path / "mine.py").write_text(code)
-    made, given = world(), {"task": "toy", "rounds": ROUNDS, "clients_per_round": 4, "updates_per_tile": 3, **given}
+    made = world()
+    given = {"task": "toy", "rounds": ROUNDS, "clients_per_round": 4, "updates_per_tile": 3, **given}
     put_program(made.stores)
     upload_strategy(made.stores.models, file, given)
     made.start(**given)
@@ -112,7 +115,9 @@ class Problem:
 @pytest.mark.parametrize("weighting", ["uniform", "examples"])
 def test_scaffold_is_algorithm_1_of_its_paper(weighting):
     made = played(strategy={"name": "scaffold", "weighting": weighting, "server_learning_rate": 0.8})
-    problem, x, own = Problem(made), model_of(made, 0), {one: np.zeros(8) for one in CLIENTS}
+    problem = Problem(made)
+    x = model_of(made, 0)
+    own = {one: np.zeros(8) for one in CLIENTS}
     mean = problem.mean if weighting == "examples" else lambda values: np.mean(list(values.values()), 0)
     for cohort in problem.cohorts:
         c = mean(own)  # what the paper's server keeps, by the changes alone
@@ -128,13 +133,15 @@ def test_scaffold_is_algorithm_1_of_its_paper(weighting):
 
 def test_fednova_normalises_each_update_by_its_steps():
     made = begun(strategy={"name": "fednova"})
-    program, train = made.programs.program, made.programs.program.train
+    program = made.programs.program
+    train = made.programs.program.train
     program.train = lambda base, x, y, settings, *more, **named: train(
         base, x, y, settings.model_copy(update={"epochs": len(x)}), *more, **named
     )
     for number in range(1, ROUNDS + 1):
         made.play(number)
-    problem, x = Problem(made), model_of(made, 0)
+    problem = Problem(made)
+    x = model_of(made, 0)
     for cohort in problem.cohorts:
         steps = {one: problem.sizes[one] for one in cohort}
         normalised = {one: (problem.descend(one, x, steps=tau) - x) / tau for one, tau in steps.items()}
@@ -144,9 +151,11 @@ def test_fednova_normalises_each_update_by_its_steps():
 
 
 def test_ditto_trains_own_models_beside_that_of_fedavg():
-    made, plain = played(strategy={"name": "ditto", "pull": 0.7}), played()
+    made = played(strategy={"name": "ditto", "pull": 0.7})
+    plain = played()
     assert made.model(ROUNDS) == plain.model(ROUNDS)
-    problem, own = Problem(made), {}
+    problem = Problem(made)
+    own = {}
     for number, cohort in enumerate(problem.cohorts):
         g = model_of(plain, number)
         own |= {one: problem.descend(one, own.get(one, g), lambda v, g=g: 0.7 * (v - g)) for one in cohort}
@@ -156,11 +165,14 @@ def test_ditto_trains_own_models_beside_that_of_fedavg():
 
 def test_local_layers_never_leave_their_clients_and_their_models_are_measured():
     made = played(local_layers=["bias"])
-    problem, first = Problem(made), model_of(made, 0)
-    shared, local = first[:6], dict.fromkeys(CLIENTS, first[6:])
+    problem = Problem(made)
+    first = model_of(made, 0)
+    shared = first[:6]
+    local = dict.fromkeys(CLIENTS, first[6:])
     for number, cohort in enumerate(problem.cohorts, 1):
         ends = {one: problem.descend(one, np.r_[shared, local[one]]) for one in cohort}
-        shared, local = problem.mean(ends)[:6], local | {one: w[6:] for one, w in ends.items()}
+        shared = problem.mean(ends)[:6]
+        local = local | {one: w[6:] for one, w in ends.items()}
         assert not any(weights.decode(made.runs.get(keys.update(RUN, number, one)))["bias"].any() for one in cohort)
     np.testing.assert_allclose(model_of(made), np.r_[shared, first[6:]], atol=2e-6)
     evaluated = made.record(keys.evaluated_round(RUN, ROUNDS), EvaluatedRound)
@@ -178,7 +190,8 @@ def test_local_layers_never_leave_their_clients_and_their_models_are_measured():
 
 @EACH
 def test_masks_and_tiles_change_no_bit_and_the_run_is_verified(given):
-    plain, masked = played(**given), played(**given, secure_aggregation=True, updates_per_tile=2)
+    plain = played(**given)
+    masked = played(**given, secure_aggregation=True, updates_per_tile=2)
     assert plain.model(ROUNDS) == masked.model(ROUNDS)
     for made in (plain, masked):
         verdict = verify_run(made.stores.runs, made.stores.models, RUN)

@@ -50,7 +50,8 @@ def test_a_thousand_clients_of_ten_seconds_are_on_time_with_the_defaults() -> No
     world = world_of(1_000)
     world.start(clients_per_round=1_000)
     selected = world.select()
-    functions, trained = [world.now] * selected.max_concurrency, 0
+    functions = [world.now] * selected.max_concurrency
+    trained = 0
     for batch in json.loads(world.runs.get(selected.batches_key)):
         seconds = 10 * len(batch["clients"])
         assert seconds < min(selected.timeout_seconds, limits.LAMBDA_TIMEOUT_SECONDS)
@@ -71,7 +72,8 @@ def test_a_long_round_is_trained_and_priced_in_its_batches(federation: Federatio
 
 
 def test_a_run_with_the_earlier_defaults_is_resumed_with_its_original_input() -> None:
-    world, given = world_of(400), {"run_id": RUN, "clients_per_round": 400}
+    world = world_of(400)
+    given = {"run_id": RUN, "clients_per_round": 400}
     world.start(**given)
     record = json.loads(world.runs.get(keys.run_record(RUN)))
     record["input"] |= {"round_timeout_seconds": 600}
@@ -102,5 +104,6 @@ def test_tickets_and_updates_outlast_the_longest_round() -> None:
 
 def test_a_batch_that_is_throttled_for_the_longest_round_fits_into_its_history(federation: Federation) -> None:
     federation.start(round_timeout_seconds=limits.MAX_ROUND_TIMEOUT_SECONDS)
-    attempts, events_of_an_attempt = limits.MAX_ROUND_TIMEOUT_SECONDS / (federation.select().pause_seconds / 2), 25
+    attempts = limits.MAX_ROUND_TIMEOUT_SECONDS / (federation.select().pause_seconds / 2)
+    events_of_an_attempt = 25
     assert attempts * events_of_an_attempt < limits.HISTORY_EVENTS

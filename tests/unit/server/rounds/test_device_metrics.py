@@ -190,7 +190,8 @@ def test_a_detectors_thresholds_and_constant_box_come_from_the_tallies_of_its_la
         numbers = tallies.tally_of(program, {}, x[own], {"y": y[own]}, constant_box=True)
         fleet.contributors.evaluate(ticket_of(fleet, device), pack_tally(numbers))
     fleet.programs.get = lambda *_: program
-    last, version = collect(fleet, 1), published(fleet)
+    last = collect(fleet, 1)
+    version = published(fleet)
     pooled = tallies.tally_of(program, {}, x, {"y": y}, constant_box=True)
     assert (last.min_score, last.doubt_score) == tallies.thresholds_in(program.spec, pooled, constant_box=True)
     assert version.lineage["doubt_score"] == last.doubt_score
@@ -379,7 +380,8 @@ def test_the_last_evaluation_waits_for_those_that_could_measure_and_counts_each_
     end_round(fleet, 1)
     ask(fleet, 1)
     answer(fleet, dict.fromkeys("cde"))  # their seats are free again
-    first, late = ticket_of(fleet, "a"), ticket_of(fleet, "late")
+    first = ticket_of(fleet, "a")
+    late = ticket_of(fleet, "late")
     with pytest.raises(RequestRefused, match="is for training"):
         fleet.contributors.evaluate(training, pack_tally(numbers_of(1, 10)))
     with pytest.raises(RequestRefused, match="is for an evaluation"):
@@ -434,7 +436,8 @@ def test_devices_measure_a_version_in_a_run_without_rounds(fleet: Mixed, is_mask
     asked = start(fleet, rounds=0, base_version=1, secure_aggregation=is_masked, has_test_set=True).last_evaluation
     assert (asked.round, asked.seconds) == (1, 300)
     ask(fleet, 1)
-    ticket, version = ticket_of(fleet, "a"), fleet.stores.models.find(keys.model_file("toy", 1, keys.WEIGHTS_FILE))
+    ticket = ticket_of(fleet, "a")
+    version = fleet.stores.models.find(keys.model_file("toy", 1, keys.WEIGHTS_FILE))
     assert (ticket.is_evaluation, ticket.weights.sha256) == (True, version.sha256)
     answer(fleet, THREE)
     assert fleet.waiting.succeeded[-1] == "last"

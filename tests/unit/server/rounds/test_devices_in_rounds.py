@@ -98,7 +98,8 @@ def test_masked_updates_of_devices_are_in_the_same_sum(dynamodb: Any) -> None:
 
 
 def test_neither_order_nor_tiles_change_the_models_bytes(dynamodb: Any) -> None:
-    devices, models = ["d-a", "d-b"], []
+    devices = ["d-a", "d-b"]
+    models = []
     for number, (tile, functions_first) in enumerate([(1, True), (3, False), (6, False)]):
         mixed = make_mixed(dynamodb, f"ledger-{number}")
         mixed.begin(updates_per_tile=tile)
@@ -316,7 +317,8 @@ def test_the_statistics_of_a_device_stay_with_it(mixed: Mixed) -> None:
     put_program(mixed.stores, "centred", made=CENTRED)
     mixed.programs = ToyPrograms(CentredProgram())
     mixed.begin(norm_statistics="local")
-    first, second = mixed.ticket("d-1"), mixed.ticket("d-2")
+    first = mixed.ticket("d-1")
+    second = mixed.ticket("d-2")
     assert make_assignment(first).terms.norm_statistics == "local"
     with pytest.raises(RequestRefused, match="mean has statistics of the client's data") as refused:
         mixed.contributors.contribute(first, lambda ticket: update_of(ticket, CENTRED.weights))

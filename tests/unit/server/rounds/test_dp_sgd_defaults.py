@@ -23,7 +23,8 @@ from tests.helpers.rounds.federation import RUN, put_program, put_version
 from tests.helpers.scaling import WITH_DP_SGD, make_table_spec
 
 PRIVATE = {"example_privacy": {"epsilon": 3}}
-NETWORK, LINEAR = SPEC.model_copy(update={"run_defaults": WITH_DP_SGD}), add_learner(SPEC, Linear())
+NETWORK = SPEC.model_copy(update={"run_defaults": WITH_DP_SGD})
+LINEAR = add_learner(SPEC, Linear())
 NUMBERS = SPEC.model_copy(
     update={
         "kind": "regression",
@@ -59,7 +60,8 @@ def with_input(spec, settings):
 )
 def test_each_given_setting_replaces_its_default_and_a_report_reproduces_the_run(federation, spec, given, expected):
     run = check(federation, spec, **PRIVATE | given)
-    wanted, client = run.input, run.client
+    wanted = run.input
+    client = run.client
     rate = wanted.strategy.server_learning_rate
     assert (wanted.rounds, client.scaling.rounds, rate, client.steps, client.example_privacy.clip_norm) == expected
     assert (wanted.strategy.name, wanted.clients_per_round, client.example_privacy.sampling_rate) == ("fedadam", 10, 1)

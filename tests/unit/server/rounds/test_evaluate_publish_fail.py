@@ -145,7 +145,8 @@ def test_the_row_has_the_strategy_and_the_last_result_also_after_a_late_repetiti
     federation.play(1)
     federation.play(2)
     federation.evaluate(1)
-    row, last = federation.state_table.run(RUN), federation.record(keys.evaluated_round(RUN, 2), EvaluatedRound)
+    row = federation.state_table.run(RUN)
+    last = federation.record(keys.evaluated_round(RUN, 2), EvaluatedRound)
     assert row.strategy == "fedadam"
     assert row.result.model_dump() == {"round": 2, "metric": "accuracy", "value": last.metrics["accuracy"]}
 

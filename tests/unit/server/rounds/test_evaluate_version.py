@@ -59,7 +59,8 @@ def test_it_gives_the_metrics_of_the_version_publishes_nothing_and_may_be_repeat
         request = RoundRequest(run_id="measure", round=1, is_last=True)
         evaluate_model(trained.stores, trained.sessions, trained.programs, request)
         reply = publish_model(trained.stores, PublishModelRequest(run_id="measure"))
-    facts, of_run = read_facts(trained.stores, "measure"), read_facts(trained.stores, RUN)
+    facts = read_facts(trained.stores, "measure")
+    of_run = read_facts(trained.stores, RUN)
     assert (facts.status, facts.row.model_version, facts.rounds, reply.version) == ("SUCCEEDED", None, (), 1)
     assert set(trained.stores.models.keys("")) == before
     assert facts.evaluation.metrics == of_run.last.metrics
@@ -114,7 +115,8 @@ def test_an_evaluation_on_clients_examples_is_a_use_without_privacy(is_public):
     put_program(world.stores)
     with_origin(world, TaskOrigin(kind="public"))
     published(world, "private", privacy={"noise_multiplier": 2, "clip_norm": 1})
-    deployed, given = wrap_as_federation(world.stores), {"task": "toy", **MEASURE}
+    deployed = wrap_as_federation(world.stores)
+    given = {"task": "toy", **MEASURE}
     assert bool(warn_of_evaluation(deployed, given)) is not is_public
     assert "does not cover" in warn_of_evaluation(deployed, given | {"cohort": {"device": 3}})[0]
     world.start("measure", **MEASURE)
@@ -148,7 +150,8 @@ def test_devices_get_the_weights_in_the_new_order_or_else_the_versions_own_progr
         return read_run_record(trained.stores.runs, columns), weights[SPEC.weights[0].name]
 
     trained.stores.models.put(keys.model_file("toy", 1, keys.SPEC_FILE), describe("abc").model_dump_json().encode())
-    (removed, own), (reordered, moved) = start("abd"), start("bac")
+    removed, own = start("abd")
+    reordered, moved = start("bac")
     assert removed.program_id == read_run_record(trained.stores.runs, RUN).program_id
     assert removed.measured_as.caveats == (OWN_TEST_SET,)
     assert reordered.program_id == "bac"
@@ -181,8 +184,10 @@ def test_a_version_is_measured_with_its_own_decoding_or_else_with_a_caveat(train
 
 
 def test_a_worse_result_is_charted_and_needs_attention_while_the_version_is_in_use(trained):
-    cloud, key = Deployment(), keys.model_file("toy", 1, keys.MANIFEST_FILE)
-    stores, monitoring = replace(trained.stores, devices=cloud.devices), cloud.devices.monitoring
+    cloud = Deployment()
+    key = keys.model_file("toy", 1, keys.MANIFEST_FILE)
+    stores = replace(trained.stores, devices=cloud.devices)
+    monitoring = cloud.devices.monitoring
     manifest = read_record(stores.models, key, Manifest)
     accuracy = manifest.metrics["accuracy"]
 

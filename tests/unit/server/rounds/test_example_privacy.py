@@ -110,9 +110,11 @@ def test_the_epsilon_is_shown_under_its_own_name(federation, capsys):
     epsilon = compute_tight_epsilon([(STEP, 2 * STEPS)], 1e-5)
     assert (lineage["example_epsilon"], lineage["example_delta"]) == (epsilon, 1e-5)
     assert not {"epsilon", "dataset_id"} & lineage.keys()
-    words, document = f"epsilon {epsilon:.3g} per example at delta 1e-05", read_run(deployed(federation), RUN)
+    words = f"epsilon {epsilon:.3g} per example at delta 1e-05"
+    document = read_run(deployed(federation), RUN)
     assert closing_words(document).endswith(words)
-    page, (metrics, counts) = report(read_facts(federation.stores, RUN)), list_caveats(document.privacy)
+    page = report(read_facts(federation.stores, RUN))
+    metrics, counts = list_caveats(document.privacy)
     assert "Test examples are not protected" in metrics
     assert "how many examples each has, is not protected" in counts
     assert words in page
@@ -160,7 +162,8 @@ def test_for_whole_clients_it_is_a_run_without_privacy(federation):
 
 def test_the_report_says_that_one_window_is_protected(federation):
     published(federation, RUN, example_privacy=NOISY)
-    facts, windows = read_facts(federation.stores, RUN), Windows(channels=("a",), rate=4, length=8, hop=8)
+    facts = read_facts(federation.stores, RUN)
+    windows = Windows(channels=("a",), rate=4, length=8, hop=8)
     of_logs = replace(facts, spec=SPEC.model_copy(update={"preprocessing": {INPUT_KIND: windows.to_json()}}))
     assert "one window of 2 s, not a person" in report(of_logs)
     assert "One protected example" not in report(facts)

@@ -112,7 +112,8 @@ def test_earlier_devices_find_no_new_field_in_the_task():
 @pytest.mark.parametrize(("deviation", "unit"), [(None, 1), (3e5, 1.8e11), (1e-3, 2e-6)])
 def test_an_update_is_proportional_to_the_gradient_in_any_unit_and_bounded(deviation, unit):
     client = SPEC.client.changed(FedSgd(weight_decay=0.01, label_deviation=deviation).make_client_settings())
-    gradient, weights = np.float32([0, 0.01, -2, 1e5]), np.ones(4, np.float32)
+    gradient = np.float32([0, 0.01, -2, 1e5])
+    weights = np.ones(4, np.float32)
     rule = Rule([0], optimizer_of([(4,)], client), client.weight_decay)
     rule.apply(lambda _: weights, [gradient * np.float32(unit)], client.learning_rate)
     np.testing.assert_allclose(1 - weights, [*(0.04 * (gradient[:3] + 0.01)), 4], rtol=0.03)

@@ -15,7 +15,8 @@ KEY = keys.test_data("toy", "d1")
 
 
 def reads_in_three_rounds(world: Federation, monkeypatch: pytest.MonkeyPatch) -> int:
-    read, get = [], world.stores.data.get
+    read = []
+    get = world.stores.data.get
     monkeypatch.setattr(world.stores.data, "get", lambda key, **more: read.append(key) or get(key, **more))
     world.start(rounds=3)
     for number in (1, 2, 3):
@@ -48,7 +49,8 @@ def test_a_replaced_one_is_verified_again(started: Federation) -> None:
 
 
 def test_only_the_latest_is_kept_and_only_for_its_checksum() -> None:
-    stores, entries = memory_stores(), []
+    stores = memory_stores()
+    entries = []
     for body in (b"one", b"two"):
         stores.data.put(body.decode(), body)
         entries.append(FileEntry(name="test", key=body.decode(), sha256=hashlib.sha256(body).hexdigest(), size=3))

@@ -36,10 +36,13 @@ class Signed(LearnerSettings):
 
 
 class SignedLearner(StandaloneLearner):
-    sums, rounds, max_rounds = 3, 2, 3
+    sums = 3
+    rounds = 2
+    max_rounds = 3
 
     def __init__(self, spec, settings):
-        self.unit, self.max_term = settings["unit"], 8 * settings["unit"]
+        self.unit = settings["unit"]
+        self.max_term = 8 * settings["unit"]
 
     def make_initial_model(self):
         return {"rows": np.zeros((0, 3), np.float32)}
@@ -95,7 +98,8 @@ def test_the_total_is_that_of_the_pooled_examples(unit, masked, size, monkeypatc
     made.start(clients_per_round=None, secure_aggregation=masked, updates_per_tile=5, seed=7)
     assert made.play(1).more_rounds
     assert not made.play(2).more_rounds
-    model, clients = weights.decode(made.model(2)), made.cohort(2)
+    model = weights.decode(made.model(2))
+    clients = made.cohort(2)
     assert len(clients) == 12
     assert model[WORK + "total"].tolist() == pooled_total(made, clients, unit, offset=2 + 7)
     assert model[WORK + "step"].tolist() == [2, 7, 10]
@@ -163,7 +167,9 @@ def test_the_masks_of_peers_cancel_and_the_api_would_accept_their_updates():
     run = made.record(keys.run_record(RUN), RunRecord).model_copy(update={"masks": masks})
     made.runs.put(keys.run_record(RUN), run.model_dump_json().encode())
     made.select()
-    cohort, program, seeds = made.cohort_record(), made.programs.get(made.stores, "toy", "p1"), ("1" * 64,)
+    cohort = made.cohort_record()
+    program = made.programs.get(made.stores, "toy", "p1")
+    seeds = ("1" * 64,)
     terms = make_round_terms(run, cohort)
     rules = make_update_rules(terms, program.spec.exchanged(run.client), cohort.base.sha256)
     for at, member in enumerate(cohort.clients):
@@ -248,10 +254,8 @@ def test_a_client_sends_no_sums_on_terms_that_it_cannot_meet():
 
 @pytest.mark.parametrize("masked", [False, True])
 def test_a_linear_layer_is_that_of_the_pooled_examples_and_its_version_an_ordinary_network(masked):
-    made, spec = (
-        replace(world(), programs=ProgramCache(lambda *_: linear.Program(spec))),
-        add_learner(SPEC, Linear()),
-    )
+    made = replace(world(), programs=ProgramCache(lambda *_: linear.Program(spec)))
+    spec = add_learner(SPEC, Linear())
     put_data(made.stores, clients=12)
     put_program(made.stores, made=spec)
     with pytest.raises(InvalidRunInput, match="rounds is 2: expected at most 1"):

@@ -191,7 +191,8 @@ def play_in_private(**given) -> Federation:
 
 
 def test_the_keeper_adds_the_noise_of_a_private_round():
-    plain, masked = play_in_private(), play_in_private(secure_aggregation=True)
+    plain = play_in_private()
+    masked = play_in_private(secure_aggregation=True)
     assert masked.closed().updates[0].client == plain.closed().updates[0].client
     scale = 2.0 ** plain.cohort_record().number_format.fraction_bits
     sums = []
@@ -295,7 +296,8 @@ class FirstKeeper(Keeper):
 
 def test_a_run_keeps_the_context_with_which_it_began():
     key = new_key()
-    earlier, later = world(FirstKeeper(key, MemoryAnswers())), world()
+    earlier = world(FirstKeeper(key, MemoryAnswers()))
+    later = world()
     for made in (earlier, later):
         put_program(made.stores)
         made.start(secure_aggregation=True, rounds=2)

@@ -29,7 +29,8 @@ HUNDRED_MB = 100 * limits.MIB // 4
 
 def spec_of(parameters: int, **changes: Any) -> TaskSpec:
     """Return the description of a model that trains in C and can be frozen. Only the presence of its plan matters."""
-    tensor, frozen = TensorSpec(name="kernel", shape=(parameters,)), FrozenWeight(name="kernel", offset=0, axes=(0,))
+    tensor = TensorSpec(name="kernel", shape=(parameters,))
+    frozen = FrozenWeight(name="kernel", offset=0, axes=(0,))
     return SPEC.model_copy(update={"weights": (tensor,), "plan": ("a step",), "frozen": (frozen,), **changes})
 
 
@@ -81,7 +82,8 @@ def test_clients_need_only_the_global_model_and_the_trained_weights(
     ],
 )
 def test_the_copies_of_a_client(given: dict[str, Any], copies: float) -> None:
-    run_input, spec = parse_input({"task": "toy", **given}), spec_of(HUNDRED_MB)
+    run_input = parse_input({"task": "toy", **given})
+    spec = spec_of(HUNDRED_MB)
     assert client_mb(run_input, spec, settings_of_run(run_input, spec, b"")) == RUNTIME_MB + 100 * copies
 
 

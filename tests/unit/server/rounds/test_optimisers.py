@@ -81,7 +81,8 @@ def test_a_round_that_went_down_while_it_was_closed_is_closed_with_the_same_byte
     federation.train(federation.cohort(2), 2)
     federation.seal(2)
     federation.aggregate(0, 2)
-    count, writes = itertools.count(), federation.runs.put
+    count = itertools.count()
+    writes = federation.runs.put
 
     def crashing(key: str, body: bytes, **options: str) -> object:
         stored = writes(key, body, **options)

@@ -104,7 +104,8 @@ def test_a_device_is_charged_for_the_rounds_that_it_took_part_in():
         )
         for name in "ab"
     ]
-    spent, devices = PrivacyBudget(task="toy", runs=shares), [device("one", a=3), device("two", a=1, b=3)]
+    spent = PrivacyBudget(task="toy", runs=shares)
+    devices = [device("one", a=3), device("two", a=1, b=3)]
     for running, rounds in (((), 4), (["b"], 3 + 9)):
         expected = dp_accounting.get_epsilon_gaussian(2 / rounds**0.5, 1e-5)
         assert compute_epsilon(list_charged_uses(spent, devices, running), 1e-5) == pytest.approx(expected)

@@ -72,7 +72,8 @@ def test_a_run_of_an_earlier_version_ends_as_it_began_and_shows_what_is_broken()
 
 def test_a_new_part_of_a_version_needs_an_origin(federation):
     published(federation, RUN, privacy=PRIVATE)
-    origins, model = federation.record(keys.run_record(RUN), RunRecord).origins, federation.closed(2).privacy.model
+    origins = federation.record(keys.run_record(RUN), RunRecord).origins
+    model = federation.closed(2).privacy.model
     for lineage, files in (({"examples": 7}, []), ({}, ["examples"])):
         with pytest.raises(DataInvalid, match="examples has no known origin"):
             redact_lineage(lineage, files, origins, model)
@@ -105,7 +106,8 @@ def test_a_task_that_may_have_the_clients_values_is_refused(origin, source, reme
     ],
 )
 def test_classes_from_annotations_have_to_be_named(source, is_refused):
-    world, key = with_data(source=source), keys.dataset_index("toy", "d1")
+    world = with_data(source=source)
+    key = keys.dataset_index("toy", "d1")
     index = read_record(world.stores.data, key, DataIndex).model_copy(update={"labels": SPEC.labels or ("a", "b")})
     world.stores.data.put(key, index.model_dump_json().encode())
     if is_refused:

@@ -45,8 +45,10 @@ def test_a_round_is_the_clipped_sum_with_noise_by_the_expected_number(federation
     assert position.is_private
     for number in range(1, rounds + 1):
         assert play(federation, number).is_private
-    closed, cohort = federation.closed(rounds), federation.cohort_record(rounds)
-    scale, total = 2.0**cohort.number_format.fraction_bits, np.zeros(8)
+    closed = federation.closed(rounds)
+    cohort = federation.cohort_record(rounds)
+    scale = 2.0**cohort.number_format.fraction_bits
+    total = np.zeros(8)
     for entry in closed.updates:
         delta = np.concatenate([part.ravel() for part in decode(federation.runs.get(entry.key)).values()])
         assert np.linalg.norm(delta.astype(np.float64)) <= clip_norm
@@ -103,7 +105,8 @@ def test_each_round_draws_the_functions_share_of_the_clients_with_the_secret(fed
     federation.start(privacy=PRIVATE, rounds=3, **given)
     for number in (1, 2, 3):
         federation.reserve(number)
-        seed, names = derive_seed(SECRET, "clients", number), [f"client-{i:02d}" for i in range(10)]
+        seed = derive_seed(SECRET, "clients", number)
+        names = [f"client-{i:02d}" for i in range(10)]
         chances = {name: int.from_bytes(hmac.digest(seed, name.encode(), "sha256")) / 2**256 for name in names}
         assert reserved(federation, number).clients == tuple(name for name in names if chances[name] < expected / 10)
 
@@ -114,7 +117,8 @@ def test_the_count_that_moves_the_clip_norm_gets_secret_noise_in_each_round(fede
     federation.start(privacy={**PRIVATE, "clip_norm": "adaptive"}, rounds=2, client={"learning_rate": 5})
     for number in (1, 2):
         play(federation, number)
-        closed, norm = federation.closed(number), reserved(federation, number).privacy.clip_norm
+        closed = federation.closed(number)
+        norm = reserved(federation, number).privacy.clip_norm
         assert federation.tile(0, number).unclipped == 0
         noise = discrete_gaussian(derive_seed(SECRET, "count", number), 0, 1, 2 * 2.0**21)[0] / 2**21
         moved = norm * math.exp(-0.2 * (noise - len(closed.updates) / 2) / 6)

@@ -52,7 +52,8 @@ def promote(federation, error=None):
     """Return the run's decision, and the live version."""
     promotions = Promotions(Bucket(federation.stores.models), "models", sleep=lambda _: None)
     step.promote_result(federation.stores, promotions, PromoteResultRequest(run_id=RUN, version=1, error=error))
-    row, pointer = federation.state_table.run(RUN), find_record(federation.stores.models, POINTER, ServedPointer)
+    row = federation.state_table.run(RUN)
+    pointer = find_record(federation.stores.models, POINTER, ServedPointer)
     assert (row.status, row.model_version) == ("SUCCEEDED", 1)
     return row.promotion, pointer and pointer.version
 
@@ -76,7 +77,8 @@ def test_the_first_version_is_promoted_once(published):
 
 
 def test_a_poor_detector_is_promoted_with_a_warning(published):
-    models, key = published.stores.models, keys.model_file("toy", 1, keys.MANIFEST_FILE)
+    models = published.stores.models
+    key = keys.model_file("toy", 1, keys.MANIFEST_FILE)
     poor = read_record(models, key, Manifest).model_copy(update={"metrics": {"ap50": 0.2}, "lineage": {}})
     models.put(key, poor.model_dump_json().encode())
     decided, live = promote(published)
@@ -98,7 +100,8 @@ def test_only_a_version_that_is_no_worse_replaces_the_live_one(published, monkey
 
 def test_a_run_says_that_its_promotion_changes_the_live_thresholds(published, monkeypatch):
     make_live(published)
-    models, key = published.stores.models, keys.model_file("toy", 7, keys.MANIFEST_FILE)
+    models = published.stores.models
+    key = keys.model_file("toy", 7, keys.MANIFEST_FILE)
     live = read_record(models, key, Manifest).model_copy(update={"lineage": {"thresholds": {"yes": 0.3, "no": 0.7}}})
     models.put(key, live.model_dump_json().encode())
     monkeypatch.setattr(live_comparison, "measure_version", scoring(0.8))
@@ -156,7 +159,8 @@ def test_a_private_run_does_not_compare_on_the_clients_data(federation, monkeypa
 )
 def test_a_live_detector_is_measured_on_images_of_another_size(federation, tmp_path, model, is_compared):
     """The pretrained detector stands in for a live version of `mobilenet`."""
-    files, cat = dict(objects.pretrained_files()), read_image(objects.golden_image()).rgb
+    files = dict(objects.pretrained_files())
+    cat = read_image(objects.golden_image()).rgb
     for name, body in files.items():
         (tmp_path / name).write_bytes(body)
     detector = Detector(tmp_path)
@@ -169,7 +173,8 @@ def test_a_live_detector_is_measured_on_images_of_another_size(federation, tmp_p
         entries.append(FileEntry(name=name, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body)))
     live = Manifest(task="detection", version=1, created_at="", files=tuple(entries), metrics={}, lineage={})
     label, _, *box = detector.detect(cat)[0].row()
-    x, y = resize(cat, *new.x.shape[:2])[None], np.array([[[label, *box, 0]]], np.float32)
+    x = resize(cat, *new.x.shape[:2])[None]
+    y = np.array([[[label, *box, 0]]], np.float32)
     measured = measure_live(federation.stores.models, live, tmp_path, new, x, y, DataIndex.without_data("detection"))
     if is_compared:
         assert measured.metrics["ap50"] == pytest.approx(1)

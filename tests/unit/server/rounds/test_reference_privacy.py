@@ -19,7 +19,8 @@ from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import RUN, put_data, put_program
 
 PRIVATE = {"privacy": {"noise_multiplier": 1.0}, "clients_per_round": 10}
-PUBLIC, OF_CLIENTS = {"split": "iid"}, {"kind": "leaf"}
+PUBLIC = {"split": "iid"}
+OF_CLIENTS = {"kind": "leaf"}
 
 
 def publish(world, source, test_examples=200, **given):
@@ -33,7 +34,8 @@ def publish(world, source, test_examples=200, **given):
 
 
 def test_it_counts_the_published_models_answers(federation):
-    files, stores = publish(federation, OF_CLIENTS), federation.stores
+    files = publish(federation, OF_CLIENTS)
+    stores = federation.stores
     program = federation.programs.get(stores, "toy", federation.record(keys.run_record(RUN), RunRecord).program_id)
     logits = program.infer(decode(files[keys.WEIGHTS_FILE]), decode(stores.data.get(keys.test_data("toy", "d1")))["x"])
     reference = Reference.model_validate_json(files[keys.REFERENCE_FILE])
@@ -62,7 +64,8 @@ def test_a_run_that_protects_examples_describes_only_public_ones(federation, sou
 
 def test_a_resumed_run_leaves_a_reference_that_an_upgrade_has_replaced(federation):
     publish(federation, OF_CLIENTS)
-    models, key = federation.stores.models, keys.model_file("toy", 1, keys.REFERENCE_FILE)
+    models = federation.stores.models
+    key = keys.model_file("toy", 1, keys.REFERENCE_FILE)
     models.put(key, b"replaced")
     assert publish_model(federation.stores, PublishModelRequest(run_id=RUN)).version == 1
     assert models.get(key) == b"replaced"

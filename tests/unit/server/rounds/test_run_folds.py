@@ -89,7 +89,8 @@ def test_the_verdict_and_the_report_begin_with_new_clients(masked):
     x, y = make_patients()
     answers = predict_left_out(solve, x, y)
     stores, manifest = publish(x, y, secure_aggregation=masked)
-    verdict, accuracy = verdict_on(manifest), (answers == y).mean()
+    verdict = verdict_on(manifest)
+    accuracy = (answers == y).mean()
     assert verdict.summary.startswith(f"For new clients, its accuracy is {100 * accuracy:.1f} % on 1,000 test examples")
     assert f"it finds {answers[y == 1].sum()} of {y.sum()}." in verdict.summary
     assert (verdict.caveats, verdict.warning) == ((), None)
@@ -116,7 +117,8 @@ def test_a_model_that_only_suits_known_clients_is_poor():
 
 def test_a_client_is_not_new_in_what_another_has_trained_on():
     x, y = make_patients()
-    x[201:206], y[201:206] = x[1:6], y[1:6]
+    x[201:206] = x[1:6]
+    y[201:206] = y[1:6]
     verdict = verdict_on(publish(x, y)[1])
     assert verdict.new_clients.examples == 990
     assert "This leaves out 10 examples that another client has, too." in verdict.summary
@@ -155,7 +157,8 @@ def test_a_run_without_folds_says_why_and_names_the_remedy(monkeypatch, options,
 
 def test_a_private_run_reads_no_examples_for_folds():
     stores, _ = publish(*make_patients())
-    run, known = read_facts(stores, RUN).record, object()
+    run = read_facts(stores, RUN).record
+    known = object()
     private = run.model_copy(update={"input": run.input.model_copy(update={"example_privacy": object()})})
     assert run_folds.add_new_clients(stores, None, None, private, None, known, 0) is known
 

@@ -35,7 +35,8 @@ def ended(world: Federation, **given) -> tuple[RunQuality | None, Manifest]:
 
 def test_a_run_measures_test_and_training_images_and_names_the_worst_validation_images(federation):
     measured, manifest = ended(federation)
-    (program, x, y), quality = detections(), measured.quality
+    program, x, y = detections()
+    quality = measured.quality
     assert quality.test == findings_in(detections_in(program.spec, x[TEST]), y[TEST], program.spec.labels, 0.3)
     assert (quality.chosen_on, quality.training.pictures) == ("nothing", 6 * 16)
     assert measured.images_of == "validation"

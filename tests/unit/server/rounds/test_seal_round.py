@@ -88,7 +88,8 @@ def test_the_reason_that_a_client_gave_stands(started: Federation) -> None:
 
 def test_sealing_twice_is_sealing_once(started: Federation) -> None:
     started.train(started.cohort())
-    tiles, body = started.seal(), started.runs.get(keys.sealed_round(RUN, 1))
+    tiles = started.seal()
+    body = started.runs.get(keys.sealed_round(RUN, 1))
     started.now += 100
     assert started.seal() == tiles
     assert started.runs.get(keys.sealed_round(RUN, 1)) == body

@@ -158,7 +158,8 @@ def test_the_pretrained_detector_coco_is_not_told_to_import_its_data() -> None:
 
 def test_data_and_a_program_of_other_labels_start_no_run(federation: Federation) -> None:
     """The task was changed and built, but its data were not imported again."""
-    stores, key = federation.stores, keys.dataset_index("toy", "d1")
+    stores = federation.stores
+    key = keys.dataset_index("toy", "d1")
     index = read_record(stores.data, key, DataIndex)
     encoding = Encoding(version=1, labels=("yes", "no"), x=SPEC.x, y=SPEC.y)
     source = {"kind": "csv"}

@@ -37,7 +37,8 @@ def test_every_client_gets_a_receipt_for_its_stored_update(started: Federation) 
 def test_a_client_shuffles_by_the_runs_seed_the_round_and_its_name(
     federation: Federation, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    train, drawn = federation.programs.program.train, []
+    train = federation.programs.program.train
+    drawn = []
 
     def recording(base: Any, x: Any, y: Any, settings: Any, rng: np.random.Generator, **more: Any) -> Any:
         drawn.append(rng.random())
@@ -144,7 +145,9 @@ def test_a_large_update_is_stored_before_the_next_client_trains(
     started: Federation, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(limits, "OVERLAPPED_UPDATE_BYTES", SPEC.model_bytes - 1)
-    put_once, threads, receipts = started.runs.put_once, set(), []
+    put_once = started.runs.put_once
+    threads = set()
+    receipts = []
 
     def put(key: str, body: bytes, **more: Any) -> Any:
         threads.add(threading.current_thread())

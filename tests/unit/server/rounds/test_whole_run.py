@@ -46,7 +46,8 @@ def test_an_outsider_recomputes_a_round_from_its_objects(federation: Federation)
     read = federation.runs.get
     closed = json.loads(read(f"runs/{RUN}/rounds/00001/closed.json"))
     f = json.loads(read(f"runs/{RUN}/rounds/00001/cohort.json"))["number_format"]["fraction_bits"]
-    base, published = load(read(closed["base"]["key"])), load(read(closed["next"]["key"]))
+    base = load(read(closed["base"]["key"]))
+    published = load(read(closed["next"]["key"]))
     total = {name: np.zeros(g.shape, np.int64) for name, g in base.items()}
     for update in closed["updates"]:
         delta = load(read(update["key"], version_id=update["version_id"]))

@@ -57,7 +57,8 @@ def test_cached_features_are_counted_once_and_views_each_time():
 
 
 def test_the_memory_that_is_named_for_a_large_client_is_enough():
-    index, epoch = make_index((10, 500)), ClientSettings()
+    index = make_index((10, 500))
+    epoch = ClientSettings()
     with pytest.raises(InvalidRunInput, match=r"about 1,000 s, and a function has 870: .*client_memory_size=3008 "):
         check(index, epoch)
     check(index, epoch, (3008,))
@@ -65,7 +66,8 @@ def test_the_memory_that_is_named_for_a_large_client_is_enough():
 
 
 def test_the_deadline_that_is_named_for_many_clients_is_enough():
-    index, epoch = make_index((100,) * 40), ClientSettings()
+    index = make_index((100,) * 40)
+    epoch = ClientSettings()
     with pytest.raises(InvalidRunInput, match="about 800 s, and round_timeout_seconds is 600: set it to 840"):
         check(index, epoch)
     check(index, epoch, round_timeout_seconds=840)
@@ -87,7 +89,8 @@ def test_a_comparison_gains_nothing_from_more_memory():
     ("cost", "words"), [(make_cost(30), "about 1,200 s"), (make_cost(1, 2000), "LiteRT needs at least 3,061 MB")]
 )
 def test_a_run_is_refused_before_it_stores_anything(federation: Federation, cost, words):
-    world, key = federation, keys.program_pointer("toy")
+    world = federation
+    key = keys.program_pointer("toy")
     pointer = read_record(world.stores.models, key, ProgramPointer)
     assert "frozen_cost" not in pointer.model_dump_json()
     world.stores.models.put(key, pointer.model_copy(update={"frozen_cost": cost}).model_dump_json().encode())
@@ -108,7 +111,8 @@ def test_the_memory_covers_the_639_megabytes_that_the_dinov2_detector_has_taken(
 
 @pytest.mark.parametrize("given", [{"steps": 1}, {"batch_size": limits.WHOLE_BATCH}])
 def test_a_single_step_is_announced_with_its_remedy_if_earlier_sites_have_declared_no_minimum(given):
-    at_sites, client = parse_input({"task": "toy", "sites": ["a", "b"]}), ClientSettings(**given)
+    at_sites = parse_input({"task": "toy", "sites": ["a", "b"]})
+    client = ClientSettings(**given)
     stored = {"a": SiteDeclaration.model_validate_json('{"tasks": {"toy": {"needs_keeper": false}}}')}
     assert "--epochs 2" in check_single_step(at_sites, SPEC, client, stored)[0]
     assert not check_single_step(at_sites, SPEC, client.changed({"epochs": 2}), stored)

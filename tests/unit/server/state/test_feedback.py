@@ -118,7 +118,8 @@ def test_pages_hold_every_row_once(page_items: int) -> None:
     store = filled(*"abcdefg", page_items=page_items)
     for name in "bdf":
         store.review("objects", name, "ACCEPTED", reviewed_at=LATER)
-    seen, after = [], None
+    seen = []
+    after = None
     for _ in range(20):
         page = store.page("objects", "PENDING", length=2, after=after)
         assert len(page.rows) <= 2

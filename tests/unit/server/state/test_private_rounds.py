@@ -29,7 +29,8 @@ def tickets(monkeypatch):
 
 def charge(tickets, seed, *, is_indexed):
     """Store 60 devices' check-ins. Return the highest sum of rounds / noise², which decides a device's epsilon."""
-    random, costs = Random(seed), []
+    random = Random(seed)
+    costs = []
     for number in range(60):
         counts = {run: random.randint(1, 9) for run in random.sample([*NOISE], 3)}
         taken = {run: RoundsTaken(count=count, last=20) for run, count in counts.items()}

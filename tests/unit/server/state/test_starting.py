@@ -205,7 +205,8 @@ def test_added_rounds_that_are_not_recorded_yet_count_unless_they_were_refused(f
 
 def test_a_run_that_is_resumed_while_its_status_is_read_is_running(federation):
     federation.executions.stop(begun(federation).arn, "x")
-    before, arn = federation.state_table.run("mine"), resume_run(federation, "mine").execution_arn
+    before = federation.state_table.run("mine")
+    arn = resume_run(federation, "mine").execution_arn
     federation.state_table.change_run("mine", lambda row: row.model_copy(update={"execution_arn": arn}))
     state = settled(federation.state_table, federation.executions.describe, before)
     assert (state.status, state.row.execution_arn) == ("RUNNING", arn)

@@ -36,7 +36,8 @@ DAY = 86_400
 class Fleet(Deployment):
     def __post_init__(self):
         super().__post_init__()
-        self.rows, self.record = TableRows(self.table, "table"), self.devices.task_devices
+        self.rows = TableRows(self.table, "table")
+        self.record = self.devices.task_devices
 
     def enrol(self, name, **fields):
         device = hashlib.sha256(str(name).encode()).hexdigest()[:20]
@@ -64,7 +65,8 @@ class Fleet(Deployment):
         return self.record.count("objects", self.now)
 
     def read_pages(self, limit):
-        found, after = [], None
+        found = []
+        after = None
         while True:
             page, after = self.record.page("objects", self.now, limit=limit, after=after)
             assert len(page) <= limit
@@ -90,7 +92,8 @@ def test_devices_count_once_and_by_what_they_do(fleet):
     fleet.ask_for_work(fleet.enrol("refused"), set_aside_at="today")
     fleet.ask_for_work("b-person-browser", "browser")
     fleet.report(fleet.enrol("site", is_site=True))
-    other, _ = fleet.report(fleet.enrol("other"), "lifts"), fleet.enrol("new")
+    other = fleet.report(fleet.enrol("other"), "lifts")
+    _ = fleet.enrol("new")
     assert fleet.count() == DeviceCount(total=4, training=3, may_train=2, is_exact=True)
     assert [fleet.record.has("objects", device, fleet.now) for device in (both, other)] == [True, False]
     fleet.devices.suspend(both, "today")
@@ -141,7 +144,8 @@ def test_a_revoked_fleet_leaves_the_sample_to_its_successors(fleet):
 
 def measure_reads(size):
     """Return the rows that each job reads in a fleet of which every fourth device trains, and check what they find."""
-    fleet, reads = Fleet(), Counter()
+    fleet = Fleet()
+    reads = Counter()
     fleet.record.catch_up()
     ids = [fleet.report(fleet.enrol(number), version=2) for number in range(size)]
     for device in ids[::4]:
@@ -150,7 +154,8 @@ def measure_reads(size):
     assert (count.total, count.training) == pytest.approx((size, size / 4), rel=0.1)
     assert not count.is_exact
     fleet.roll_out(1)
-    plan, manifest = parse_stage_plan("10,100", needs_counts=False), fleet.publish(2)
+    plan = parse_stage_plan("10,100", needs_counts=False)
+    manifest = fleet.publish(2)
     reads["roll-out"] = fleet.count_reads(lambda: fleet.rollouts.roll_out(manifest, 100, plan=plan))
     rollout = fleet.devices.rollout("objects")
     assert rollout.chosen == pytest.approx(sum(is_chosen(rollout.ordered, 10, device) for device in ids), rel=0.2)
@@ -189,5 +194,6 @@ def test_no_job_reads_more_rows_of_a_larger_fleet(monkeypatch):
     monkeypatch.setattr("tests.helpers.fakes.devices.MemoryTable.paginate", paginate)
     monkeypatch.setattr(health_sweep, "ALLOWANCE", Allowance(0, 60))
     monkeypatch.setattr(advance_stages, "SEARCHED_IDS", 2_000)
-    small, large = measure_reads(4_000), measure_reads(12_000)
+    small = measure_reads(4_000)
+    large = measure_reads(12_000)
     assert {job: large[job] / small[job] for job in small} == pytest.approx(dict.fromkeys(small, 1), abs=0.2)

@@ -16,9 +16,14 @@ from tests.helpers.fakes.programs import SPEC
 from tools import combinations, pages
 
 NOISE = {"noise_multiplier": 2, "clip_norm": 1}
-PRIVATE, EXAMPLES, MASKS = {"privacy": NOISE}, {"example_privacy": NOISE}, {"secure_aggregation": True}
-SITES, DEVICES, LIMIT = {"sites": ["north", "south"]}, {"cohort": {"device": 3}}, {"max_update_norm": 1}
-MOMENTS, MEDIAN = {"client": {"shared_moments": True}}, {"strategy": {"name": "median"}}
+PRIVATE = {"privacy": NOISE}
+EXAMPLES = {"example_privacy": NOISE}
+MASKS = {"secure_aggregation": True}
+SITES = {"sites": ["north", "south"]}
+DEVICES = {"cohort": {"device": 3}}
+LIMIT = {"max_update_norm": 1}
+MOMENTS = {"client": {"shared_moments": True}}
+MEDIAN = {"strategy": {"name": "median"}}
 TARGET = {"target": {"metric": "loss", "value": 1}}
 NORM = {"statistics": ("bias",)}
 TRAINER = {"trainer": TrainerSpec(file="mine.py", code="0" * 64)}

@@ -87,7 +87,8 @@ def test_a_plan_knows_the_mask_keeper_and_the_sites() -> None:
 
 def test_a_plan_accepts_a_seed_whose_weights_federate_would_draw(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(planning, "_measured", lambda *_: 0.001)
-    console, given = Console(), {"task": "toy", "initial_seed": 7}
+    console = Console()
+    given = {"task": "toy", "initial_seed": 7}
     assert plan(deployed(console.world), given).rounds == 10
     assert "no weights were drawn" in console.ask("POST", "/plans", given).json["refusal"]
 

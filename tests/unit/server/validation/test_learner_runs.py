@@ -95,7 +95,8 @@ def test_each_field_is_used_or_refused_by_name():
     ],
 )
 def test_masks_are_the_default_where_they_can_be_and_the_run_resumes(stores, given, cause):
-    made, is_masked = prepare(**stores), cause is None
+    made = prepare(**stores)
+    is_masked = cause is None
     made.start(**{"clients_per_round": None, **given})
     record = read_run_record(made.runs, RUN)
     assert (record.masks is not None, "not masked" not in record.masks_note) == (is_masked, is_masked)
@@ -113,7 +114,9 @@ def deny():
 @pytest.mark.parametrize("may_ask_keeper", [True, False])
 @pytest.mark.parametrize(("enrolled", "added"), [(0, {}), (1, {"secure_aggregation": False}), (2, {})])
 def test_a_fleet_of_one_trains_without_masks(enrolled, added, may_ask_keeper):
-    stores, given, said = prepare().stores, {"task": "toy", "cohort": {"device": 3}}, []
+    stores = prepare().stores
+    given = {"task": "toy", "cohort": {"device": 3}}
+    said = []
     row = SimpleNamespace(device="d", is_site=False, revoked_at=None, suspended_at=None)
     keeper = stores.keeper if may_ask_keeper else SimpleNamespace(terms=deny)
     tickets = SimpleNamespace(checked_in=lambda *_: None)
@@ -128,7 +131,8 @@ def test_all_imported_clients_train_beside_devices():
 
 
 def test_a_quorum_is_compared_with_the_tasks_own_size_of_a_round():
-    made, network = prepare(), world()
+    made = prepare()
+    network = world()
     put_data(network.stores, clients=12)
     put_program(network.stores)
     with pytest.raises(InvalidRunInput, match=r"at most clients_per_round \(10\); or give a larger"):

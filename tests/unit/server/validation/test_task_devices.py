@@ -113,7 +113,8 @@ def test_a_caller_who_may_not_read_devices_leaves_them_to_the_first_step(console
 
 
 def test_a_command_waits_for_a_device_that_has_just_enrolled(console: Console) -> None:
-    devices, notes = console.cloud.devices, []
+    devices = console.cloud.devices
+    notes = []
     devices.add_device(DeviceRow(device="new", name="new", public_key="key", enrolled_at=datetime.now(UTC).isoformat()))
 
     def note(sentence: str) -> None:

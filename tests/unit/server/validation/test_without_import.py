@@ -73,7 +73,8 @@ def test_a_run_of_devices_is_planned_and_starts(world: Federation, fields: dict)
     ],
 )
 def test_what_needs_an_import_or_cannot_close_is_refused_alike(fields: dict, kind: type, words: str) -> None:
-    console, given = Console(memory_stores()), {"task": "toy", **ALONE, **fields}
+    console = Console(memory_stores())
+    given = {"task": "toy", **ALONE, **fields}
     put_program(console.stores)
     with pytest.raises(PermanentError) as refused:
         console.world.start(**given)
@@ -107,7 +108,8 @@ def test_a_round_that_nobody_came_to_says_so(world: Federation) -> None:
 def session_of(world: Federation, *devices: dict, api: str | None = "https://api.example") -> SimpleNamespace:
     """Return a session with these enrolled devices, which keeps its notes."""
     rows = [DeviceRow.model_construct(device=f"d{number}", **fields) for number, fields in enumerate(devices)]
-    federation, notes = deployed(world), []
+    federation = deployed(world)
+    notes = []
     federation = replace(federation, outputs=replace(federation.outputs, api_url=api), enrolled=lambda: rows)
     return SimpleNamespace(federation=federation, notes=notes, reporter=SimpleNamespace(note=notes.append))
 
@@ -131,7 +133,8 @@ def test_a_run_needs_as_many_devices_as_its_quorum(world: Federation) -> None:
 
 
 def test_the_console_learns_that_too_few_devices_are_enrolled() -> None:
-    console, found = Console(), []
+    console = Console()
+    found = []
     for name in ("porch", "garden"):
         console.add_device(name, name)
         found.append(console.ask("POST", "/plans", {"task": "toy", **ALONE, "min_clients": 2}).json["too_few_devices"])
@@ -140,7 +143,8 @@ def test_the_console_learns_that_too_few_devices_are_enrolled() -> None:
 
 
 def test_no_device_has_to_be_enrolled_for_functions_browsers_or_a_run_that_exists(world: Federation) -> None:
-    session, mixed = session_of(world), {"task": "toy", "cohort": {"lambda": 2, "device": 1}}
+    session = session_of(world)
+    mixed = {"task": "toy", "cohort": {"lambda": 2, "device": 1}}
     check_reachable(session, mixed, require_enrolled=True)
     with pytest.raises(InvalidRunInput, match="a round needs 1 device, but the fleet has none"):
         check_reachable(session, {**mixed, "min_devices": 1}, require_enrolled=True)

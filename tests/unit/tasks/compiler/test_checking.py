@@ -29,7 +29,8 @@ def built():
 @pytest.fixture
 def batches(monkeypatch):
     """Take every model for a large one, and collect the sizes of the batches on which Keras trains."""
-    sizes, step = [], Reference.step
+    sizes = []
+    step = Reference.step
     monkeypatch.setattr(checking, "MANY", 1)
     monkeypatch.setattr(Reference, "step", lambda self, x, *more: sizes.append(len(x)) or step(self, x, *more))
     return sizes

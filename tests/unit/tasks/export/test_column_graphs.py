@@ -56,7 +56,8 @@ class Model:
 
     def __init__(self, folder, kind="classification", labels=2, version=2, thresholds=None, columns=COLUMNS, data=None):
         rows, level = data or draw_rows()
-        self.columns, self.folder = columns, folder
+        self.columns = columns
+        self.folder = folder
         self.spec = make_spec(columns, kind, labels).with_thresholds(thresholds)
         self.learner = TreesLearner(self.spec, {"depth": 4, "version": version, "min_gain": 0})
         numbers = level[:, None] * (1 + np.arange(labels))
@@ -96,9 +97,11 @@ def run_graph(body, inputs):
     ],
 )
 def test_both_forms_of_trees_answer_as_predict_does(tmp_path, kind, labels, version, outputs):
-    model, rows = Model(tmp_path, kind, labels, version), draw_rows(600, seed=1)[0]
+    model = Model(tmp_path, kind, labels, version)
+    rows = draw_rows(600, seed=1)[0]
     assert model.weights["subset"].any()
-    wanted, found = edgetrain.predict(tmp_path, rows), model.run(rows)
+    wanted = edgetrain.predict(tmp_path, rows)
+    found = model.run(rows)
     assert [*found] == outputs
     np.testing.assert_allclose(found[outputs[-1]], wanted.values, atol=1e-6)
     if kind == "classification":
@@ -110,7 +113,8 @@ def test_both_forms_of_trees_answer_as_predict_does(tmp_path, kind, labels, vers
 
 @pytest.mark.parametrize("thresholds", [(0.9, 0.1), (0.2, 0.7, 0.1)])
 def test_the_versions_thresholds_decide_the_class(tmp_path, thresholds):
-    model, rows = Model(tmp_path, labels=len(thresholds), thresholds=thresholds), draw_rows(300, seed=1)[0]
+    model = Model(tmp_path, labels=len(thresholds), thresholds=thresholds)
+    rows = draw_rows(300, seed=1)[0]
     found = model.run(rows)
     assert found["classes_"].tolist() == [*edgetrain.predict(tmp_path, rows).classes]
     assert (found["classes_"].astype(int) != found["probabilities_"].argmax(1)).any()

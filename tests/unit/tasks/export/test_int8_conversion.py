@@ -104,7 +104,8 @@ def test_it_has_only_integers_and_listed_operators_and_answers_as_keras(network,
     assert {NAMES[operator_of(parsed, operator)] for operator in graph.operators} <= EDGE_TPU
     wanted = model_of(network)(IMAGES[0][None].astype(np.float32)).numpy()[0]
     for model in (FrozenModel(file), FrozenModel(file, in_place=True)):
-        boxes, logits = model.run(IMAGES[0], BOXES), model.read(LOGITS, lowest=NO_CENTRE)
+        boxes = model.run(IMAGES[0], BOXES)
+        logits = model.read(LOGITS, lowest=NO_CENTRE)
         assert np.abs(boxes - read_answer(wanted)[BOXES]).mean() < 0.03 * wanted[..., 2:].std()
         is_centre = logits > NO_CENTRE
         assert is_centre[read_answer(wanted)[LOGITS] > -6].mean() > 0.8
@@ -116,7 +117,8 @@ def test_peaks_are_exactly_those_of_the_integer_logits(in_place):
     parsed = schema.ModelT.InitFromPackedBuf(converted(pyramid, central), 0)
     (graph,) = parsed.subgraphs
     (pooling,) = [one for one in graph.operators if NAMES[operator_of(parsed, one)] == "MAX_POOL_2D"]
-    graph.outputs, graph.tensors[pooling.inputs[0]].name = [*graph.outputs, pooling.inputs[0]], "all"
+    graph.outputs = [*graph.outputs, pooling.inputs[0]]
+    graph.tensors[pooling.inputs[0]].name = "all"
     builder = flatbuffers.Builder()
     builder.Finish(parsed.Pack(builder), file_identifier=b"TFL3")
     model = FrozenModel(bytes(builder.Output()), in_place=in_place)
@@ -130,7 +132,8 @@ def test_a_detector_finds_each_object_once_although_neighbours_are_equal(tmp_pat
     for name, body in squares.files().items():
         (tmp_path / name).write_bytes(body)
     (tmp_path / keys.MODEL_FILE).write_bytes(to_int8(convertible(squares.files()[keys.MODEL_FILE]), IMAGES))
-    detector, between_two_cells = Detector(tmp_path), np.zeros((64, 64, 3), np.uint8)
+    detector = Detector(tmp_path)
+    between_two_cells = np.zeros((64, 64, 3), np.uint8)
     between_two_cells[22:38, 24:40, 1] = 255
     (found,) = detector.detect(between_two_cells, min_score=1e-6)
     assert (detector.model.read(LOGITS) > 0).sum() == 2
@@ -140,7 +143,8 @@ def test_a_detector_finds_each_object_once_although_neighbours_are_equal(tmp_pat
 
 
 def test_averaged_boxes_are_the_same_in_metrics_in_the_served_file_and_in_int8(tmp_path):
-    files, between_two_cells = squares.files(average_boxes=True), np.zeros((64, 64, 3), np.uint8)
+    files = squares.files(average_boxes=True)
+    between_two_cells = np.zeros((64, 64, 3), np.uint8)
     between_two_cells[23:39, 22:38, 1] = 255
     spec = TaskSpec.model_validate_json(files[keys.SPEC_FILE])
     answers = squares.build_model()(between_two_cells[None].astype(np.float32)).numpy()

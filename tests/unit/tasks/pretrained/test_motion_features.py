@@ -29,7 +29,8 @@ def test_trends_add_the_last_sample_and_the_rise_of_numpys_line():
 
 @pytest.mark.parametrize(("length", "channels"), [(8, 1), (129, 3), (4096, 64)])
 def test_features_stay_small_for_still_sensors_and_glitches(length, channels):
-    x, network = np.zeros((2, length, channels), np.float32), backbones.motion(length, [0] * channels, [1] * channels)
+    x = np.zeros((2, length, channels), np.float32)
+    network = backbones.motion(length, [0] * channels, [1] * channels)
     x[1, 3] = 1e18
     assert np.abs(network(x)).max() < 100
     assert not network.trainable_weights

@@ -29,7 +29,8 @@ class Widths:
     """Detects one object in every image, whose class is the image's width. Blocks while `gate` is closed."""
 
     def __init__(self, gate: threading.Event) -> None:
-        self.gate, self.entered = gate, threading.Event()
+        self.gate = gate
+        self.entered = threading.Event()
         self.asked: list[tuple[float | None, int | None]] = []
 
     def detect_objects(self, rgb, min_score, max_detections, *, count):
@@ -214,7 +215,8 @@ def test_an_outlier_gets_a_note(served):
 
 
 def test_a_batch_keeps_to_the_limit_of_its_model():
-    served, image = Served(), {"data": base64.b64encode(make_image(5)).decode()}
+    served = Served()
+    image = {"data": base64.b64encode(make_image(5)).decode()}
     served.interface.most_instances = 2
     fitting, refused = (
         served.invoke(json.dumps({"instances": [image] * n}).encode(), "application/json") for n in (2, 3)

@@ -18,8 +18,12 @@ from training_jobs.serve.versions import Registry
 
 class Endpoint:
     def __init__(self, folder):
-        self.now, self.rows, self.events, self.is_failing = 0, [], [], False
-        registry, self.counts = Registry(None, "pumps", folder), CountsWriter(self.write, self.log, lambda: self.now)
+        self.now = 0
+        self.rows = []
+        self.events = []
+        self.is_failing = False
+        registry = Registry(None, "pumps", folder)
+        self.counts = CountsWriter(self.write, self.log, lambda: self.now)
         models = Models(registry, lambda version: load_pool(registry, 1, version), most_bytes=10**9, log=self.log)
         self.client = Client(ServingApplication(models, task="pumps", log=self.log, counts=self.counts))
 
@@ -35,7 +39,9 @@ class Endpoint:
 
     def ask(self, now, count, pressure=5):
         """Send a request at a time, and return the rows that it has written."""
-        self.now, self.rows, body = now, [], json.dumps({"instances": [{"pressure": pressure}] * count})
+        self.now = now
+        self.rows = []
+        body = json.dumps({"instances": [{"pressure": pressure}] * count})
         assert self.client.post("/invocations", data=body, content_type="application/json").status_code == 200
         return self.rows
 

@@ -27,8 +27,13 @@ class Container:
     """Serves regressions that multiply by their version's number. Three of them fit into its memory."""
 
     def __init__(self, folder, task=None):
-        self.store, self.now, self.lines, self.loads, self.pools = MemoryStore(), 1000.0, [], [], weakref.WeakSet()
-        self.gate, self.manifests = threading.Event(), {}
+        self.store = MemoryStore()
+        self.now = 1000.0
+        self.lines = []
+        self.loads = []
+        self.pools = weakref.WeakSet()
+        self.gate = threading.Event()
+        self.manifests = {}
         self.gate.set()
         self.registry = Registry(self.store if task is None else None, task, folder)
         self.models = models.Models(

@@ -4,7 +4,9 @@ import pytest
 
 from training_jobs.serve.pool import plan_interpreters
 
-SMALL, DETR, HUGE = 10_000_000, 61_000_000, 500_000_000
+SMALL = 10_000_000
+DETR = 61_000_000
+HUGE = 500_000_000
 
 
 @pytest.mark.parametrize(

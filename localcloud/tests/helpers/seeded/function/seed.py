@@ -12,7 +12,8 @@ from botocore.exceptions import ClientError
 def on_event(event: dict[str, Any], _context: Any) -> dict[str, Any]:
     signal.signal(signal.SIGALRM, signal.default_int_handler)  # only the main thread may
     properties = event["ResourceProperties"]
-    stacks, s3 = boto3.client("cloudformation"), boto3.client("s3")
+    stacks = boto3.client("cloudformation")
+    s3 = boto3.client("s3")
     denials = set()
     while True:
         try:

@@ -69,7 +69,10 @@ def template() -> str:
 
 def fill(client: Any) -> dict[str, Any]:
     """Store data of every kind, and return what a later version must find."""
-    s3, dynamodb, kms, idp = client("s3"), client("dynamodb"), client("kms"), client("cognito-idp")
+    s3 = client("s3")
+    dynamodb = client("dynamodb")
+    kms = client("kms")
+    idp = client("cognito-idp")
     s3.create_bucket(Bucket="data")
     s3.put_bucket_versioning(Bucket="data", VersioningConfiguration={"Status": "Enabled"})
     versions = [s3.put_object(Bucket="data", Key="k", Body=body)["VersionId"] for body in (b"old", b"new")]

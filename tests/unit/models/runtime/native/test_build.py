@@ -7,7 +7,8 @@ from edgetrain.models.runtime.native.library import file_name
 
 
 def test_a_cached_engine_is_compiled_once_and_replaces_the_installed_one(tmp_path, monkeypatch):
-    name, compiled = file_name("linux", "arm64"), []
+    name = file_name("linux", "arm64")
+    compiled = []
 
     def compile_into(system, machine, folder):
         compiled.append((system, machine))

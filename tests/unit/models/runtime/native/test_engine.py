@@ -21,7 +21,8 @@ if library.load_library() is None:
 @pytest.mark.parametrize(("kernel", "tile"), matrices.METHODS)
 def test_minimal_filtering_is_exact_in_fractions(kernel, tile):
     a, g, b = matrices.minimal_filtering(kernel, tile)
-    x, w = [Fraction(i * i % 7 + 1) for i in range(tile)], [Fraction(i + 1) for i in range(kernel)]
+    x = [Fraction(i * i % 7 + 1) for i in range(tile)]
+    w = [Fraction(i + 1) for i in range(kernel)]
     times = lambda matrix, vector: [sum(p * q for p, q in zip(line, vector, strict=True)) for line in matrix]  # noqa: E731
     products = [p * q for p, q in zip(times(g, w), times(b, x), strict=True)]
     wanted = [sum(x[i + j] * w[j] for j in range(kernel)) for i in range(tile + 1 - kernel)]

@@ -19,7 +19,8 @@ if library.load_library() is None:
     pytest.skip("there is no engine in C for this machine: make install builds it", allow_module_level=True)
 
 KEY = bytes(range(32))
-REST, UNUSED = COLUMNS - 1, 2**64 - 1
+REST = COLUMNS - 1
+UNUSED = 2**64 - 1
 PI = Decimal("3.14159265358979323846264338327950288419716939937510")
 #: The narrowest and the widest noise in C, both sides of the change from 48 to 64 bits, and multipliers of 0.01 and 1.
 SIGMAS = [128.0, 0.01 * 2**24, 2.0**24, 2.0**34 - 1, 2.0**34, 2.0**50 - 1]
@@ -47,7 +48,8 @@ def pages(key, section=0):
 def fall(tables, strip, offset):
     """Compute `fall` of noise.c."""
     part = offset << (50 - tables.shift)
-    t, series = (part * ((strip << 51) + part) >> 50) * tables.curvature >> 64, 0
+    t = (part * ((strip << 51) + part) >> 50) * tables.curvature >> 64
+    series = 0
     for n in range(10, 1, -1):
         series = UNUSED // math.factorial(n) - (t * series >> 64)
     return tables.tops[strip] * (t - (t * (t * series >> 64) >> 64)) >> 64
@@ -60,10 +62,13 @@ def number_at(tables, strip, bits, negative):
 
 def expected_numbers(tables, key, section=0):
     """Yield the numbers that noise.c should draw."""
-    stream, reserve, further_bytes = pages(key, section), [], 4 if tables.shift > 26 else 2
+    stream = pages(key, section)
+    reserve = []
+    further_bytes = 4 if tables.shift > 26 else 2
     while True:
         batch = b"".join(islice(stream, 2 + further_bytes // 2))
-        words, further = np.frombuffer(batch[:2048], "<u4"), np.frombuffer(batch[2048:], f"<u{further_bytes}")
+        words = np.frombuffer(batch[:2048], "<u4")
+        further = np.frombuffer(batch[2048:], f"<u{further_bytes}")
         for word, more in zip(words.tolist(), further.tolist(), strict=True):
             own, other = divmod(tables.columns[word % COLUMNS], COLUMNS)
             strip = word % COLUMNS if word // COLUMNS % HEIGHT < own else other
@@ -107,7 +112,8 @@ def test_the_stream_is_that_of_rfc_8439():
         "9f07e7be5551387a98ba977c732d080dcb0f29a048e3656912c6533e32ee7aed"
         "29b721769ce64e43d57133b074d839d531ed1f28510afb45ace10a1f4b794d6f",
     ]
-    tables, out = Tables(shift=10), np.empty(256, np.int64)
+    tables = Tables(shift=10)
+    out = np.empty(256, np.int64)
     tables.columns[:] = [HEIGHT * COLUMNS] * REST + [0]  # every column is its own strip, and there is no rest
     library.load_library().noise_fill(ctypes.byref(tables), bytes(32), out.ctypes.data, len(out), 1)
     for place, block in enumerate(blocks):
@@ -122,7 +128,8 @@ def test_the_numbers_follow_from_the_stream_of_another_implementation(sigma):
 
 @pytest.mark.parametrize("threads", [1, 3])
 def test_each_section_has_its_own_part_of_the_stream(threads):
-    section, out = 2**15, np.empty(3 * 2**15 + 500, np.int64)
+    section = 2**15
+    out = np.empty(3 * 2**15 + 500, np.int64)
     SecretNoise(2.0**24).fill(out, KEY, threads)
     for number, part in enumerate(np.split(out, range(section, len(out), section))):
         assert part.tolist() == list(islice(expected_numbers(tables_of(2.0**24), KEY, number), len(part)))
@@ -131,7 +138,8 @@ def test_each_section_has_its_own_part_of_the_stream(threads):
 @pytest.mark.parametrize("sigma", [2.0**24, 2.0**50 - 1])
 def test_a_point_is_accepted_from_the_exact_unit_on(sigma):
     """Draws would never show an error of a few units in 2^64, so a cap is moved to the point that is proposed last and used first."""
-    tables, out = Tables.from_buffer_copy(tables_of(sigma)), np.empty(1, np.int64)
+    tables = Tables.from_buffer_copy(tables_of(sigma))
+    out = np.empty(1, np.int64)
     tables.columns[:] = [REST] * COLUMNS
     for strip in range(0, 1152, 37):
         key = strip.to_bytes(32)
@@ -148,7 +156,8 @@ def test_a_point_is_accepted_from_the_exact_unit_on(sigma):
 @pytest.mark.parametrize("sigma", [128.0, 255.999, 600.7])
 def test_the_exact_distance_over_all_numbers_is_within_the_bound(sigma):
     tables = tables_of(sigma)
-    width, (rest, rectangles, caps) = 2**tables.shift, implied(tables)
+    width = 2**tables.shift
+    rest, rectangles, caps = implied(tables)
     places = [(strip, place + negative) for strip in range(len(caps)) for place in range(width) for negative in (0, 1)]
     heights = [max(0, caps[strip] - fall(tables, strip, offset)) for strip, offset in places]
     unit = rest / sum(heights)
@@ -161,8 +170,10 @@ def test_the_exact_distance_over_all_numbers_is_within_the_bound(sigma):
 
 @pytest.mark.parametrize("sigma", SIGMAS)
 def test_the_heights_in_every_strip_are_as_exact_as_the_proof_needs(sigma):
-    tables, random = tables_of(sigma), np.random.default_rng(0)
-    width, (_, rectangles, caps) = 2**tables.shift, implied(tables)
+    tables = tables_of(sigma)
+    random = np.random.default_rng(0)
+    width = 2**tables.shift
+    _, rectangles, caps = implied(tables)
     assert len(caps) * width >= 9 * sigma
     assert len(caps) <= 2304
     in_caps = sum(2 * width * probability(strip * width, sigma) for strip in range(len(caps))) - sum(rectangles)
@@ -176,7 +187,8 @@ def test_the_heights_in_every_strip_are_as_exact_as_the_proof_needs(sigma):
 
 @pytest.mark.parametrize("sigma", [128.0, 300.5])
 def test_each_number_of_narrow_noise_has_its_frequency(sigma):
-    numbers, reach = drawn(sigma, 4_000_000), int(3.5 * sigma)
+    numbers = drawn(sigma, 4_000_000)
+    reach = int(3.5 * sigma)
     weights = np.exp(-(np.arange(-reach, reach + 1) ** 2) / (2 * sigma**2)) / (sigma * math.sqrt(2 * math.pi))
     assert_fits(np.bincount(numbers[abs(numbers) <= reach] + reach), weights * len(numbers))
 
@@ -209,7 +221,8 @@ def test_no_noise_is_used_twice(has_library, monkeypatch):
         monkeypatch.setattr(noise, "load_library", lambda: None)
     keys = (number.to_bytes(32) for number in count())
     monkeypatch.setattr(noise.secrets, "token_bytes", lambda _: next(keys))
-    source, steps = SecretNoise(2.0**45), np.zeros((9, 2, BLOCK // 7), np.int64)
+    source = SecretNoise(2.0**45)
+    steps = np.zeros((9, 2, BLOCK // 7), np.int64)
     for step in steps:
         source.fill(step)
     assert len(np.unique(steps)) == steps.size

@@ -54,10 +54,12 @@ def test_every_operator_follows_rules_and_dp_sgd(name, library):
 @pytest.mark.parametrize("is_one_sided", [False, True])
 def test_dp_sgd_adds_more_examples_than_fit_into_32_bits(name, is_one_sided, library):
     """One-sided examples are equal and have only one large number, so one weight gets nearly their whole gradient."""
-    case, count = reference.case(name), 300
+    case = reference.case(name)
+    count = 300
     x, y = reference.examples(name, count, np.random.default_rng(5))
     if is_one_sided:
-        x[...], y["y"][...] = 0, 0
+        x[...] = 0
+        y["y"][...] = 0
         x.reshape(count, -1)[:, 0] = 20 * np.sign(next(iter(case.weights.values())).flat[0])
     spec = case.spec.model_copy(update={"program_batch": count})
     large = replace(case, spec=spec, batches={f"{count} random": {"x": x, **y}})

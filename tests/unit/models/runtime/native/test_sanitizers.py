@@ -85,7 +85,8 @@ def test_no_sanitizer_reports_an_error(lanes, libraries, stored):
 def test_a_mistake_is_reported(mistake, report, libraries, stored, tmp_path):
     """The overrun stays within the network's memory, where only the gaps of `room.h` can show it."""
     folder = Path(shutil.copytree(libraries(8).parent, tmp_path / "library"))
-    source, line = (build.SOURCE / "passes.c").read_text(), "net->training = 0;"
+    source = (build.SOURCE / "passes.c").read_text()
+    line = "net->training = 0;"
     assert line in source
     (folder / "passes.c").write_text(source.replace(line, f"{line} {mistake};"))
     done = sanitized(compiled(folder, 8, folder / "passes.c"), range(0), [stored["vectors"]])

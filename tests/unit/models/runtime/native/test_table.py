@@ -53,7 +53,8 @@ def test_litert_equals_tensorflow(name):
 
 @pytest.mark.parametrize("kind", ["native", "litert"])
 def test_the_boxes_of_padding_do_not_count(kind, library):
-    engine, case = reference.engine("regions", kind), reference.case("regions")
+    engine = reference.engine("regions", kind)
+    case = reference.case("regions")
     for padding in (-1, np.nan):
         batches = {title: {**batch, "y": batch["y"].copy()} for title, batch in case.batches.items()}
         for batch in batches.values():
@@ -77,7 +78,8 @@ def test_the_table_has_all_that_a_plan_can_have():
 
 @pytest.mark.parametrize(("kind", "unknown"), [*product(("native", "litert"), (20, -21, 3e9)), ("native", np.nan)])
 def test_an_unknown_id_is_reported_once(kind, unknown, library):
-    engine, case = reference.engine("words", kind), reference.case("words")
+    engine = reference.engine("words", kind)
+    case = reference.case("words")
     x, y = reference.examples("words", 3, rng := np.random.default_rng(0))
     x[-1, -1] = unknown
     with pytest.raises(DataInvalid, match="Embedding has no row"):
@@ -89,6 +91,7 @@ def test_an_unknown_id_is_reported_once(kind, unknown, library):
 
 @pytest.mark.parametrize("kind", ["native", "litert"])
 def test_a_negative_id_counts_from_the_end_as_in_keras(kind, library):
-    (model, _), weights = reference.network("words"), reference.case("words").weights
+    model, _ = reference.network("words")
+    weights = reference.case("words").weights
     x = -1 - reference.examples("words", 3, np.random.default_rng(0))[0]
     np.testing.assert_allclose(reference.engine("words", kind).infer(list(weights.values()), x), model(x), atol=1e-5)

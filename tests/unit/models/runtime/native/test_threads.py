@@ -73,7 +73,8 @@ def test_only_large_work_is_split(library):
 @pytest.mark.parametrize("convert", [np.asarray, np.asfortranarray, np.float64])
 def test_large_weights_are_copied_in_and_out(convert, library):
     case = case_for("large kernels", 6)
-    engine, weights = NativeEngine(library, case.spec, threads=3), list(case.weights.values())
+    engine = NativeEngine(library, case.spec, threads=3)
+    weights = list(case.weights.values())
     assert max(weight.size for weight in weights) >= COPIED_IN_THREADS
     engine.set_weights([convert(weight) for weight in weights])
     copies = engine.copied_weights()
@@ -93,7 +94,8 @@ def test_engines_in_several_threads_do_not_disturb_each_other(library):
 
 @pytest.mark.essential
 def test_dp_sgd_reports_an_unknown_id_from_any_thread_once(library):
-    case, rng = case_for("words", 6), np.random.default_rng(0)
+    case = case_for("words", 6)
+    rng = np.random.default_rng(0)
     with magnified():
         engine = NativeEngine(library, case.spec, threads=3)
     for row in range(6):

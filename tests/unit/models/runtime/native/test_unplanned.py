@@ -11,7 +11,8 @@ from tests.helpers.models.networks import described
 
 pytestmark = pytest.mark.tensorflow
 
-IMAGE, SERIES = (4, 4, 2), (4, 2)
+IMAGE = (4, 4, 2)
+SERIES = (4, 2)
 
 
 def on_series(*members):

@@ -277,7 +277,8 @@ def test_an_altered_sealed_list_is_named(world: Federation) -> None:
 
 
 def test_an_altered_receipt_in_the_sealed_list_is_named(world: Federation) -> None:
-    key, client = keys.sealed_round(RUN, 1), world.sealed(1).accepted[0].client
+    key = keys.sealed_round(RUN, 1)
+    client = world.sealed(1).accepted[0].client
     rewrite(world, key, lambda sealed: sealed["accepted"][0].update(num_examples=1000))
     verdict = verify(world)
     assert {(finding.code, finding.client) for finding in verdict.findings} == {("altered", None), ("differs", client)}
@@ -438,7 +439,8 @@ def test_another_description_of_the_task(world: Federation) -> None:
 
 def test_the_first_difference_is_found_across_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(temporary_output, "COMPARISON_BYTES", 4)
-    one, other = temporary_output.TemporaryOutput(), temporary_output.TemporaryOutput()
+    one = temporary_output.TemporaryOutput()
+    other = temporary_output.TemporaryOutput()
     one.write(bytes(range(11)))
     other.write(bytes(range(11)))
     assert temporary_output.find_first_difference(one, other) is None

@@ -26,7 +26,8 @@ def test_gradients_are_tensorflows(case):
         lower(made.model, BATCH)
     rng = np.random.default_rng(3)
     x = rng.uniform(0, 3, (BATCH, *made.spec.x.shape)).astype(np.float32)
-    y, mask = (np.arange(BATCH) % CLASSES).astype(np.float32), (np.arange(BATCH) != 1).astype(np.float32)
+    y = (np.arange(BATCH) % CLASSES).astype(np.float32)
+    mask = (np.arange(BATCH) != 1).astype(np.float32)
     kept = mask > 0  # padding counts nowhere, not even in batch statistics
     before = made.weights
     loss, wanted = tensorflow_step(made.model, x[kept], y[kept], mask[kept])
@@ -44,9 +45,11 @@ def test_gradients_are_tensorflows(case):
 
 @pytest.mark.parametrize("case", RANDOM)
 def test_random_layers_have_tensorflows_gradients_with_the_same_numbers(case):
-    made, rng = exported_of(case, RANDOM[case]), np.random.default_rng(3)
+    made = exported_of(case, RANDOM[case])
+    rng = np.random.default_rng(3)
     x, noise = (rng.random(shape, np.float32) for shape in ((BATCH, *made.spec.x.shape), made.spec.noise))
-    y, mask = (np.arange(BATCH) % CLASSES).astype(np.float32), np.ones(BATCH, np.float32)
+    y = (np.arange(BATCH) % CLASSES).astype(np.float32)
+    mask = np.ones(BATCH, np.float32)
     inputs = {"x": x, "y": y, "mask": mask, "learning_rate": np.float32(RATE)}
     found = made.run(signatures.GRADIENTS, made.weights, **inputs, noise=noise)
     unchanged = tf.function(
@@ -62,7 +65,8 @@ def test_random_layers_have_tensorflows_gradients_with_the_same_numbers(case):
 
 
 def test_equal_models_give_equal_bytes():
-    made, again = exported_of("words", TRAINED["words"]), exported_of.__wrapped__("words", TRAINED["words"])
+    made = exported_of("words", TRAINED["words"])
+    again = exported_of.__wrapped__("words", TRAINED["words"])
     assert (again.program, again.spec) == (made.program, made.spec)
 
 

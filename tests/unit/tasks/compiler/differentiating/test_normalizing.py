@@ -39,7 +39,8 @@ def stack(depth):
 @pytest.fixture
 def written_out(monkeypatch):
     """Take every model for a deep one, and collect the shapes of the inputs whose gradients are written out."""
-    shapes, backward = [], normalizing.Normalizing._backward
+    shapes = []
+    backward = normalizing.Normalizing._backward
 
     def recorded(self, operation, inputs):
         shapes.append(tuple(inputs[0].shape[1:]))
@@ -67,7 +68,9 @@ def strided():
 
 def test_train_is_gradients_with_subtractions_and_the_file_has_no_zeros_of_strides(written_out):
     built = build_program(task_of_model(strided, "strided"))
-    file, spec, rng = built.files[keys.PROGRAM_FILE], built.spec, np.random.default_rng(0)
+    file = built.files[keys.PROGRAM_FILE]
+    spec = built.spec
+    rng = np.random.default_rng(0)
     interpreter = Interpreter(model_content=file)
     given = {one.name: rng.random(one.shape, np.float32) for one in signatures.step_inputs(spec)}
     given["y"] = np.floor(3 * given["y"])
@@ -103,7 +106,8 @@ def test_a_shallow_network_keeps_the_files_that_sites_approve():
 
 def test_a_gradient_whose_terms_cancel_may_differ_by_its_rounding():
     """The numbers are those of MobileNetV2, in which a bias before a batch normalisation has the gradient 0."""
-    weights, keras = {"beta": np.zeros(1), "kernel": np.ones(1)}, {"beta": np.full(1, 8e-6), "kernel": np.full(1, 142)}
+    weights = {"beta": np.zeros(1), "kernel": np.ones(1)}
+    keras = {"beta": np.full(1, 8e-6), "kernel": np.full(1, 142)}
     allowed = rounding_of(weights, keras)
     compare("a step", keras | {"beta": np.full(1, 1.1e-4)}, keras, allowed)
     with pytest.raises(ProgramInvalid, match="beta differs"):

@@ -83,7 +83,8 @@ def test_a_label_for_each_word_is_learned_by_its_logits():
 
 
 def test_keras_runs_a_cell_that_adds_losses_eagerly():
-    model, x = row(SERIES, layers.RNN(Penalised())), np.ones((2, *SERIES), np.float32)
+    model = row(SERIES, layers.RNN(Penalised()))
+    x = np.ones((2, *SERIES), np.float32)
     model(x)
     wanted = [*map(float, model.losses)]
     with KerasLoops(model).traced():
@@ -112,7 +113,8 @@ def test_tensorflow_runs_the_frozen_graph():
     task = task_of_model(lambda: row(SERIES, layers.RNN(Cell(), return_sequences=True)), "series")
     x = np.random.default_rng(0).random((1, *SERIES), np.float32)
     with prepared(task, next(iter(task.models()))) as ready:
-        wanted, frozen = ready.model(x), freeze(ready.model, ready.spec)
+        wanted = ready.model(x)
+        frozen = freeze(ready.model, ready.spec)
     with tf.Graph().as_default(), tf.compat.v1.Session() as session:
         tf.import_graph_def(tf.compat.v1.GraphDef.FromString(frozen.graph), name="")
         np.testing.assert_allclose(session.run("logits:0", {f"{INPUT}:0": x}), wanted, atol=1e-5)

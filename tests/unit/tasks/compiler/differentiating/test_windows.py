@@ -32,7 +32,8 @@ def place(windows, stop, tap):
 
 @pytest.mark.parametrize("case", CASES)
 def test_seen_and_returned(case):
-    windows, rng = CASES[case], np.random.default_rng(1)
+    windows = CASES[case]
+    rng = np.random.default_rng(1)
     x = rng.standard_normal((2, *windows.source, 3)).astype(np.float32)
     taps = list(product(*map(range, windows.size)))
     parts = [rng.standard_normal((2, *windows.stops, 3)).astype(np.float32) for _ in taps]

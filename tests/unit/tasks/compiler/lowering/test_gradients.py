@@ -65,7 +65,8 @@ def test_gradients_are_one_partition(network):
 
 @pytest.mark.parametrize("network", ["digits-cnn", "digits-mlp", "two-pooled-convolutions"])
 def test_fifty_steps_stay_close_to_tensorflows(network):
-    program, rng = exported(network), np.random.default_rng(9)
+    program = exported(network)
+    rng = np.random.default_rng(9)
     reference = program.model.__class__.from_config(program.model.get_config())
     reference.set_weights(program.model.get_weights())
     weights = program.weights
