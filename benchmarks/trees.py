@@ -29,7 +29,10 @@ class Tree:
         self.peak_mb = 0.0
 
     def look(self) -> bool:
-        """Take a sample; return whether any process still runs. Processes that left the tree (daemons) are included until they end."""
+        """Take a sample; return whether any process still runs.
+
+        Processes that left the tree (daemons) are included until they end.
+        """
         for process in psutil.process_iter(["ppid"]):  # by id, so parents usually come first
             if process.info["ppid"] in self._known:
                 self._known[process.pid] = process
@@ -53,9 +56,12 @@ class Tree:
 
 
 def run_watched(command: Sequence[str | Path], *, memory: bool = True) -> dict[str, Any]:
-    """Run a program whose last line is a JSON document. Return it with the run time, CPU time and peak memory of all its processes.
+    """Run a program whose last line is a JSON document.
 
-    Sampling memory takes processor time from the program, and stops each of its processes meanwhile. Without `memory`, the peak is 0.
+    Return it with the run time, CPU time and peak memory of all its processes.
+
+    Sampling memory takes processor time from the program, and stops each of its processes meanwhile.
+    Without `memory`, the peak is 0.
 
     Raises:
         SystemExit: the program failed.

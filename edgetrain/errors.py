@@ -1,7 +1,7 @@
 """The errors of Edgetrain. Each has a class, and a message of one sentence for people.
 
-The state machine retries a `TransientError` and catches a `PermanentError`. No code depends on an error's message. The class name is
-stable: it is the error's name in Step Functions, and the reason for a refusal in the state table.
+The state machine retries a `TransientError` and catches a `PermanentError`. No code depends on an error's message.
+The class name is stable: it is the error's name in Step Functions, and the reason for a refusal in the state table.
 """
 
 from typing import Literal
@@ -63,7 +63,9 @@ class TaskInvalid(PermanentError):
 
 
 class StrategyInvalid(PermanentError):
-    """A strategy's file does not define exactly one strategy, or its functions do not return a model. The message has the reason."""
+    """A strategy's file does not define exactly one strategy, or its functions do not return a model.
+    The message has the reason.
+    """
 
 
 class TaskNotBuilt(PermanentError):
@@ -83,11 +85,15 @@ class DataInvalid(PermanentError):
 
 
 class KeyUnusable(PermanentError):
-    """A function may not use the KMS key of an object, or the key is disabled. The message has AWS's reason and the remedy."""
+    """A function may not use the KMS key of an object, or the key is disabled.
+    The message has AWS's reason and the remedy.
+    """
 
 
 class ColumnsDiffer(PermanentError):
-    """The tables of a run's sites have different columns, or have them in another order, and the task does not name them."""
+    """The tables of a run's sites have different columns, or have them in another order,
+    and the task does not name them.
+    """
 
 
 class QuorumNotReached(PermanentError):
@@ -121,8 +127,8 @@ class ObjectNotFound(PermanentError):
 class PictureInvalid(PermanentError):
     """An image is not accepted: it is neither a JPEG nor a PNG image, is damaged, or is too large.
 
-    `code` says which, for callers: picture_empty, picture_too_large (bytes), picture_type (neither JPEG nor PNG), picture_dimensions
-    (pixels) or picture_damaged (cannot be decoded).
+    `code` says which, for callers: picture_empty, picture_too_large (bytes), picture_type (neither JPEG nor PNG),
+    picture_dimensions (pixels) or picture_damaged (cannot be decoded).
     """
 
     def __init__(self, message: str, *, code: str = "picture_damaged") -> None:
@@ -202,7 +208,9 @@ class UpdateLate(UpdateRefused):
 
 
 class ClientThrottled(UpdateRefused):
-    """Lambda throttled the client's function until it was too late. Raise the account's quota of concurrent executions."""
+    """Lambda throttled the client's function until it was too late.
+    Raise the account's quota of concurrent executions.
+    """
 
 
 class UpdateMalformed(UpdateRefused):
@@ -257,7 +265,9 @@ class WrongNumExamples(UpdateRefused):
 
 
 class RequestRefused(PermanentError):
-    """The request is invalid. `code` identifies the error for programs, and determines the status (edgetrain/server/api/refusals.py)."""
+    """The request is invalid.
+    `code` identifies the error for programs, and determines the status (edgetrain/server/api/refusals.py).
+    """
 
     def __init__(
         self, message: str, *, code: str, retry_after: int | None = None, headers: dict[str, str] | None = None
@@ -273,7 +283,9 @@ class ObjectsInvalid(RequestRefused):
 
 
 class ServiceBusy(TransientError):
-    """A service behind the API does not respond, or not in time. The API returns status 503 and the seconds until a retry."""
+    """A service behind the API does not respond, or not in time.
+    The API returns status 503 and the seconds until a retry.
+    """
 
     def __init__(self, message: str, *, code: str, retry_after: int = 2) -> None:
         super().__init__(message)
@@ -313,7 +325,9 @@ class DeviceRefused(PermanentError):
 
 
 class TicketDeclined(PermanentError):
-    """A device does not do a ticket's work, because it lacks a feature or a test set for it. The message has the reason."""
+    """A device does not do a ticket's work, because it lacks a feature or a test set for it.
+    The message has the reason.
+    """
 
 
 # --- the embedded cloud and the command line ---------------------------------------------------------
@@ -324,7 +338,9 @@ class UsageError(PermanentError):
 
 
 class DataFileInvalid(UsageError):
-    """A file of the user's data does not have the expected format. The message names file, client, sample and what was expected."""
+    """A file of the user's data does not have the expected format.
+    The message names file, client, sample and what was expected.
+    """
 
 
 class InputInvalid(DataFileInvalid):
@@ -339,7 +355,9 @@ class InputInvalid(DataFileInvalid):
 
 
 class DatasetUnavailable(UsageError):
-    """A public data set cannot be downloaded, or is not in the user's folder. The message says which files to put where."""
+    """A public data set cannot be downloaded, or is not in the user's folder.
+    The message says which files to put where.
+    """
 
 
 class Interrupted(EdgetrainError):
@@ -371,7 +389,9 @@ class CloudDidNotStart(EdgetrainError):
 
 
 class StoreUnreadable(UsageError):
-    """The embedded cloud's data directory cannot be read: it is not a store, was written by another version, or is damaged."""
+    """The embedded cloud's data directory cannot be read: it is not a store, was written by another version,
+    or is damaged.
+    """
 
 
 class NotDeployed(UsageError):
@@ -387,7 +407,9 @@ class UserNotFound(UsageError):
 
 
 class SignInFailed(PermanentError):
-    """The deployed sign-in rejected a request, or was changed by another process at the same time. The message has the reason."""
+    """The deployed sign-in rejected a request, or was changed by another process at the same time.
+    The message has the reason.
+    """
 
 
 class SignInUnavailable(TransientError):
@@ -476,11 +498,15 @@ class HubUnavailable(PackageMissing):
 
 
 class BuildFailed(PermanentError):
-    """A build lacks one of its source files, or npm could not install the application's packages or build the web app."""
+    """A build lacks one of its source files, or npm could not install the application's packages or
+    build the web app.
+    """
 
 
 class ApiRefused(UsageError):
-    """The API refused the request, and would refuse it again. The message has the reason, and `code` the API's name for it."""
+    """The API refused the request, and would refuse it again.
+    The message has the reason, and `code` the API's name for it.
+    """
 
     def __init__(self, message: str, *, code: str = "") -> None:
         super().__init__(message)

@@ -1,6 +1,7 @@
 """Build the keys of the objects in a deployment's three buckets. No other module builds one.
 
-Rounds count from 1. `globals/00000` holds the initial weights; round r starts from `globals/(r-1)` and writes `globals/r`.
+Rounds count from 1. `globals/00000` holds the initial weights;
+round r starts from `globals/(r-1)` and writes `globals/r`.
 """
 
 import re
@@ -10,7 +11,8 @@ from typing import Final
 
 
 INDEX_FILE: Final = "index.json"
-#: The keys of one client's examples or their sides, and those of the files that may have examples or annotations of all clients.
+#: The keys of one client's examples or their sides, and those of the files that may have examples or annotations
+#: of all clients.
 CLIENT_DATA: Final = re.compile(r"datasets/[^/]+/[^/]+/(?:clients|client-tests|sides)/(?P<client>[^/]+)\.safetensors")
 COMMON_DATA: Final = re.compile(
     r"datasets/[^/]+/[^/]+/(?:(?:test|validation)\.safetensors|instances_\w+\.json|\w+\.manifest)"
@@ -33,7 +35,10 @@ def dataset_index(task: str, dataset_id: str) -> str:
 
 
 def dataset_pointer(task: str) -> str:
-    """Return the key of the record that names a task's current import. It changes, unlike a data set that is not retired."""
+    """Return the key of the record that names a task's current import.
+
+    It changes, unlike a data set that is not retired.
+    """
     return f"datasets/{task}/current.json"
 
 
@@ -48,7 +53,9 @@ def dataset_sides_prefix(task: str, dataset_id: str) -> str:
 
 
 def dataset_sides(task: str, dataset_id: str, client: str = "") -> str:
-    """Return the key of the sides of a client's examples in a deleted data set, or of the examples that have no client."""
+    """Return the key of the sides of a client's examples in a deleted data set,
+    or of the examples that have no client.
+    """
     return f"{dataset_sides_prefix(task, dataset_id)}{client and '/' + client}.safetensors"
 
 
@@ -123,7 +130,10 @@ INCOMING_PREFIX: Final = "incoming/"
 
 
 def incoming_image(image_id: str, extension: str) -> str:
-    """Return the key of an image as it was sent. The service chooses the id: no part of the key comes from the sender."""
+    """Return the key of an image as it was sent.
+
+    The service chooses the id: no part of the key comes from the sender.
+    """
     return f"{INCOMING_PREFIX}{image_id}.{extension}"
 
 
@@ -157,12 +167,14 @@ DETECTOR_FILE: Final = "detector.json"
 LICENSE_FILE: Final = "LICENSE"
 #: The `LICENSE` of a program's versions, if its own lacks a notice. It is not part of the program's id.
 NOTICES_FILE: Final = "NOTICES"
-#: Next to a program, and in a saved folder: the Keras model as data, from which other formats are made. It is not part of the program's id.
+#: Next to a program, and in a saved folder: the Keras model as data, from which other formats are made.
+#: It is not part of the program's id.
 ARCHITECTURE_FILE: Final = "architecture.safetensors"
 KERAS_FILE: Final = "model.keras"
 SELF_TEST_FILE: Final = "self_test.json"
 REFERENCE_FILE: Final = "reference.json"
-#: In a download: a classifier's thresholds by class, and their rule. It is for people and other programs; Edgetrain reads `SPEC_FILE`.
+#: In a download: a classifier's thresholds by class, and their rule. It is for people and other programs;
+#: Edgetrain reads `SPEC_FILE`.
 THRESHOLDS_FILE: Final = "class_thresholds.json"
 #: In a download: all weights of a trainer, in their own types.
 STATE_DICT_FILE: Final = "state_dict.safetensors"
@@ -178,7 +190,8 @@ ONNX_SPEC_FILE: Final = "onnx.json"
 GOLDEN_FILE: Final = "golden.jpg"  # the image of a detector's self-test
 #: All output of a central training's job, including the SavedModel.
 ARCHIVE_FILE: Final = "model.tar.gz"
-#: The files of a version in which earlier releases have stored test examples, and the mark of one that has only its manifest left.
+#: The files of a version in which earlier releases have stored test examples,
+#: and the mark of one that has only its manifest left.
 VERSION_EXAMPLES: Final = re.compile(r"models/[^/]+/(?P<version>[0-9]+)/(?:golden\.jpg|model\.tar\.gz|deleted\.json)")
 VERSION_REFERENCE: Final = re.compile(r"models/(?P<task>[^/]+)/(?P<version>[0-9]+)/reference\.json")
 
@@ -223,7 +236,10 @@ def seeded_weights(task: str, program_id: str, seed: int) -> str:
 
 
 def program_pointer(task: str) -> str:
-    """Return the key of the record that names a task's current build. It is the only object of the task's programs that changes."""
+    """Return the key of the record that names a task's current build.
+
+    It is the only object of the task's programs that changes.
+    """
     return f"{PROGRAMS_PREFIX}{task}/{POINTER_FILE}"
 
 
@@ -238,12 +254,18 @@ def models_prefix(task: str | None = None) -> str:
 
 
 def allowed_rollout(task: str) -> str:
-    """Return the key of the stages in which a task's schedule may roll out. Only the route's function that signs may write it."""
+    """Return the key of the stages in which a task's schedule may roll out.
+
+    Only the route's function that signs may write it.
+    """
     return f"schedules/{task}/rollout.json"
 
 
 def served_pointer(task: str) -> str:
-    """Return the key of the record that names the version served by a task's endpoint. If it is missing, the first version is served."""
+    """Return the key of the record that names the version served by a task's endpoint.
+
+    If it is missing, the first version is served.
+    """
     return f"models/{task}/served.json"
 
 
@@ -258,7 +280,10 @@ def is_version_record(key: str) -> bool:
 
 
 def onnx_check(task: str, version: int) -> str:
-    """Return the key of a version's `OnnxCheck`. It is named so that the grants to read the version's `ONNX_SPEC_FILE` cover it."""
+    """Return the key of a version's `OnnxCheck`.
+
+    It is named so that the grants to read the version's `ONNX_SPEC_FILE` cover it.
+    """
     return model_file(task, version, f"measured/{ONNX_SPEC_FILE}")
 
 
@@ -301,7 +326,9 @@ def run_record(run_id: str) -> str:
 
 
 def central_comparison(run_id: str) -> str:
-    """Return the key of the empty object which shows that `edgetrain compare` has trained on a private run's data without privacy."""
+    """Return the key of the empty object which shows that `edgetrain compare` has trained on a private run's data
+    without privacy.
+    """
     return f"runs/{run_id}/compared"
 
 
@@ -344,7 +371,9 @@ def deletions_prefix(run_id: str, round_number: int | None = None) -> str:
 
 
 def deletion(run_id: str, round_number: int, client: str | None) -> str:
-    """Return the key of the record that a client's update was erased, or without a client that the round's updates expired."""
+    """Return the key of the record that a client's update was erased,
+    or without a client that the round's updates expired.
+    """
     return deletions_prefix(run_id, round_number) + ("expired.json" if client is None else f"clients/{client}.json")
 
 
@@ -367,7 +396,10 @@ def round_privacy(run_id: str, round_number: int) -> str:
 
 
 def noise_seed(run_id: str) -> str:
-    """Return the key of the secret seed for a private run's noise and selection of clients. Only one role may read it."""
+    """Return the key of the secret seed for a private run's noise and selection of clients.
+
+    Only one role may read it.
+    """
     return f"runs/{run_id}/noise/seed"
 
 
@@ -466,7 +498,8 @@ def evaluated_round(run_id: str, round_number: int) -> str:
 
 
 def round_statistics(run_id: str, round_number: int) -> str:
-    """Return the key of the normalisation statistics, computed on the test set, of the model after round `round_number`.
+    """Return the key of the normalisation statistics, computed on the test set,
+    of the model after round `round_number`.
 
     They exist only if clients keep their own statistics.
     """
@@ -482,12 +515,16 @@ def run_report(run_id: str, execution: str) -> str:
 
 
 def interim_report(run_id: str, sha256: str) -> str:
-    """Return the key of a report with this checksum that was written on request, as for a run that is running or was stopped."""
+    """Return the key of a report with this checksum that was written on request,
+    as for a run that is running or was stopped.
+    """
     return f"runs/{run_id}/reports/interim/{sha256}.html"
 
 
 def training_file(training_id: str, name: str) -> str:
-    """Return the key of a central training's file: `training.json`, `scored.json`, `promotion.json`, `outcome.json`, `report.html`."""
+    """Return the key of a central training's file: `training.json`, `scored.json`, `promotion.json`, `outcome.json`,
+    `report.html`.
+    """
     return f"trainings/{training_id}/{name}"
 
 

@@ -1,4 +1,7 @@
-"""Limits of the AWS services, and shared limits of Edgetrain's input. Other bounds are next to the code that enforces them."""
+"""Limits of the AWS services, and shared limits of Edgetrain's input.
+
+Other bounds are next to the code that enforces them.
+"""
 
 from typing import Final
 
@@ -20,7 +23,8 @@ LAMBDA_SYNC_PAYLOAD_BYTES: Final = 6 * MIB
 LAMBDA_ASYNC_PAYLOAD_BYTES: Final = MIB
 LAMBDA_RESPONSE_BYTES: Final = LAMBDA_SYNC_PAYLOAD_BYTES + 100
 LAMBDA_VCPU_MB: Final = 1_769  # memory that comes with one vCPU
-#: Assumed for one vCPU in a second, and not measured on AWS. It is about half of what LiteRT reaches on a core of an AMD EPYC.
+#: Assumed for one vCPU in a second, and not measured on AWS.
+#: It is about half of what LiteRT reaches on a core of an AMD EPYC.
 LAMBDA_MULTIPLY_ADDS: Final = 16 * 10**9
 LAMBDA_LOG_TAIL_BYTES: Final = 4 * KIB
 LAMBDA_TIMEOUT_SECONDS: Final = 900
@@ -58,10 +62,12 @@ CHAINED_SESSION_SECONDS: Final = 3_600
 #: STS's default quota for an account and a region.
 STS_REQUESTS_PER_SECOND: Final = 600
 
-# Amazon S3: smaller objects are written by one request, larger ones in parts of this size. A writer keeps one part in memory.
+# Amazon S3: smaller objects are written by one request, larger ones in parts of this size.
+# A writer keeps one part in memory.
 PART_BYTES: Final = 16 * MIB
 S3_PUT_BYTES: Final = 5 * 1024 * MIB  # an update is stored by one request, so that S3 checks its SHA-256
-# Transfers of devices and sites (docs/adr/0055-transfers-in-parts.md): larger files go in parts, which shrink on a bad link.
+# Transfers of devices and sites (docs/adr/0055-transfers-in-parts.md): larger files go in parts,
+# which shrink on a bad link.
 TRANSFER_PART_BYTES: Final = 8 * MIB
 MIN_PART_BYTES: Final = 256 * KIB
 PARTS_PER_OFFER: Final = 16
@@ -74,7 +80,8 @@ KEPT_FEATURES_BYTES: Final = 64 * MIB
 STORED_FEATURES_BYTES: Final = 2048 * MIB
 FEATURES_DISK_SHARE: Final = 0.75  # of the free space in the folder for temporary files
 JOB_FEATURES_BYTES: Final = 16 * 1024 * MIB  # on disk, for all examples of a training job
-# The user's cache of features has so many bytes in all. Unless they are rounded, one example's have at most the second size.
+# The user's cache of features has so many bytes in all.
+# Unless they are rounded, one example's have at most the second size.
 SAVED_FEATURES_BYTES: Final = 16 * 1024 * MIB
 SAVED_EXAMPLE_BYTES: Final = 64 * KIB
 # A training job's images together with their fixed views, whose features it caches (training_jobs.batches).
@@ -96,7 +103,8 @@ MEASURED_IMAGES_BYTES: Final = 300 * MIB
 MEASURED_TRAINING_IMAGES: Final = 100  # on which a detector is measured for its verdict
 #: The fraction of training images that are set aside for validation, for a detector of photographs.
 VALIDATION_SHARE: Final = 0.1
-#: A task with this batch size means one step on all of a client's examples, and DP-SGD then draws all of them by default.
+#: A task with this batch size means one step on all of a client's examples,
+#: and DP-SGD then draws all of them by default.
 WHOLE_BATCH: Final = 10_000
 #: The fewest epochs of a central training whose default follows from the number of examples.
 MIN_EPOCHS: Final = 4
@@ -114,7 +122,8 @@ SAGEMAKER_MODEL_SECONDS: Final = 60
 SAGEMAKER_TRAINING_SECONDS: Final = 28 * 86_400  # the longest a training job may run
 TRAINING_FINISH_SECONDS: Final = 1_800  # after `max_seconds`, for a job to measure, export and upload its model
 
-# The JSON body of a request without an image. Parsing a million unknown fields would take more memory than a function has.
+# The JSON body of a request without an image.
+# Parsing a million unknown fields would take more memory than a function has.
 MESSAGE_BYTES: Final = 64 * KIB
 
 # An image sent for detection. As base64 it must fit into Lambda's payload.
@@ -183,7 +192,8 @@ CHANGES_PAGE: Final = 100
 DEFAULT_CHANGES_PAGE: Final = 25
 REFUSED_CHANGE_DAYS: Final = 90
 SEARCHED_CHANGES: Final = 1_000  # one request looks through so many for those of a device
-#: A device's history: the changes of version and health that are shown, how long they are kept, and its runs in each task.
+#: A device's history: the changes of version and health that are shown, how long they are kept,
+#: and its runs in each task.
 SHOWN_DEVICE_STATES: Final = 50
 DEVICE_STATE_DAYS: Final = 365
 RECENT_DEVICE_RUNS: Final = 5
@@ -220,11 +230,12 @@ FLEET_CHANGED_DEVICES: Final = 250  # by one request that suspends, restores or 
 FLEET_SEARCHED_DEVICES: Final = 2_000  # by one request for the unhealthy ones
 #: The version of its program that a device or a site reports.
 SOFTWARE_CHARACTERS: Final = 40
-# A roll-out halts when this fraction of the selected devices failed: at least one device, at most ROLLOUT_FAILED_DEVICES.
+# A roll-out halts when this fraction of the selected devices failed:
+# at least one device, at most ROLLOUT_FAILED_DEVICES.
 ROLLOUT_FAILED_SHARE: Final = 0.05
 ROLLOUT_FAILED_DEVICES: Final = 20
-# A roll-out counts as stalled when a device still does not run its version after the first of these times, or when the roll-out
-# has covered only a part of the devices for the second.
+# A roll-out counts as stalled when a device still does not run its version after the first of these times,
+# or when the roll-out has covered only a part of the devices for the second.
 ROLLOUT_TAKEN_SECONDS: Final = 24 * 3600
 ROLLOUT_PART_SECONDS: Final = 7 * 24 * 3600
 # Roll-outs in stages, and schedules.
@@ -310,7 +321,8 @@ MAX_COHORT: Final = 10_000
 MAX_COMBINED: Final = 1_000  # clients of a round whose updates a robust rule combines
 MAX_COMPARED: Final = 300  # the same for rules that compare every pair of updates
 ROUNDS_PER_EXECUTION: Final = 50
-# Events that an execution of a run may use if no step is retried: the other half is reserved for retries (docs/adr/0015).
+# Events that an execution of a run may use if no step is retried:
+# the other half is reserved for retries (docs/adr/0015).
 HISTORY_BUDGET: Final = HISTORY_EVENTS // 2
 MAX_CONCURRENCY: Final = 1_000  # functions that train at the same time
 # A round's deadline, and its batches (docs/adr/0004).

@@ -219,7 +219,9 @@ def _find_earlier_name(module: str, name: str) -> object:
 
 
 class _FallbackLoader(SourceFileLoader):
-    """Loads a module with a fallback for its earlier names. Type checkers do not see it, so our code cannot use them."""
+    """Loads a module with a fallback for its earlier names.
+    Type checkers do not see it, so our code cannot use them.
+    """
 
     def exec_module(self, module: ModuleType) -> None:
         super().exec_module(module)

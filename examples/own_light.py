@@ -2,8 +2,8 @@
 
     python examples/own_light.py
 
-The digits of scikit-learn are divided among 20 clients, each with its own brightness and contrast, like cameras. A small network with
-BatchNormalization is trained twice. The program prints the accuracy on the clients' own test sets.
+The digits of scikit-learn are divided among 20 clients, each with its own brightness and contrast, like cameras.
+A small network with BatchNormalization is trained twice. The program prints the accuracy on the clients' own test sets.
 """
 
 import json

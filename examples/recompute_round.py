@@ -3,9 +3,10 @@
     eval "$(edgetrain env)"                      # only for the embedded cloud
     edgetrain runs show RUN --json | python examples/recompute_round.py
 
-Needs boto3, NumPy and safetensors. An update d of a client with n examples becomes the integers rint(n d 2^f), which are added. From
-their mean, the run's strategy computes a step in float64 (docs/reference/run-input.md has the equations). The next model is the previous
-one plus that step, rounded once to float32. The program prints a line for each round, and exits with 1 if a published model differs.
+Needs boto3, NumPy and safetensors. An update d of a client with n examples becomes the integers rint(n d 2^f),
+which are added. From their mean, the run's strategy computes a step in float64 (docs/reference/run-input.md
+has the equations). The next model is the previous one plus that step, rounded once to float32.
+The program prints a line for each round, and exits with 1 if a published model differs.
 For robust rules and fedmuon, use `edgetrain verify`.
 """
 
@@ -91,7 +92,8 @@ def main() -> int:
         )
         wrong += not same
         print(
-            f"round {recorded['round']}: {len(recorded['updates'])} updates, {'the same bits' if same else 'ANOTHER MODEL'}"
+            f"round {recorded['round']}: {len(recorded['updates'])} updates, "
+            f"{'the same bits' if same else 'ANOTHER MODEL'}"
         )
     return 1 if wrong else 0
 

@@ -46,8 +46,8 @@ def deployed(
 ) -> Iterator[Application]:
     """Deploy the CDK project in a folder into a cloud on a free port, and stop the cloud at the end.
 
-    `stacks` are names or patterns of the stacks to deploy (default: all), and `context` corresponds to `--context`. The cloud
-    keeps its data in `data_dir`, and throttles functions beyond `lambda_concurrency` concurrent executions.
+    `stacks` are names or patterns of the stacks to deploy (default: all), and `context` corresponds to `--context`.
+    The cloud keeps its data in `data_dir`, and throttles functions beyond `lambda_concurrency` concurrent executions.
 
     Raises:
         LocalCloudError: the project does not synthesise, the cloud does not start, or a stack does not deploy.

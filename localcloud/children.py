@@ -13,7 +13,8 @@ from typing import Any, Final
 
 from localcloud import system
 
-#: Waits for the end of its input, then kills its process group. Unlike a thread of the child, it cannot be blocked by the child's code.
+#: Waits for the end of its input, then kills its process group.
+#: Unlike a thread of the child, it cannot be blocked by the child's code.
 GUARD: Final = ("/bin/sh", "-c", "trap '' HUP INT TERM; read -r _; kill -s KILL 0", "localcloud-guard")
 #: In place of the lifeline's descriptor, for a child that has a guard.
 NO_LIFELINE: Final = -1
@@ -25,7 +26,8 @@ NO_PROXY: Final = {"no_proxy": "*"}
 class Pipes:
     """File descriptors of a child process.
 
-    The child gets `theirs` and writes to `printing`. It is killed when `lifeline` is closed. `output` reads what it wrote.
+    The child gets `theirs` and writes to `printing`. It is killed when `lifeline` is closed.
+    `output` reads what it wrote.
     """
 
     theirs: int
@@ -47,7 +49,10 @@ class Tied(ABC):
         """Wait for the process, and return its exit status as `subprocess.Popen.wait` does."""
 
     def open_ending(self) -> int:
-        """Return a descriptor that becomes readable when the process has ended. Call it once, before `wait`, and close it later."""
+        """Return a descriptor that becomes readable when the process has ended.
+
+        Call it once, before `wait`, and close it later.
+        """
         return os.pidfd_open(self.pid)
 
     def kill_group(self) -> None:
@@ -103,7 +108,10 @@ class GuardedChild(Child):
 
 @contextmanager
 def pipes() -> Iterator[Pipes]:
-    """Open the pipes for a process that is started in this block. The caller closes `lifeline` and `output` afterwards."""
+    """Open the pipes for a process that is started in this block.
+
+    The caller closes `lifeline` and `output` afterwards.
+    """
     theirs, lifeline = os.pipe()
     output, printing = os.pipe()
     try:

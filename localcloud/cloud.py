@@ -106,9 +106,9 @@ class EmbeddedCloud:
     ) -> None:
         """Create the cloud's services.
 
-        `application` answers at `endpoint`, where functions call it; `web` answers at the URL `web`. Call `restore_data` before
-        serving requests, and `restore_stacks` afterwards. `observe` receives every decision of IAM, and `record` every
-        request to DynamoDB with its answer.
+        `application` answers at `endpoint`, where functions call it; `web` answers at the URL `web`.
+        Call `restore_data` before serving requests, and `restore_stacks` afterwards.
+        `observe` receives every decision of IAM, and `record` every request to DynamoDB with its answer.
 
         Raises:
             StoreUnreadable: the data directory cannot be read.
@@ -235,7 +235,10 @@ class EmbeddedCloud:
         return Restored(objects=objects, items=items, users=count_people(), jobs=self._jobs.restore())
 
     def restore_stacks(self, data: Restored) -> Restored:
-        """Deploy the saved stacks again and resume executions. Return everything that was restored. Functions may be called."""
+        """Deploy the saved stacks again and resume executions.
+
+        Return everything that was restored. Functions may be called.
+        """
         self._sagemaker.resume()
         stacks, failures = self._formation.restore()
         self._role_delays.forget()
@@ -275,7 +278,9 @@ class EmbeddedCloud:
 
 
 def _packages(data_dir: Path) -> Path:
-    """Return the folder for unpacked function packages: in the user's cache, or in the data directory if that is not writable."""
+    """Return the folder for unpacked function packages:
+    in the user's cache, or in the data directory if that is not writable.
+    """
     try:
         shared = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "localcloud", FUNCTIONS)
         shared.mkdir(parents=True, exist_ok=True)

@@ -28,7 +28,8 @@ LOOK_SECONDS: Final = 1.0
 INTERRUPTED: Final = 130
 
 DESCRIPTION: Final = """\
-Run serverless CDK applications in a cloud on this machine, without an AWS account and without Docker. IAM policies are enforced.
+Run serverless CDK applications in a cloud on this machine, without an AWS account and without Docker. \
+IAM policies are enforced.
 
   cd my-cdk-app
   python -m localcloud up --detach       start a cloud and deploy; run it again after changes
@@ -38,8 +39,10 @@ Run serverless CDK applications in a cloud on this machine, without an AWS accou
 UP: Final = """\
 Deploy the CDK application of this folder.
 
-Synthesises the app with the command in cdk.json, like `cdk synth`. Then starts a cloud, which restores the state in its data
-directory, and deploys the stacks. If the cloud is already running, only deploys the changes. Prints the stack outputs to
+Synthesises the app with the command in cdk.json, like `cdk synth`. \
+Then starts a cloud, which restores the state in its data
+directory, and deploys the stacks. If the cloud is already running, only deploys the changes. \
+Prints the stack outputs to
 standard output, and everything else to standard error.
 """
 

@@ -55,7 +55,8 @@ def deploy(
 ) -> dict[str, str]:
     """Publish an assembly's files and deploy its stacks one after the other. Return stack -> status.
 
-    Unchanged files and stacks are skipped. `only` has names or patterns of stacks (`*Api`), which are deployed with their dependencies.
+    Unchanged files and stacks are skipped. `only` has names or patterns of stacks (`*Api`),
+    which are deployed with their dependencies.
     `place` is the account that answers at `endpoint`.
 
     Raises:
@@ -162,7 +163,9 @@ def _ensure_toolkit(clients: _Clients) -> None:
 
 
 def _toolkit_template(bucket: str) -> dict[str, Any]:
-    """Return the parts of `cdk bootstrap`'s stack that a deployment needs, under the same logical ids, so that it can add the rest."""
+    """Return the parts of `cdk bootstrap`'s stack that a deployment needs, under the same logical ids,
+    so that it can add the rest.
+    """
     return {
         "Description": "The part of the CDK's bootstrap stack that the embedded cloud needs",
         "Resources": {
@@ -288,7 +291,10 @@ def _stacks(manifest: Mapping[str, Any], assembly: Path, place: Place) -> Iterat
 
 
 def _upload_template(clients: _Clients, template: Mapping[str, Any]) -> str:
-    """Upload a template and return its URL. The check for a bootstrap stack is removed, because only parts of that stack exist here."""
+    """Upload a template and return its URL.
+
+    The check for a bootstrap stack is removed, because only parts of that stack exist here.
+    """
     document = {
         section: dict(entries) if isinstance(entries, dict) else entries for section, entries in template.items()
     }

@@ -54,8 +54,8 @@ class Action:
 class QuickBackend(DynamoDbRoutes, DynamoDBBackend):  # type: ignore[misc] # moto is untyped
     """moto's back end, with costs that depend on the request instead of the table's size.
 
-    moto's TransactWriteItems copies whole tables. This one checks all conditions, then writes, and restores the written items if a
-    write fails. moto's Query sorts whole tables, so it receives a single partition.
+    moto's TransactWriteItems copies whole tables. This one checks all conditions, then writes,
+    and restores the written items if a write fails. moto's Query sorts whole tables, so it receives a single partition.
     """
 
     def query(self, *given: Any, **others: Any) -> Any:
@@ -77,7 +77,10 @@ class QuickBackend(DynamoDbRoutes, DynamoDBBackend):  # type: ignore[misc] # mot
         return items, count, last
 
     def _find_last_key(self, table_name: str, index: str | None, evaluated: list[Any]) -> dict[str, Any] | None:
-        """Return the LastEvaluatedKey of a page that reaches its limit. DynamoDB sends it even if no item follows; moto does not."""
+        """Return the LastEvaluatedKey of a page that reaches its limit.
+
+        DynamoDB sends it even if no item follows; moto does not.
+        """
         table = self.get_table(table_name)
         names = [key["AttributeName"] for key in (*table.schema, *(table.get_index(index).schema if index else ()))]
         return {name: evaluated[-1].attrs[name] for name in names} if evaluated else None
@@ -186,7 +189,9 @@ class QuickBackend(DynamoDbRoutes, DynamoDBBackend):  # type: ignore[misc] # mot
 
 
 def is_plain_value(shape: str, value: Any) -> bool:
-    """Return whether a value of an item can be sent as it is. moto would look for each of the ten types under several names."""
+    """Return whether a value of an item can be sent as it is.
+    moto would look for each of the ten types under several names.
+    """
     return shape == "AttributeValue" and type(value) is dict and value.keys() <= PLAIN
 
 
@@ -203,7 +208,8 @@ class DynamoDbApi:
     ) -> None:
         """Tables and items are saved in `store`; see `restore`. A transaction calls `sleep` while it holds its items.
 
-        `record` receives requests and answers in the order in which they take effect. A conflict has no effect, and is left out.
+        `record` receives requests and answers in the order in which they take effect.
+        A conflict has no effect, and is left out.
         """
         dynamodb_backends[ACCOUNT][REGION] = QuickBackend(REGION, ACCOUNT)
         serialise_unchanged(is_plain_value)

@@ -1,7 +1,8 @@
 """The items that ongoing transactions hold, and the errors of requests that meet them.
 
-DynamoDB prepares every item of a TransactWriteItems, also one that is only checked, and commits afterwards. Until then, other
-transactions with one of these items are cancelled, and PutItem, UpdateItem and DeleteItem fail. Reads outside transactions succeed.
+DynamoDB prepares every item of a TransactWriteItems, also one that is only checked, and commits afterwards.
+Until then, other transactions with one of these items are cancelled, and PutItem, UpdateItem and DeleteItem fail.
+Reads outside transactions succeed.
 See https://docs.aws.amazon.com/amazondynamodb/latest/developerguide/transaction-apis.html#transaction-conflict-handling
 """
 

@@ -30,7 +30,9 @@ Named = tuple[str, Mapping[str, Any]]
 
 
 class TableKeeper:
-    """Adds the changes of a request to the store. The caller holds DynamoDB's lock, and settles the store before it answers."""
+    """Adds the changes of a request to the store.
+    The caller holds DynamoDB's lock, and settles the store before it answers.
+    """
 
     def __init__(self, store: Store) -> None:
         self._store = store
@@ -73,7 +75,9 @@ class TableKeeper:
     # --- restoring
 
     def restore(self, answer: Callable[[Environ], Reply]) -> int:
-        """Create every table again by repeating its requests through `answer`, then add its items. Return the number of items.
+        """Create every table again by repeating its requests through `answer`, then add its items.
+
+        Return the number of items.
 
         Raises:
             StoreUnreadable: a table cannot be created, or an item has no table.

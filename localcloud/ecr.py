@@ -1,7 +1,7 @@
 """ECR: serves the images of the CDK's assemblies without building them.
 
-`cdk deploy` asks ECR for an image's tag before it builds one. This cloud never builds images: it runs the program in an image's
-build context, and copies the context when the tag is first requested.
+`cdk deploy` asks ECR for an image's tag before it builds one. This cloud never builds images:
+it runs the program in an image's build context, and copies the context when the tag is first requested.
 """
 
 import hashlib

@@ -1,7 +1,7 @@
 """CloudWatch's embedded metric format: log events that contain metrics.
 
-An event counts if it is a JSON object whose `_aws.CloudWatchMetrics` declares some of its members as metrics. Any other event remains a
-plain log event.
+An event counts if it is a JSON object whose `_aws.CloudWatchMetrics` declares some of its members as metrics.
+Any other event remains a plain log event.
 """
 
 import json

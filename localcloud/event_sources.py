@@ -43,7 +43,8 @@ class Mapped:
 class EventSources:
     """Polls each queue in a thread, with the function's role, as Lambda does.
 
-    A processed message is deleted. Any other becomes visible again after its timeout, or moves to the queue's dead-letter queue.
+    A processed message is deleted. Any other becomes visible again after its timeout,
+    or moves to the queue's dead-letter queue.
     """
 
     def __init__(
@@ -152,7 +153,10 @@ def _record(message: Mapping[str, Any], queue: str) -> dict[str, Any]:
 
 
 def _reported(payload: bytes, everything: set[str]) -> set[str]:
-    """Return the ids in `batchItemFailures`. As on AWS, a malformed response or an unknown id means that all messages failed."""
+    """Return the ids in `batchItemFailures`.
+
+    As on AWS, a malformed response or an unknown id means that all messages failed.
+    """
     answer = json.loads(payload) or {}
     try:
         named = {failure["itemIdentifier"] for failure in answer.get("batchItemFailures") or ()}

@@ -58,7 +58,9 @@ class Others(Protocol):
     """Reaches the cloud's other accounts."""
 
     def answer(self, service: str, request: Request) -> Reply | None:
-        """Return the response to a request for another account's resource, or None if the request is for this account."""
+        """Return the response to a request for another account's resource,
+        or None if the request is for this account.
+        """
         ...
 
 

@@ -26,7 +26,9 @@ KEPT_VALUES: Final = 200_000
 
 
 class CloudServices:
-    """Implements `FunctionServices` with moto's back ends, for the AWS service that runs the functions (`lambda.amazonaws.com`)."""
+    """Implements `FunctionServices` with moto's back ends,
+    for the AWS service that runs the functions (`lambda.amazonaws.com`).
+    """
 
     def __init__(self, clients: Loopback, authoriser: Authoriser, service: str = LAMBDA) -> None:
         self._clients = clients

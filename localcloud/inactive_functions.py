@@ -1,4 +1,6 @@
-"""Inactive functions. Lambda reclaims the resources of a function after weeks without an invocation; here a tag has that effect."""
+"""Inactive functions. Lambda reclaims the resources of a function after weeks without an invocation;
+here a tag has that effect.
+"""
 
 import threading
 import time

@@ -28,8 +28,8 @@ SETTINGS: Final = {
     # `cdk bootstrap` attaches some of them.
     MANAGED_POLICIES: "true",
 }
-#: Number of requests after which moto's lists of all objects ever created are cleared. They serve its dashboard, which is not used
-#: here.
+#: Number of requests after which moto's lists of all objects ever created are cleared.
+#: They serve its dashboard, which is not used here.
 FORGET_EVERY: Final = 2000
 
 
@@ -84,8 +84,8 @@ class MotoApplication:
 def _load_managed_policies_once() -> None:
     """Load AWS's managed policies for our partition only.
 
-    On the first request, moto searches for the access key in all partitions and creates their back ends. Reading the policies takes a
-    fifth of a second for each.
+    On the first request, moto searches for the access key in all partitions and creates their back ends.
+    Reading the policies takes a fifth of a second for each.
     """
     from localcloud.moto_internals import iam_backends
 

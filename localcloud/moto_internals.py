@@ -1,7 +1,10 @@
-"""The only module that imports from moto, or uses its private attributes. All of moto but `mock_aws` may change in any release.
+"""The only module that imports from moto, or uses its private attributes.
 
-The names in `NAMES` and `MODULES` can be imported from here. That imports their part of moto, which takes up to a second for a service;
-importing only this module's functions does not. localcloud/tests/integration/cloud/test_moto_hooks.py tests what we expect of them.
+All of moto but `mock_aws` may change in any release.
+
+The names in `NAMES` and `MODULES` can be imported from here. That imports their part of moto,
+which takes up to a second for a service; importing only this module's functions does not.
+localcloud/tests/integration/cloud/test_moto_hooks.py tests what we expect of them.
 """
 
 import sys
@@ -81,7 +84,9 @@ def __getattr__(name: str) -> Any:
 
 
 def look_up_once(file_loader: Any) -> None:
-    """Have moto keep what it would look up again: the services' models, which `file_loader` reads, and the names of its own methods."""
+    """Have moto keep what it would look up again: the services' models, which `file_loader` reads,
+    and the names of its own methods.
+    """
     from moto.core import loaders, utils
     from moto.core.base_backend import AccountSpecificBackend
 
@@ -108,7 +113,10 @@ class _Ec2Backends:
 
 
 def import_ssm_without_ec2() -> None:
-    """Import moto's Systems Manager, before other threads use moto. It would import EC2, which takes seconds, only for SendCommand."""
+    """Import moto's Systems Manager, before other threads use moto.
+
+    It would import EC2, which takes seconds, only for SendCommand.
+    """
     stand_in = ModuleType("moto.ec2")
     vars(stand_in).update(ec2_backends=_Ec2Backends())
     if sys.modules.setdefault("moto.ec2", stand_in) is stand_in:
@@ -127,7 +135,9 @@ def services_in_use() -> list[Any]:
 
 @cache
 def serialise_unchanged(is_plain: Callable[[str, Any], bool]) -> None:
-    """Have moto put structures into JSON answers as they are, if `is_plain` is true for their shape's name and their value."""
+    """Have moto put structures into JSON answers as they are,
+    if `is_plain` is true for their shape's name and their value.
+    """
     from moto.core.serialize import BaseJSONSerializer
 
     usual = BaseJSONSerializer._serialize_type_structure

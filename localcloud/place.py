@@ -1,4 +1,7 @@
-"""The account and region of this process. A cloud's process gets them from its environment; any other has the first account's."""
+"""The account and region of this process.
+
+A cloud's process gets them from its environment; any other has the first account's.
+"""
 
 import os
 from dataclasses import dataclass
@@ -16,7 +19,10 @@ class Place:
     region: str
 
     def bucket_location(self) -> dict[str, dict[str, str]]:
-        """Return the parameters with which CreateBucket creates a bucket in this region. S3 takes none for its oldest one."""
+        """Return the parameters with which CreateBucket creates a bucket in this region.
+
+        S3 takes none for its oldest one.
+        """
         return {} if self.region == "us-east-1" else {"CreateBucketConfiguration": {"LocationConstraint": self.region}}
 
 

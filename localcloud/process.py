@@ -41,7 +41,8 @@ LOCK_FILE: Final = "cloud.lock"
 #: Held while an additional account is being started, so that a second caller waits for it.
 START_LOCK_FILE: Final = "start.lock"
 LOG_FILE: Final = "cloud.log"
-#: Thresholds of the garbage collector. Full collections are rare, because most objects are modules and service models, which stay.
+#: Thresholds of the garbage collector.
+#: Full collections are rare, because most objects are modules and service models, which stay.
 COLLECTIONS: Final = (2000, 10, 50)
 #: Timeouts in seconds: for a start, including the restoration of data, and for a stop before the process is killed.
 START_SECONDS: Final = 300.0
@@ -50,7 +51,8 @@ LOOK_SECONDS: Final = 0.02
 SIGNAL_SECONDS: Final = 0.2
 #: How long a start waits for the lock: a killed cloud holds it until its last thread has ended.
 LOCK_SECONDS: Final = 10.0
-#: Environment variable with the descriptor to which the child writes one line of JSON: its URLs, or the reason for its failure.
+#: Environment variable with the descriptor to which the child writes one line of JSON:
+#: its URLs, or the reason for its failure.
 REPORT_FD: Final = "LOCALCLOUD_REPORT"
 #: glibc otherwise keeps freed memory in separate arenas for the server's many threads: 15 MB.
 FEW_ARENAS: Final = {"MALLOC_ARENA_MAX": "2"}
@@ -59,7 +61,9 @@ NEEDED: Final = ("awslambdaric", "cheroot", "moto", "psutil")
 
 
 def start(data_dir: Path, *, port: int = DEFAULT_PORT, settings: Settings = DEFAULTS) -> RunningCloud:
-    """Start a cloud in the background, with the additional accounts that it has, and wait until it answers. Port 0 selects any free port.
+    """Start a cloud in the background, with the additional accounts that it has, and wait until it answers.
+
+    Port 0 selects any free port.
 
     Raises:
         PackageMissing: a package that the cloud needs is not installed.
@@ -93,7 +97,8 @@ def start_account(
     A new account is created in `region`, by default in the first account's. The first account does not have to run.
 
     Raises:
-        UsageError: the id or the region is invalid, the id is the first account's, or the account exists in another region.
+        UsageError: the id or the region is invalid, the id is the first account's,
+            or the account exists in another region.
         PackageMissing: a package that the cloud needs is not installed.
         StoreUnreadable: the account's data directory cannot be read.
         CloudDidNotStart: the process ended; the reason is in its log.
@@ -191,7 +196,9 @@ def _refuse_second(data_dir: Path) -> None:
 
 
 def stop(data_dir: Path) -> RunningCloud | None:
-    """Stop the cloud of a data directory with its additional accounts, and wait until they have ended. Return that cloud, or None.
+    """Stop the cloud of a data directory with its additional accounts, and wait until they have ended.
+
+    Return that cloud, or None.
 
     The data directory of an additional account stops only that account.
     """
@@ -343,7 +350,10 @@ def _signals() -> Iterator[_Signals]:
 
 @contextmanager
 def _only_one(data_dir: Path) -> Iterator[None]:
-    """Lock the data directory, or raise `CloudAlreadyRunning`. The lock is released when the process ends, for whatever reason."""
+    """Lock the data directory, or raise `CloudAlreadyRunning`.
+
+    The lock is released when the process ends, for whatever reason.
+    """
     import fcntl
 
     end = time.monotonic() + LOCK_SECONDS

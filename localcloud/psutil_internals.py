@@ -4,5 +4,8 @@ from typing import Any
 
 
 def monotonic_start(process: Any) -> float:
-    """Return the start by which psutil identifies a process. Its public `create_time` changes when the clock is adjusted."""
+    """Return the start by which psutil identifies a process.
+
+    Its public `create_time` changes when the clock is adjusted.
+    """
     return float(process._proc.create_time(monotonic=True))

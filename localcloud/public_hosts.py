@@ -1,8 +1,8 @@
 """Replace public host names of AWS by URLs of this cloud.
 
-Host names keep AWS's form (`d1abc.cloudfront.net`), and a URL `https://<such a name>` in a resource's properties or in a stack's
-outputs is rewritten. Two things are left unchanged: host names without a scheme (CloudFront's origins), and the issuer of tokens
-(`https://cognito-idp...`), which is only compared.
+Host names keep AWS's form (`d1abc.cloudfront.net`), and a URL `https://<such a name>` in a resource's properties
+or in a stack's outputs is rewritten. Two things are left unchanged: host names without a scheme (CloudFront's origins),
+and the issuer of tokens (`https://cognito-idp...`), which is only compared.
 """
 
 import re
@@ -15,7 +15,8 @@ APIS: Final = "/_api"
 
 _LABEL: Final = r"[A-Za-z0-9](?:[A-Za-z0-9-]*[A-Za-z0-9])?"
 _REGION: Final = r"[a-z]{2}(?:-[a-z]+)+-\d+"
-#: Kinds of public hosts. The host must end where the URL's authority ends, which excludes `https://d1.cloudfront.net.example.org`.
+#: Kinds of public hosts. The host must end where the URL's authority ends,
+#: which excludes `https://d1.cloudfront.net.example.org`.
 _HOSTS: Final = re.compile(
     rf"""https://(?:
       (?P<web>{_LABEL}\.cloudfront\.net)

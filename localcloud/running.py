@@ -16,8 +16,8 @@ PID_FILE: Final = "cloud.pid"
 class RunningCloud:
     """A running account of a cloud: AWS's APIs at `endpoint`, the web site at `web` (URLs without a final slash).
 
-    `started_at` is the start of its process (`localcloud.system.started_at`). `restored` summarises what was restored from the data
-    directory, and `failures` lists incomplete stacks, and additional accounts that did not start.
+    `started_at` is the start of its process (`localcloud.system.started_at`). `restored` summarises what was restored
+    from the data directory, and `failures` lists incomplete stacks, and additional accounts that did not start.
     """
 
     pid: int
@@ -58,7 +58,10 @@ def description_of(running: RunningCloud) -> dict[str, Any]:
 
 
 def from_description(described: Mapping[str, Any], data_dir: Path) -> RunningCloud:
-    """Parse the description of a cloud. Older versions have no information about restored data, and only the first account."""
+    """Parse the description of a cloud.
+
+    Older versions have no information about restored data, and only the first account.
+    """
     return RunningCloud(
         int(described["pid"]),
         described["endpoint"],

@@ -1,4 +1,6 @@
-"""The HTTP/1.1 server of the embedded cloud: cheroot, usually on the loopback interface, with a thread for each current request."""
+"""The HTTP/1.1 server of the embedded cloud: cheroot, usually on the loopback interface,
+with a thread for each current request.
+"""
 
 import errno
 import io
@@ -79,7 +81,9 @@ class _Received(socket.SocketIO):
 
 
 class _Reader(io.BufferedReader):
-    """A connection's input. cheroot's own reader is written in Python, and takes a tenth of the time of a small request."""
+    """A connection's input.
+    cheroot's own reader is written in Python, and takes a tenth of the time of a small request.
+    """
 
     def __init__(self, connected: socket.socket, size: int) -> None:
         self._received = _Received(connected, "rb")
@@ -102,7 +106,8 @@ class _Reader(io.BufferedReader):
 
 
 class _Writer:
-    """A connection's output. For each part of a piece that the socket accepts, cheroot's own writer copies all the rest.
+    """A connection's output. For each part of a piece that the socket accepts,
+    cheroot's own writer copies all the rest.
 
     `sendall` would apply the connection's time-out to the whole piece, and break off large responses to slow clients.
     """
@@ -182,7 +187,8 @@ class CloudServer:
             raise PortInUse(
                 f"port {port} on {host} is in use", "stop the program that uses it, or choose another port with --port"
             ) from error
-        # Cheroot leaves this out for port 0, and closed connections would then block a restart on the same port for a minute.
+        # Cheroot leaves this out for port 0, and closed connections would then block a restart on the same
+        # port for a minute.
         self._server.socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         self._thread = threading.Thread(target=self._server.serve, name="server", daemon=True)
 
@@ -208,7 +214,9 @@ class CloudServer:
 
 
 def web_server(beside: int, *, free: bool) -> CloudServer:
-    """Create the web site's server on the port after `beside`, or on any free port if that is taken or `free` is set."""
+    """Create the web site's server on the port after `beside`,
+    or on any free port if that is taken or `free` is set.
+    """
     return any_server(0 if free or beside >= LAST_PORT else beside + 1, threads=WEB_THREADS)
 
 

@@ -13,7 +13,8 @@ from localcloud.stepfunctions.services import operation_of, upper
 
 
 def call_service(client: BaseClient, service: str, action: str, parameters: dict[str, Any]) -> dict[str, Any]:
-    """Call an action (`putItem`) of a service (a key of `services.SERVICES`) through its client, and return the response.
+    """Call an action (`putItem`) of a service (a key of `services.SERVICES`) through its client,
+    and return the response.
 
     Raises:
         ServiceError: the service rejected the request, or the parameters are invalid.

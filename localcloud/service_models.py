@@ -31,7 +31,9 @@ TYPES: Final[dict[str, tuple[type, ...]]] = {
 
 
 class LeanFiles(JSONFileLoader):
-    """Reads botocore's files without their documentation, into plain dicts that share equal texts, which halves their memory."""
+    """Reads botocore's files without their documentation, into plain dicts that share equal texts,
+    which halves their memory.
+    """
 
     def load_file(self, file_path: str) -> Any:
         """Parse `file_path` plus `.json` or `.json.gz`. Return None if neither file exists."""
@@ -42,7 +44,10 @@ class LeanFiles(JSONFileLoader):
 
 
 def _lean(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    """Return an object with empty documentation: botocore requires the key in places. A member of that name is an object, and stays."""
+    """Return an object with empty documentation: botocore requires the key in places.
+
+    A member of that name is an object, and stays.
+    """
     return {
         name: ("" if name == "documentation" else sys.intern(value)) if isinstance(value, str) else value
         for name, value in pairs
@@ -51,7 +56,9 @@ def _lean(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 
 @cache
 def model_loader() -> Loader:
-    """Return the loader that all clients of this process share: each would otherwise parse its service's model again."""
+    """Return the loader that all clients of this process share:
+    each would otherwise parse its service's model again.
+    """
     loader = create_loader()
     loader.file_loader = LeanFiles()
     return loader
@@ -115,7 +122,10 @@ def _limits(shape: Any, value: Any) -> Iterator[str]:
 
 
 def _matches(pattern: str, value: str) -> bool:
-    """Return whether the pattern matches. Patterns that Python does not support, such as Unicode classes, are ignored."""
+    """Return whether the pattern matches.
+
+    Patterns that Python does not support, such as Unicode classes, are ignored.
+    """
     try:
         return re.fullmatch(pattern, value, re.DOTALL) is not None
     except re.error:

@@ -14,9 +14,10 @@ PRELOADED = ("boto3", "pydantic", "numpy")
 class Settings:
     """Options for starting a cloud.
 
-    `assemblies` are glob patterns of absolute paths to the CDK's cloud assemblies, whose container images the cloud runs. `preloaded`
-    are modules from layers that are imported once for all function processes. `decisions` is a file for each distinct decision of IAM
-    (`localcloud.iam.composed.read_observations`). `lambda_concurrency` is the first account's quota of concurrent executions.
+    `assemblies` are glob patterns of absolute paths to the CDK's cloud assemblies, whose container
+    images the cloud runs. `preloaded` are modules from layers that are imported once for all function processes.
+    `decisions` is a file for each distinct decision of IAM (`localcloud.iam.composed.read_observations`).
+    `lambda_concurrency` is the first account's quota of concurrent executions.
     If `replayable`, that file also gets the inputs of each decision, and every request to DynamoDB with its answer.
     """
 

@@ -27,7 +27,8 @@ STANDARD_ERROR: Final = 2
 class Project:
     """A CDK project.
 
-    `app` is the shell command that synthesises it, or a folder with a cloud assembly. `build` is a command that runs before.
+    `app` is the shell command that synthesises it, or a folder with a cloud assembly.
+    `build` is a command that runs before.
     """
 
     folder: Path
@@ -80,7 +81,9 @@ def _read(file: Path) -> dict[str, Any]:
 
 
 def synthesise(project: Project, out: Path) -> Path:
-    """Return the folder with the project's cloud assembly: `out`, or the folder in `app`. The app's output goes to standard error.
+    """Return the folder with the project's cloud assembly: `out`, or the folder in `app`.
+
+    The app's output goes to standard error.
 
     Raises:
         SynthesisFailed: the app fails, or does not produce an assembly that can be deployed.
@@ -119,7 +122,9 @@ def _run(command: str, project: Project, out: Path) -> None:
 
 
 def _search_path() -> str:
-    """Return the PATH, beginning with this Python's environment if the CDK is installed there and no other environment is active."""
+    """Return the PATH, beginning with this Python's environment if the CDK is installed there and no other
+    environment is active.
+    """
     path = os.environ.get("PATH", os.defpath)
     own = str(Path(sys.prefix, "bin"))
     comes_first = "VIRTUAL_ENV" not in os.environ and find_spec("aws_cdk") is not None

@@ -1,4 +1,6 @@
-"""The switch between Linux's mechanisms and portable ones, which macOS needs (docs/adr/0021), and queries about processes in both."""
+"""The switch between Linux's mechanisms and portable ones, which macOS needs (docs/adr/0021),
+and queries about processes in both.
+"""
 
 import os
 import sys

@@ -18,8 +18,8 @@ CHUNK: Final = 1 << 18
 RANGE: Final = re.compile(r"bytes=(\d*)-(\d*)")
 #: Control characters, which could end a header and inject another.
 CONTROLS: Final = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
-#: Key under which the server (and moto) stores the original spelling of header names, which WSGI loses: S3 distinguishes
-#: `x-amz-meta-a_b` from `x-amz-meta-a-b`.
+#: Key under which the server (and moto) stores the original spelling of header names, which WSGI loses:
+#: S3 distinguishes `x-amz-meta-a_b` from `x-amz-meta-a-b`.
 SPELLINGS: Final = "moto.preserved_header_names"
 #: Headers with the id of a request. API Gateway and CloudFront have their own.
 REQUEST_IDS: Final = frozenset({"x-amzn-requestid", "apigw-requestid", "x-amz-cf-id"})
@@ -42,7 +42,10 @@ class Request:
 
     @property
     def encoded_path(self) -> str:
-        """Return the path as the client sent it. A slash within a part is `%2F` there, and would split the part if it were decoded."""
+        """Return the path as the client sent it.
+
+        A slash within a part is `%2F` there, and would split the part if it were decoded.
+        """
         sent = str(self.environ.get("REQUEST_URI") or "").partition("?")[0]
         return sent if sent.startswith("/") else quote(self.path)
 

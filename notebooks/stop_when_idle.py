@@ -1,6 +1,8 @@
-"""Stop the notebook instance on which this program runs after a time without activity, because a running instance costs money.
+"""Stop the notebook instance on which this program runs after a time without activity,
+because a running instance costs money.
 
-python -m notebooks.stop_when_idle REGION MINUTES: use it only on a notebook instance. It needs only Python and the AWS CLI.
+python -m notebooks.stop_when_idle REGION MINUTES: use it only on a notebook instance.
+It needs only Python and the AWS CLI.
 """
 
 import json
@@ -22,7 +24,9 @@ LOOK_SECONDS: Final = 60
 
 
 def last_activity(open_ones: Iterable[Mapping[str, Any]], before: float, now: float) -> float:
-    """Return the time of the last activity, in seconds since the epoch: now while a kernel is busy, and never earlier than `before`."""
+    """Return the time of the last activity, in seconds since the epoch: now while a kernel is busy,
+    and never earlier than `before`.
+    """
     kernels = [session["kernel"] for session in open_ones if session.get("kernel")]
     if any(kernel["execution_state"] == "busy" for kernel in kernels):
         return now
@@ -35,7 +39,10 @@ def wait_until_idle(
     clock: Callable[[], float] = time.time,
     sleep: Callable[[float], None] = time.sleep,
 ) -> None:
-    """Return after `seconds` without activity. `ask` returns Jupyter's sessions, or raises the errors of `urlopen` and `json`."""
+    """Return after `seconds` without activity.
+
+    `ask` returns Jupyter's sessions, or raises the errors of `urlopen` and `json`.
+    """
     active = clock()
     while clock() - active < seconds:
         sleep(LOOK_SECONDS)

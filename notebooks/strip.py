@@ -1,4 +1,6 @@
-"""Clean notebooks before they are committed: remove outputs, execution counts and everything else that depends on one machine."""
+"""Clean notebooks before they are committed:
+remove outputs, execution counts and everything else that depends on one machine.
+"""
 
 from pathlib import Path
 from typing import Final

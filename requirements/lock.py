@@ -21,7 +21,8 @@ HERE: Final = PROJECT / "requirements"
 DEV_LOCK: Final = HERE / "dev.lock"
 #: What no lock may hold, and why.
 CONSTRAINTS: Final = HERE / "constraints.txt"
-#: What the image's targets install (training_jobs/Dockerfile), and a device that is no larger than it has to be (docs/devices.md).
+#: What the image's targets install (training_jobs/Dockerfile),
+#: and a device that is no larger than it has to be (docs/devices.md).
 OTHER_LOCKS: Final = ("serve", "site", "train", "train-gpu", "device")
 COMPILE: Final = (
     *("pip", "compile", "--quiet", "--universal", "--python-version", "3.11", "--generate-hashes"),

@@ -1,1 +1,4 @@
-"""The deployed resources, as code. Importing this package starts nothing: the CDK's kernel starts with `stacks.application`."""
+"""The deployed resources, as code.
+
+Importing this package starts nothing: the CDK's kernel starts with `stacks.application`.
+"""

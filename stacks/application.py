@@ -1,4 +1,7 @@
-"""The CDK application: stacks grouped by lifetime, which are passed to one another as objects. Importing this starts the CDK's kernel."""
+"""The CDK application: stacks grouped by lifetime, which are passed to one another as objects.
+
+Importing this starts the CDK's kernel.
+"""
 
 import os
 import sys
@@ -48,7 +51,9 @@ BUNDLED_STACKS: Final = "aws:cdk:bundling-stacks"
 
 
 def make_app(*, outdir: str | None = None, context: dict[str, Any] | None = None) -> App:
-    """Return an empty application with the settings of cdk.json, whether the CDK's command line or only Python runs it."""
+    """Return an empty application with the settings of cdk.json,
+    whether the CDK's command line or only Python runs it.
+    """
     return App(
         analytics_reporting=False,
         tree_metadata=False,
@@ -58,13 +63,17 @@ def make_app(*, outdir: str | None = None, context: dict[str, Any] | None = None
 
 
 def read_target(app: App) -> Target:
-    """Return the target in the context (`-c target=aws|host`, `-c architecture=x86_64|arm64`); the default is `aws` on x86_64."""
+    """Return the target in the context (`-c target=aws|host`, `-c architecture=x86_64|arm64`);
+    the default is `aws` on x86_64.
+    """
     name = app.node.try_get_context("target") or os.environ.get(TARGET_VARIABLE) or "aws"
     return make_target(name, app.node.try_get_context("architecture") or None)
 
 
 def wants_customer_managed_key(app: App) -> bool:
-    """Return True if the context asks for a customer-managed key (`-c encryption=kms`). The default, `aws`, uses AWS's keys.
+    """Return True if the context asks for a customer-managed key (`-c encryption=kms`).
+
+    The default, `aws`, uses AWS's keys.
 
     Raises:
         UsageError: it has any other value.
@@ -87,7 +96,9 @@ def read_stack_prefix(app: App) -> str:
 
 @dataclass(frozen=True, kw_only=True)
 class ApplicationSettings:
-    """The settings of all stacks. They are read before anything is built, so that a mistake ends a synthesis at once."""
+    """The settings of all stacks.
+    They are read before anything is built, so that a mistake ends a synthesis at once.
+    """
 
     target: Target
     prefix: str
@@ -256,7 +267,10 @@ def synthesise() -> None:
 
 
 def _build_setup_files(app: App, settings: SetupSettings) -> SetupArchives | None:
-    """Return what the templates bring, or None for nothing. A command of the CDK that cannot deploy builds and downloads nothing."""
+    """Return what the templates bring, or None for nothing.
+
+    A command of the CDK that cannot deploy builds and downloads nothing.
+    """
     if not settings.parts:
         return None
     if app.node.try_get_context(BUNDLED_STACKS) == []:
@@ -265,11 +279,14 @@ def _build_setup_files(app: App, settings: SetupSettings) -> SetupArchives | Non
 
 
 def _advise_on_stacks(app: App, prefix: str) -> None:
-    """Say which stack to name, above the CDK's refusal of a bare `cdk deploy`. An application is not told whether one was named."""
+    """Say which stack to name, above the CDK's refusal of a bare `cdk deploy`.
+
+    An application is not told whether one was named.
+    """
     may_deploy = bool(app.node.try_get_context(BUNDLED_STACKS))
     if may_deploy and DEPLOYING_VARIABLE not in os.environ:
         sys.stderr.write(
-            f"edgetrain: `npx cdk deploy {prefix}EdgetrainEdge` deploys rounds, endpoints, the API and the web app. `--all` adds an "
-            "image of 1.7 GB for central training, and alarms that cost money. `edgetrain deploy` does all steps, and keeps the last "
-            "settings.\n"
+            f"edgetrain: `npx cdk deploy {prefix}EdgetrainEdge` deploys rounds, endpoints, the API and the web app. "
+            "`--all` adds an image of 1.7 GB for central training, and alarms that cost money. "
+            "`edgetrain deploy` does all steps, and keeps the last settings.\n"
         )

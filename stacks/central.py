@@ -1,4 +1,7 @@
-"""Central training: the resources for SageMaker, and for the resulting models. This stack owns no data and can be deleted at any time."""
+"""Central training: the resources for SageMaker, and for the resulting models.
+
+This stack owns no data and can be deleted at any time.
+"""
 
 from dataclasses import replace
 from pathlib import Path
@@ -135,7 +138,9 @@ STATES: Final[dict[str, StateSpec]] = {
 
 
 class CentralStack(Stack):
-    """The trainer's image and the jobs' role, functions, and the state machine `CentralTraining`. Output: `CentralTrainingArn`."""
+    """The trainer's image and the jobs' role, functions, and the state machine `CentralTraining`. Output:
+    `CentralTrainingArn`.
+    """
 
     def __init__(
         self,
@@ -200,7 +205,10 @@ class CentralStack(Stack):
             CfnOutput(self, "NotebookOutput", value=notebook.name).override_logical_id("NotebookInstanceName")
 
     def _create_job_role(self, storage: Storage, image: ContainerImage) -> iam.Role:
-        """Create the jobs' role. It may read data sets, base versions and tasks' files, write below jobs/, and delete checkpoints."""
+        """Create the jobs' role.
+
+        It may read data sets, base versions and tasks' files, write below jobs/, and delete checkpoints.
+        """
         access = Access(
             data=Objects(reads=(DATA_SETS,)),
             models=Objects(

@@ -21,9 +21,10 @@ SCHEDULE: Final = r"rate\(\d+ (?:minute|hour|day)s?\)|cron\([^()]{11,}\)"
 class CentralSettings:
     """Settings of central training, each `-c KEY=VALUE`.
 
-    `training_instance_type=ml.g5.xlarge`: the instance type of jobs whose input names no other. With GPUs, the container image contains
-    TensorFlow for them. `training_image_uri=...`: a ready container image. `retrain="rate(7 days)"`: retrain the detector at these times
-    (an EventBridge schedule) if at least `retrain_feedback=50` images were accepted since the last training.
+    `training_instance_type=ml.g5.xlarge`: the instance type of jobs whose input names no other.
+    With GPUs, the container image contains TensorFlow for them. `training_image_uri=...`: a ready container image.
+    `retrain="rate(7 days)"`: retrain the detector at these times (an EventBridge schedule) if at least
+    `retrain_feedback=50` images were accepted since the last training.
     `notebook_instance_type=ml.t3.medium`: a notebook instance, which costs money while it exists.
     """
 
@@ -65,5 +66,7 @@ class CentralSettings:
 
     @property
     def trains_on_gpus(self) -> bool:
-        """Return True if jobs may use GPUs: our container image supports them if the default instance has some; others are assumed to."""
+        """Return True if jobs may use GPUs: our container image supports them if the default instance has some;
+        others are assumed to.
+        """
         return self.image_uri is not None or has_gpus(self.instance_type)

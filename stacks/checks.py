@@ -14,7 +14,8 @@ from edgetrain import limits
 from edgetrain.deployment.packaging.archive import unpacked_bytes
 from edgetrain.errors import UsageError
 
-#: Length of a reference after its resolution: names that CloudFormation generates have up to 64 characters, ARNs that contain them more.
+#: Length of a reference after its resolution: names that CloudFormation generates have up to 64 characters,
+#: ARNs that contain them more.
 REFERENCE_PLACEHOLDER: Final = "r" * 100
 STACK: Final = "aws:cloudformation:stack"
 ASSETS: Final = "cdk:asset-manifest"
@@ -116,8 +117,8 @@ def _check_template(stack: SynthesisedStack) -> Iterator[str]:
     yield from _check_maximum("the template", stack.size, limits.TEMPLATE_BYTES, " bytes")
     if (count := json.dumps(stack.template).count('"Fn::GetStackOutput"')) > limits.STACK_LOOK_UPS:
         yield (
-            f"it looks up other stacks' outputs {count} times, which AWS may throttle: expected at most {limits.STACK_LOOK_UPS}; "
-            "use stacks.references.look_up"
+            f"it looks up other stacks' outputs {count} times, which AWS may throttle: "
+            f"expected at most {limits.STACK_LOOK_UPS}; use stacks.references.look_up"
         )
     yield from _check_own_parameters(stack.template)
     for section, most in limits.TEMPLATE_SECTIONS.items():
@@ -129,15 +130,22 @@ def _check_template(stack: SynthesisedStack) -> Iterator[str]:
 
 
 def _check_own_parameters(template: Mapping[str, Any]) -> Iterator[str]:
-    """Yield a finding for each SSM parameter that a template both creates and reads: Systems Manager is eventually consistent."""
+    """Yield a finding for each SSM parameter that a template both creates and reads:
+    Systems Manager is eventually consistent.
+    """
     text = json.dumps(template)
     for name, resource in template["Resources"].items():
         if resource["Type"] == "AWS::SSM::Parameter" and re.search(rf'("Fn::GetAtt": \[?"|\$\{{){name}[".]', text):
-            yield f"it reads the SSM parameter {name} that it creates, which sometimes fails: use the parameter's value directly"
+            yield (
+                f"it reads the SSM parameter {name} that it creates, which sometimes fails: "
+                "use the parameter's value directly"
+            )
 
 
 def _check_function(stack: SynthesisedStack, properties: Properties) -> Iterator[str]:
-    """Yield a message for each AWS limit that a Lambda function breaks: memory, timeout, description, environment, layers and size."""
+    """Yield a message for each AWS limit that a Lambda function breaks: memory, timeout, description, environment,
+    layers and size.
+    """
     yield from _check_range(
         "MemorySize", properties.get("MemorySize"), limits.LAMBDA_MIN_MEMORY_MB, limits.LAMBDA_MEMORY_MB
     )
@@ -150,7 +158,10 @@ def _check_function(stack: SynthesisedStack, properties: Properties) -> Iterator
     yield from _check_maximum("the environment", size, limits.LAMBDA_ENVIRONMENT_BYTES, " bytes")
     for name in variables:
         if name.startswith(limits.LAMBDA_RESERVED_VARIABLES):
-            yield f"the variable {name}: Lambda reserves names that begin with {' or '.join(limits.LAMBDA_RESERVED_VARIABLES)}"
+            yield (
+                f"the variable {name}: "
+                f"Lambda reserves names that begin with {' or '.join(limits.LAMBDA_RESERVED_VARIABLES)}"
+            )
     layers = properties.get("Layers", [])
     yield from _check_maximum("the number of layers", len(layers), limits.LAMBDA_LAYERS)
     layer_definitions = [
@@ -181,7 +192,9 @@ def _measure_unpacked_bytes(stack: SynthesisedStack, content: Properties) -> int
 
 
 def _check_role(stack: SynthesisedStack, properties: Properties) -> Iterator[str]:
-    """Yield a message for each IAM limit that a role exceeds: the sizes of its policies, and the number of managed ones."""
+    """Yield a message for each IAM limit that a role exceeds: the sizes of its policies,
+    and the number of managed ones.
+    """
     resources = stack.template["Resources"]
     role = next({"Ref": name} for name, resource in resources.items() if resource.get("Properties") is properties)
     separate = (resource["Properties"] for resource in resources.values() if resource["Type"] == "AWS::IAM::Policy")
@@ -202,7 +215,9 @@ def _check_bucket_policy(_: SynthesisedStack, properties: Properties) -> Iterato
 
 
 def _check_state_machine(_: SynthesisedStack, properties: Properties) -> Iterator[str]:
-    """Yield a message for each Step Functions limit that a definition exceeds: its size, and states' names, payloads and concurrency."""
+    """Yield a message for each Step Functions limit that a definition exceeds: its size, and states' names,
+    payloads and concurrency.
+    """
     text = str(replace_references(properties.get("DefinitionString", "{}")))
     yield from _check_maximum("the definition", len(text.encode()), limits.STATE_MACHINE_DEFINITION_BYTES, " bytes")
     for name, state in _walk_states(json.loads(text)):
@@ -227,7 +242,9 @@ def _walk_states(machine: Properties) -> Iterator[tuple[str, Properties]]:
 
 
 def _check_alarm(_: SynthesisedStack, properties: Properties) -> Iterator[str]:
-    """Yield a message for each CloudWatch limit that an alarm exceeds: its description, its metrics, and how far it looks back."""
+    """Yield a message for each CloudWatch limit that an alarm exceeds: its description, its metrics,
+    and how far it looks back.
+    """
     about = str(replace_references(properties.get("AlarmDescription", "")))
     yield from _check_maximum("the length of the description", len(about), limits.ALARM_DESCRIPTION_CHARACTERS)
     metrics = [entry for entry in properties.get("Metrics", []) if "MetricStat" in entry]

@@ -84,9 +84,9 @@ class EdgeSettings:
 class EdgeStack(Stack):
     """The routes' functions, the HTTP API, the state machine `Promotion`, the web client and the web site.
 
-    They share a stack, because the distribution needs the API's URL, the web client the distribution's and the authoriser the web
-    client's id. Outputs: `ApiId`, `ApiUrl`, `AuthorizerId`, `WebClientId`, `WebUrl`, `WebBucket`, `DistributionId`,
-    `StartRound`, and the results of `Setup`.
+    They share a stack, because the distribution needs the API's URL,
+    the web client the distribution's and the authoriser the web client's id. Outputs: `ApiId`, `ApiUrl`,
+    `AuthorizerId`, `WebClientId`, `WebUrl`, `WebBucket`, `DistributionId`, `StartRound`, and the results of `Setup`.
     """
 
     def __init__(
@@ -224,12 +224,15 @@ def _build_route(route: ApiRoute, function: lambda_.Function) -> Route:
 
 
 def _parse_origins(text: str) -> tuple[str, ...]:
-    """Split the setting `cors_origins` at commas, without duplicates. Raise `UsageError` for an entry that is not a web origin."""
+    """Split the setting `cors_origins` at commas, without duplicates.
+
+    Raise `UsageError` for an entry that is not a web origin.
+    """
     found = tuple(dict.fromkeys(part.strip() for part in text.split(",") if part.strip()))
     wrong = [origin for origin in found if not ORIGIN.fullmatch(origin)]
     if wrong:
         raise UsageError(
-            f"cors_origins names {', '.join(wrong)}: expected origins like https://app.example, comma separated, without path "
-            "or wildcard (http only for localhost)"
+            f"cors_origins names {', '.join(wrong)}: expected origins like https://app.example, comma separated, "
+            "without path or wildcard (http only for localhost)"
         )
     return found

@@ -29,7 +29,10 @@ class FederatedStack(Stack):
         memory: FunctionMemory = DEFAULT_MEMORY,
         lambdas: Path = LAMBDAS,
     ) -> None:
-        """Create the resources. `mask_keeper` is the ARN of the mask keeper's function, which secure aggregation needs."""
+        """Create the resources.
+
+        `mask_keeper` is the ARN of the mask keeper's function, which secure aggregation needs.
+        """
         super().__init__(scope, construct_id, description="Edgetrain: federated training")
         # The id `Default` does not become part of logical ids.
         rounds = Rounds(

@@ -1,4 +1,7 @@
-"""The authentication of the API's users: a user pool, its scopes, and the URL of its sign-in page. Accounts outlive the other stacks."""
+"""The authentication of the API's users: a user pool, its scopes, and the URL of its sign-in page.
+
+Accounts outlive the other stacks.
+"""
 
 import re
 from collections.abc import Mapping
@@ -45,7 +48,9 @@ REASONS: Final = {
 
 @dataclass(frozen=True, kw_only=True)
 class Identity:
-    """The user pool and its parts, for stacks that authenticate people. `scopes` are keyed by their short names, such as `detect`."""
+    """The user pool and its parts, for stacks that authenticate people.
+    `scopes` are keyed by their short names, such as `detect`.
+    """
 
     pool: cognito.IUserPool
     domain: cognito.UserPoolDomain
@@ -90,9 +95,9 @@ class IdentityStack(Stack):
     def _create_user_pool(self, mfa: cognito.Mfa) -> cognito.UserPool:
         """Create the user pool. People cannot sign up: they are invited (`edgetrain users invite`).
 
-        Feature plan LITE includes everything that is used here (the classic sign-in page, custom scopes, client credentials,
-        TOTP). ESSENTIALS, AWS's default, costs nearly three times as much for each active user beyond the free ones and
-        would add branding, passkeys, and a function that changes access tokens.
+        Feature plan LITE includes everything that is used here (the classic sign-in page, custom scopes,
+        client credentials, TOTP). ESSENTIALS, AWS's default, costs nearly three times as much for each active user
+        beyond the free ones and would add branding, passkeys, and a function that changes access tokens.
         """
         pool = cognito.UserPool(
             self,
@@ -123,7 +128,8 @@ class IdentityStack(Stack):
 def make_default_domain_prefix() -> str:
     """Return the first label of the sign-in page's host, which must be unique in the region.
 
-    Account and stack id make it unique. It is the same in every deployment of this stack, and changes if the stack is recreated.
+    Account and stack id make it unique. It is the same in every deployment of this stack,
+    and changes if the stack is recreated.
     """
     return Fn.join("-", [RESOURCE_SERVER, Aws.ACCOUNT_ID, get_short_stack_id()])
 
@@ -150,7 +156,7 @@ def validate_domain_prefix(prefix: str) -> str:
     """
     if not DOMAIN.fullmatch(prefix) or any(word in prefix for word in RESERVED):
         raise UsageError(
-            f"{DOMAIN_SETTING} is {prefix!r}: expected 1 to 63 lower-case letters, digits and inner hyphens, without the "
-            f"words {', '.join(RESERVED)}"
+            f"{DOMAIN_SETTING} is {prefix!r}: expected 1 to 63 lower-case letters, digits and inner hyphens, "
+            f"without the words {', '.join(RESERVED)}"
         )
     return prefix

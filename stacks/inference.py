@@ -26,7 +26,9 @@ FIRST_VERSION: Final = 1
 
 
 class Endpoint(NamedTuple):
-    """An endpoint as its callers know it. `first` describes the model that it serves until the first promotion, if there is one."""
+    """An endpoint as its callers know it. `first` describes the model that it serves until the first promotion,
+    if there is one.
+    """
 
     name: str
     arn: str
@@ -35,7 +37,9 @@ class Endpoint(NamedTuple):
 
 @dataclass(frozen=True, kw_only=True)
 class Inference:
-    """The endpoints as one stack knows them: task -> its own endpoint, and the one for all other tasks. By default there are none."""
+    """The endpoints as one stack knows them: task -> its own endpoint, and the one for all other tasks.
+    By default there are none.
+    """
 
     endpoints: Mapping[str, Endpoint] = field(default_factory=dict)
     shared: Endpoint | None = None
@@ -54,7 +58,8 @@ class Inference:
 class InferenceStack(Stack):
     """An endpoint for each task of `serving`, and the shared one.
 
-    Outputs: `<Id>Endpoint`, the endpoint's name (`ObjectsEndpoint`, `SharedEndpoint`); `<Id>Task`, if the id does not spell the task.
+    Outputs: `<Id>Endpoint`, the endpoint's name (`ObjectsEndpoint`, `SharedEndpoint`);
+    `<Id>Task`, if the id does not spell the task.
     """
 
     def __init__(
@@ -89,7 +94,8 @@ class InferenceStack(Stack):
             )
             first = None if first_model is None else Labels.of(task, FIRST_VERSION, first_model.detector)
             endpoints[task] = Endpoint(endpoint.name, endpoint.arn, first)
-            # An update has to lower the concurrency of existing endpoints before the account's quota admits another one.
+            # An update has to lower the concurrency of existing endpoints before the account's quota
+            # admits another one.
             if is_shared_updated_first(len(serving.tasks)):
                 endpoint.resource.node.add_dependency(shared.resource)
             else:
@@ -108,7 +114,10 @@ class InferenceStack(Stack):
 
 
 def look_up_endpoints(reader: Stack, source: InferenceStack | None) -> Inference:
-    """Return the endpoints of `source` as values that the stack `reader` can use. `source` is None in a deployment without endpoints."""
+    """Return the endpoints of `source` as values that the stack `reader` can use.
+
+    `source` is None in a deployment without endpoints.
+    """
     if source is None:
         return Inference()
     every = (*source.endpoints.values(), source.shared)

@@ -1,4 +1,6 @@
-"""Give a synthesis the settings that `edgetrain deploy` has kept in cdk.context.json for the same deployment (docs/adr/0011)."""
+"""Give a synthesis the settings that `edgetrain deploy` has kept in cdk.context.json for the same deployment
+(docs/adr/0011).
+"""
 
 import os
 import sys
@@ -15,14 +17,16 @@ from stacks.project import PROJECT
 from stacks.settings import KEYS, REGION_VARIABLE, read_project_context
 from stacks.site import ACCOUNT_VARIABLE
 
-#: The variable in which the CDK's command line passes the context, with that of its files. `edgetrain up` passes no files.
+#: The variable in which the CDK's command line passes the context, with that of its files.
+#: `edgetrain up` passes no files.
 CONTEXT_VARIABLE: Final = "CDK_CONTEXT_JSON"
 #: The region that the CDK's command line names if the user has chosen none.
 FALLBACK_REGION: Final = "us-east-1"
 
 
 def apply_kept_settings(node: Node, *, target: str, prefix: str) -> None:
-    """Add the deployment's kept settings to the context of an empty application, unless it has a value for them, and say so.
+    """Add the deployment's kept settings to the context of an empty application,
+    unless it has a value for them, and say so.
 
     Raises:
         UsageError: the entry is damaged, or there are no credentials to choose among several.
@@ -50,7 +54,10 @@ def apply_kept_settings(node: Node, *, target: str, prefix: str) -> None:
 
 
 def _choose_destination(known: Sequence[Destination]) -> Destination | None:
-    """Return the deployment in the account and region of the CDK's command line. Without credentials, only one may fit."""
+    """Return the deployment in the account and region of the CDK's command line.
+
+    Without credentials, only one may fit.
+    """
     account = os.environ.get(ACCOUNT_VARIABLE)
     region = os.environ.get(REGION_VARIABLE)
     fitting = [one for one in known if one.region == region]
@@ -63,14 +70,17 @@ def _choose_destination(known: Sequence[Destination]) -> Destination | None:
         fitting = list(known)
     if len(fitting) > 1:
         raise UsageError(
-            f"the account is unknown, and {CONTEXT_FILE} has settings for {_describe(fitting)}: sign in to one of them, "
-            f"or set {ACCOUNT_VARIABLE} and AWS_REGION"
+            f"the account is unknown, and {CONTEXT_FILE} has settings for {_describe(fitting)}: "
+            f"sign in to one of them, or set {ACCOUNT_VARIABLE} and AWS_REGION"
         )
     return fitting[0] if fitting else None
 
 
 def _check_entry(destination: Destination, entry: Any) -> Mapping[str, str]:
-    """Return an entry's settings. Raise `UsageError` if `edgetrain deploy` of this release would not have written them."""
+    """Return an entry's settings.
+
+    Raise `UsageError` if `edgetrain deploy` of this release would not have written them.
+    """
     if not isinstance(entry, dict) or not all(isinstance(value, str) for value in entry.values()):
         problem = "is not an object with a text for each setting"
     elif unknown := sorted(filter(str.isidentifier, entry.keys() - (KEYS - CHOOSING_SETTINGS))):  # not the CDK's keys
@@ -78,7 +88,8 @@ def _check_entry(destination: Destination, entry: Any) -> Mapping[str, str]:
     else:
         return entry
     raise UsageError(
-        f"the entry {destination.key} in {CONTEXT_FILE} {problem}: correct it, or run `edgetrain deploy`, which writes it again"
+        f"the entry {destination.key} in {CONTEXT_FILE} {problem}: correct it, or run `edgetrain deploy`, "
+        "which writes it again"
     )
 
 

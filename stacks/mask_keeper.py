@@ -1,4 +1,6 @@
-"""The mask keeper of secure aggregation: a separate stack, for another account than the data's, or for another role in a small trial."""
+"""The mask keeper of secure aggregation: a separate stack, for another account than the data's,
+or for another role in a small trial.
+"""
 
 import re
 from dataclasses import dataclass, replace
@@ -31,10 +33,12 @@ SETTING_PATTERN: Final = re.compile(
 
 @dataclass(frozen=True, kw_only=True)
 class KeeperSettings:
-    """The mask keeper's location (`-c mask_keeper=...`): `deploy` for this application's own keeper in this account; the ARN of a keeper in
-    another account; or, to deploy that one, the number of the account whose application may call it.
+    """The mask keeper's location (`-c mask_keeper=...`):
+    `deploy` for this application's own keeper in this account; the ARN of a keeper in another account;
+    or, to deploy that one, the number of the account whose application may call it.
 
-    Without the setting there is no keeper on AWS. The embedded cloud has one, so that runs with secure aggregation can be tried.
+    Without the setting there is no keeper on AWS.
+    The embedded cloud has one, so that runs with secure aggregation can be tried.
     `min_clients` (`-c mask_keeper_min_clients=N`) is the smallest cohort whose masks it sums.
     """
 
@@ -57,8 +61,8 @@ class KeeperSettings:
         min_clients = read_integer_setting(node, "mask_keeper_min_clients", MIN_MASKED, limits.MAX_COHORT)
         if min_clients is not None and not is_here:
             raise UsageError(
-                f"mask_keeper_min_clients is {min_clients}, but no keeper is deployed here: expected it in the deployment of the "
-                f"keeper's owner, with mask_keeper={DEPLOY} or an account's number"
+                f"mask_keeper_min_clients is {min_clients}, but no keeper is deployed here: expected it in the "
+                f"deployment of the keeper's owner, with mask_keeper={DEPLOY} or an account's number"
             )
         return cls(
             is_here=is_here,
@@ -69,7 +73,9 @@ class KeeperSettings:
 
 
 class MaskKeeperStack(Stack):
-    """The keeper's function, the KMS key that encrypts its private key, and a table of answered rounds. It cannot access buckets."""
+    """The keeper's function, the KMS key that encrypts its private key, and a table of answered rounds.
+    It cannot access buckets.
+    """
 
     def __init__(
         self,

@@ -1,4 +1,6 @@
-"""`python -m stacks.node` is `python -m edgetrain.common.application.node`, which earlier manuals have shown under this name."""
+"""`python -m stacks.node` is `python -m edgetrain.common.application.node`,
+which earlier manuals have shown under this name.
+"""
 
 import sys
 

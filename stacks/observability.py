@@ -1,4 +1,7 @@
-"""Monitoring of the application: alarms, the dashboard, and the alarms' recipients. This stack can be deleted at any time."""
+"""Monitoring of the application: alarms, the dashboard, and the alarms' recipients.
+
+This stack can be deleted at any time.
+"""
 
 import re
 from dataclasses import dataclass
@@ -33,7 +36,9 @@ EMAIL: Final = re.compile(r"[^@\s,]{1,64}@[A-Za-z0-9-]+(?:\.[A-Za-z0-9-]+)+")
 
 @dataclass(frozen=True, kw_only=True)
 class ObservabilitySettings:
-    """The alarms' recipients: `-c alarm_topic_arn=ARN`, or `-c alarm_email=ADDRESS` (with a new topic). By default there are none."""
+    """The alarms' recipients: `-c alarm_topic_arn=ARN`, or `-c alarm_email=ADDRESS` (with a new topic).
+    By default there are none.
+    """
 
     alarm_topic_arn: str | None = None
     alarm_email: str | None = None
@@ -97,7 +102,9 @@ class ObservabilityStack(Stack):
     def _look_up(
         self, source: FederatedStack | CentralStack | EdgeStack, caller: str
     ) -> tuple[dict[str, MonitoredFunction], str]:
-        """Look up the functions of `source`, by state or route, and `caller`, which is the id of their state machine or API."""
+        """Look up the functions of `source`, by state or route, and `caller`,
+        which is the id of their state machine or API.
+        """
         names = {name: function.function.function_name for name, function in source.functions.items()}
         found = look_up(self, source, (caller, *names.values()))
         return {
@@ -111,7 +118,8 @@ class ObservabilityStack(Stack):
             return sns.Topic.from_topic_arn(self, "Topic", settings.alarm_topic_arn)
         if settings.alarm_email is None:
             return None
-        # CloudWatch cannot publish to a topic that is encrypted with the key aws/sns. Messages contain little more than an alarm's name.
+        # CloudWatch cannot publish to a topic that is encrypted with the key aws/sns.
+        # Messages contain little more than an alarm's name.
         topic = sns.Topic(self, "AlarmTopic", enforce_ssl=True)
         # A custom policy replaces SNS's default one, which lets the account's alarms publish.
         alarms = self.format_arn(

@@ -1,7 +1,7 @@
 """Read values of other stacks without an export, which would tie the two stacks together (docs/adr/0011).
 
-The source stack stores its values in Systems Manager. The reading stack declares them as parameters of its template, which CloudFormation
-fetches once, before it changes any resource.
+The source stack stores its values in Systems Manager. The reading stack declares them as parameters of its template,
+which CloudFormation fetches once, before it changes any resource.
 """
 
 import hashlib
@@ -46,7 +46,9 @@ def look_up(reader: Stack, source: Stack, values: Iterable[str]) -> dict[str, st
 
 
 def keep_earlier_outputs(source: Stack, values: Iterable[str]) -> None:
-    """Give each value the output that templates up to release 0.4 read, so that a failed upgrade can roll back to them."""
+    """Give each value the output that templates up to release 0.4 read,
+    so that a failed upgrade can roll back to them.
+    """
     scope = Construct(source, "Publish")
     for value in values:
         CfnOutput(scope, "Output" + json.dumps(source.resolve(value), separators=(",", ":")), value=value)

@@ -1,7 +1,8 @@
 """Settings of the endpoints in the context: the tasks with an endpoint of their own, and the resources.
 
 -c serve=objects,detection        tasks, comma separated
--c instance_type=ml.c5.large      their endpoints run on instances, billed by time; by default serverless, billed by request
+-c instance_type=ml.c5.large      their endpoints run on instances, billed by time;
+                                  by default serverless, billed by request
 -c shared_instance_type=...       the same for the shared endpoint
 -c serverless_memory=3072         MB
 -c serverless_concurrency=3       concurrent requests to each endpoint
@@ -31,7 +32,9 @@ INSTANCE_TYPE: Final = re.compile(r"ml\.[a-z][a-z0-9-]*\.(?:nano|micro|small|med
 
 @dataclass(frozen=True, kw_only=True)
 class Serving:
-    """The endpoints' settings: `own` for each of the `tasks`, `shared` for all others. `image_uri` is None for an image that is built."""
+    """The endpoints' settings: `own` for each of the `tasks`, `shared` for all others.
+    `image_uri` is None for an image that is built.
+    """
 
     tasks: tuple[str, ...]
     own: Capacity
@@ -77,7 +80,10 @@ def read_serving_settings(app: App) -> Serving:
 
 
 def _parse_tasks(serve: str, endpoints: str | None) -> tuple[str, ...]:
-    """Return the tasks with an endpoint of their own. Raise `UsageError` if `serve` is set, and has no name or an invalid one."""
+    """Return the tasks with an endpoint of their own.
+
+    Raise `UsageError` if `serve` is set, and has no name or an invalid one.
+    """
     named = list_served_tasks(serve, endpoints)
     if (serve and not named) or not all(re.fullmatch(ID_PATTERN, task) for task in named):
         raise UsageError(f"serve is {serve!r}: expected the names of one or more tasks, comma separated")
@@ -85,7 +91,9 @@ def _parse_tasks(serve: str, endpoints: str | None) -> tuple[str, ...]:
 
 
 def _parse_memory(value: Any) -> int:
-    """Return the setting `serverless_memory` in megabytes, or raise `UsageError` if SageMaker does not offer that size."""
+    """Return the setting `serverless_memory` in megabytes,
+    or raise `UsageError` if SageMaker does not offer that size.
+    """
     if str(value) not in map(str, limits.SERVERLESS_MEMORY_MB):
         raise UsageError(
             f"serverless_memory is {value!r}: expected one of {', '.join(map(str, limits.SERVERLESS_MEMORY_MB))} (MB)"
@@ -94,7 +102,9 @@ def _parse_memory(value: Any) -> int:
 
 
 def _parse_concurrency(name: str, value: Any) -> int:
-    """Return the setting `name` as a number from 1 to a serverless endpoint's largest concurrency, or raise `UsageError`."""
+    """Return the setting `name` as a number from 1 to a serverless endpoint's largest concurrency,
+    or raise `UsageError`.
+    """
     if not re.fullmatch(r"\d{1,6}", str(value)) or not 1 <= int(value) <= limits.SERVERLESS_CONCURRENCY:
         raise UsageError(f"{name} is {value!r}: expected a whole number from 1 to {limits.SERVERLESS_CONCURRENCY}")
     return int(value)

@@ -109,7 +109,10 @@ def read_integer_setting(node: Node, name: str, least: int, most: int) -> int | 
 
 
 def read_memory_setting(node: Node, name: str) -> int:
-    """Return a memory size in megabytes from the context; the default gives one vCPU. Raise `UsageError` if it is out of range."""
+    """Return a memory size in megabytes from the context; the default gives one vCPU.
+
+    Raise `UsageError` if it is out of range.
+    """
     return (
         read_integer_setting(node, name, limits.MIN_MODEL_FUNCTION_MB, limits.LAMBDA_MEMORY_MB) or limits.LAMBDA_VCPU_MB
     )
@@ -136,7 +139,9 @@ def check_region(region: str | None) -> None:
 
 
 def check_resource_regions(context: Mapping[str, Any], region: str | None) -> None:
-    """Check that the context's resources are in the required regions. Values that are neither ARNs nor image URIs are checked elsewhere.
+    """Check that the context's resources are in the required regions.
+
+    Values that are neither ARNs nor image URIs are checked elsewhere.
 
     Raises:
         UsageError: the message names the setting, its region and the expected one.
@@ -149,7 +154,8 @@ def check_resource_regions(context: Mapping[str, Any], region: str | None) -> No
 
 
 def check_concurrency(given: Any) -> None:
-    """Check that `-c lambda_concurrency=N`, the account's limit of concurrent executions (see `edgetrain doctor`), suffices for a run.
+    """Check that `-c lambda_concurrency=N`, the account's limit of concurrent executions (see `edgetrain doctor`),
+    suffices for a run.
 
     Raises:
         UsageError: it is not a number, or less than a run with the default input needs.
@@ -162,13 +168,16 @@ def check_concurrency(given: Any) -> None:
     if int(given) < needed:
         raise UsageError(
             f"lambda_concurrency is {given}: a run with max_concurrency {needed}, the default, asks for up to {needed} "
-            "executions at once; ask AWS for more (docs/runbook.md#functions-throttled), or leave this setting out and give "
-            "runs a smaller max_concurrency"
+            "executions at once; ask AWS for more (docs/runbook.md#functions-throttled), "
+            "or leave this setting out and give runs a smaller max_concurrency"
         )
 
 
 def check_settings(context: Mapping[str, Any]) -> None:
-    """Check the context's keys, the Lambda concurrency, and the regions. The target region comes from the CDK's command line."""
+    """Check the context's keys, the Lambda concurrency, and the regions.
+
+    The target region comes from the CDK's command line.
+    """
     check_keys(context)
     check_concurrency(context.get("lambda_concurrency"))
     region = os.environ.get(REGION_VARIABLE)

@@ -52,7 +52,10 @@ class SetupSettings:
 
 
 def _read_switch(node: Node, name: str, variable: str) -> bool:
-    """Return a setting that is `yes` or `no`; without it the variable, and without that True. Raises `UsageError` for other values."""
+    """Return a setting that is `yes` or `no`; without it the variable, and without that True.
+
+    Raises `UsageError` for other values.
+    """
     if (given := read_matching_setting(node, name, re.compile("yes|no"), "yes or no")) is not None:
         return given == "yes"
     value = os.environ.get(variable, "").strip().lower() or "yes"

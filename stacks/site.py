@@ -27,7 +27,8 @@ ACCOUNT_VARIABLE: Final = "CDK_DEFAULT_ACCOUNT"
 def read_site_policy(node: Node, target: Target) -> SitePolicy | None:
     """Return the site policy of `-c site=FILE` or `-c site=JSON`, or None if the application is the operator's.
 
-    Without the setting, `site.toml` is used if it exists: on AWS, and in the embedded cloud if the credentials are for its account.
+    Without the setting, `site.toml` is used if it exists:
+    on AWS, and in the embedded cloud if the credentials are for its account.
 
     Raises:
         SiteInvalid: the policy is invalid, or for another account than that of the credentials.
@@ -63,7 +64,8 @@ def read_site_policy(node: Node, target: Target) -> SitePolicy | None:
         )
     if not given:
         sys.stderr.write(
-            f"edgetrain: {POLICY_FILE} is here, so the application is a site. `-c site={NO_SITE}` gives the operator's.\n"
+            f"edgetrain: {POLICY_FILE} is here, so the application is a site. "
+            f"`-c site={NO_SITE}` gives the operator's.\n"
         )
     return policy
 

@@ -9,7 +9,9 @@ from edgetrain.deployment.constructs.storage import Stores
 
 
 class StorageStack(Stack):
-    """The buckets, the state table and the publisher's key. With `own_key` the data are encrypted with a customer-managed key."""
+    """The buckets, the state table and the publisher's key.
+    With `own_key` the data are encrypted with a customer-managed key.
+    """
 
     def __init__(
         self, scope: Construct, construct_id: str, *, own_key: bool = False, recovery_days: int | None = None
@@ -18,7 +20,8 @@ class StorageStack(Stack):
         key = EncryptionKey(self, "Encryption").key if own_key else None
         # The id `Default` does not become part of logical ids.
         self.storage = Stores(self, "Default", key=key, recovery_days=recovery_days).storage
-        #: Signs published versions and roll-outs. Devices store its public key permanently: with a new key they would have to enrol again.
+        #: Signs published versions and roll-outs. Devices store its public key permanently:
+        #: with a new key they would have to enrol again.
         self.publisher = kms.Key(
             self,
             "PublisherKey",

@@ -1,7 +1,8 @@
 """A small data set from a real photograph, for tests and for the manual's image: `python -m tools.coins MODEL_FOLDER`.
 
-The photograph is scikit-image's `coins` (Brooklyn Museum Collection, no known copyright restrictions). Its boxes come from a
-segmentation. Training images show its upper two rows of coins, test images the lower two, so that no coin is in both.
+The photograph is scikit-image's `coins` (Brooklyn Museum Collection, no known copyright restrictions).
+Its boxes come from a segmentation. Training images show its upper two rows of coins, test images the lower two,
+so that no coin is in both.
 """
 
 import sys

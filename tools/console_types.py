@@ -32,7 +32,9 @@ import { anyText, anything, listOf, mapOf, oneOf, optional, orElse, type Read, r
 
 
 class Readers:
-    """Translates schemas into the readers of `web/src/console/readers.ts`. `declared` has the named ones, each after its parts."""
+    """Translates schemas into the readers of `web/src/console/readers.ts`.
+    `declared` has the named ones, each after its parts.
+    """
 
     def __init__(self, schemas: dict[str, Any]) -> None:
         self._schemas = schemas

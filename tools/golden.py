@@ -1,7 +1,8 @@
 """Golden vectors: expected results of the web app's code.
 
-Each file is {"cases": [{inputs, "expected": result}]}. Numbers are accurate to about 1e-9, a model's own results to about 1e-3, because
-CPUs add differently. Resized images and files are exact. (`tools.golden_training` has the vectors for clients.)
+Each file is {"cases": [{inputs, "expected": result}]}.
+Numbers are accurate to about 1e-9, a model's own results to about 1e-3, because CPUs add differently.
+Resized images and files are exact. (`tools.golden_training` has the vectors for clients.)
 """
 
 import base64
@@ -142,7 +143,9 @@ def _anchors() -> list[dict[str, Any]]:
 
 
 def _raw() -> tuple[Any, Any]:
-    """Return encodings and logits for SMALL, in float32: ordinary ones, one that would overflow and one outside the image."""
+    """Return encodings and logits for SMALL, in float32:
+    ordinary ones, one that would overflow and one outside the image.
+    """
     draws = np.random.default_rng(SEED)
     encodings = draws.normal(0, 3, (15, 4)).astype(np.float32)
     logits = draws.normal(0, 2, (15, 3)).astype(np.float32)

@@ -1,4 +1,6 @@
-"""Logs with short dates, or with a clock in several columns, from which the web app has to read the same times as Python does."""
+"""Logs with short dates, or with a clock in several columns,
+from which the web app has to read the same times as Python does.
+"""
 
 from collections.abc import Iterator
 from datetime import datetime, timedelta

@@ -1,6 +1,7 @@
 """Write what Transformers' own DINOv2-small computes for the photograph of a cat: `python -m tools.golden_dinov2`.
 
-It needs `pip install torch transformers`, which Edgetrain does not. `tests/integration/tasks/test_dinov2.py` compares our network with it.
+It needs `pip install torch transformers`, which Edgetrain does not.
+`tests/integration/tasks/test_dinov2.py` compares our network with it.
 """
 
 from pathlib import Path

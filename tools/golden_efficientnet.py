@@ -1,6 +1,7 @@
 """Write what timm's own EfficientNet-B0 computes for the photograph of a cat: `python -m tools.golden_efficientnet`.
 
-It needs `pip install torch timm`, which Edgetrain does not. `tests/integration/tasks/test_efficientnet.py` compares our network with it.
+It needs `pip install torch timm`, which Edgetrain does not.
+`tests/integration/tasks/test_efficientnet.py` compares our network with it.
 """
 
 from pathlib import Path

@@ -33,7 +33,10 @@ INPUTS: Final[list[tuple[tuple[int, ...], dict[str, Any]]]] = [
 
 
 def list_outlier_cases() -> list[Case]:
-    """Return examples of each kind with their notes, and the first one's summaries. The table also comes without a reference."""
+    """Return examples of each kind with their notes, and the first one's summaries.
+
+    The table also comes without a reference.
+    """
     cases = []
     rng = np.random.default_rng(0)
     for shape, preprocessing in INPUTS:

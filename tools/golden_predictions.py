@@ -1,6 +1,7 @@
 """Golden vectors for predictions in the browser: how the predictor reads rows and arrays, and what it makes of logits.
 
-`expected` is null if the predictor refuses the input. With `only_python`, the browser has to refuse what the predictor reads.
+`expected` is null if the predictor refuses the input.
+With `only_python`, the browser has to refuse what the predictor reads.
 """
 
 import base64
@@ -36,25 +37,52 @@ DAY_FIRST = Date("A", PARTS, mean=24.5, day_first=True, gaps=True)
 MONTH_FIRST = Date("A", PARTS, mean=24.5, day_first=False)
 #: A column, and what is typed into its field, separated by `|`.
 TYPED: Final[Sequence[tuple[Column, str]]] = (
-    (NUMBER, "81.5| 81,5 |1.234|1,234|1,234.5|1.234,5|1 234,5|1'234|-1e3|+.5|5.|1_000|(4.5)|4.5-|\u22123|\uff11\uff12|TRUE|1e39"),
+    (
+        NUMBER,
+        (
+            "81.5| 81,5 |1.234|1,234|1,234.5|1.234,5|1 "
+            "234,5|1'234|-1e3|+.5|5.|1_000|(4.5)|4.5-|\u22123|\uff11\uff12|TRUE|1e39"
+        ),
+    ),
     (NUMBER, "|NA|n/a|#DIV/0!|?|-999|-999.0|Unknown|none|yes|warm|inf|0x10|1,2,3|12 kg"),
     (Number("A"), "|2"),
-    (TEXT, "Don\u2019t DELAY_it!|caf\u00e9s|CAFE\u0301S|Straße \u1e9e|ΣΟΦΌΣ \u0390|\u0130Y\u0130 \u0131|\uab70\u13a0|a\u200bb\nc\x85d"),
+    (
+        TEXT,
+        (
+            "Don\u2019t DELAY_it!|caf\u00e9s|CAFE\u0301S|Straße \u1e9e|ΣΟΦΌΣ \u0390|\u0130Y\u0130 "
+            "\u0131|\uab70\u13a0|a\u200bb\nc\x85d"
+        ),
+    ),
     (TEXT, "很好。ok手机 好|ｶﾞｲド𠮷|ไม่ดี|좋아요|नमस्ते जी|مَرحبا|\u0663|\u2764\ufe0f👍🏽a\U0001faff|\u0301|𐐀𐐁𐐂𐐃𐐄"),
     (TEXT, "|NA|None|-999.0|7.0|007|-0|1e3|1,50|1e999|12345678901234567890|TRUE|" + "so long " * 40),
     (Text("A", 8), "|a"),
     (Number("A", mean=7.0, unit="kg"), "12 kg|12,5kg|kg|12|12 g"),
     (FLAG, "yes|No|wahr|Y|F|1|"),
-    (WORD, "STRASSE| b\u00a0 1|\uff22 1|B\u200b 1|1,50|7.0|100000000000000000000|0.00001|I|\u0131|ΣΟΦΌΣ|None|other||-999"),
+    (
+        WORD,
+        "STRASSE| b\u00a0 1|\uff22 1|B\u200b 1|1,50|7.0|100000000000000000000|0.00001|I|\u0131|ΣΟΦΌΣ|None|other||-999",
+    ),
     (Category("A", ["no", "yes"]), "Y|0|-0.0|TRUE|nein|maybe"),
     (Category("A", ["1.23456789012346e+15", "1.23456789012344e+15"]), "1234567890123445|1234567890123455"),
-    (DAY_FIRST, "2024-02-29|2024/2/3 7:05|2024-02-03T19:05:09.25Z|2024-02-03 19:05+02:00|01.02.2024|31/12/1999 12:30 AM"),
+    (
+        DAY_FIRST,
+        "2024-02-29|2024/2/3 7:05|2024-02-03T19:05:09.25Z|2024-02-03 19:05+02:00|01.02.2024|31/12/1999 12:30 AM",
+    ),
     (DAY_FIRST, "12/31/2024|2023-02-29|24:00|7:05 pm|0:00|today|"),
     (DAY_FIRST, "2024-02-29 24:00|31.12.2024 24:00:00.0|2024-02-03T24:00Z|2024-02-03 24:01|2024-02-03 24:00:00.5"),
     (MONTH_FIRST, "01/02/2024|12-31-2024 12:00pm|31/12/2024||07.02.2023|13.02.2023|02.02.2023"),
-    (Date("A", PARTS), "07.02.2023|02.13.2023|07/02/2023|13/02/2023|02/13/2023|02/02/2023|2023-02-07 06:00+09:00|6:00|None"),
-    (Date("A", PARTS, zone="+09:00"), "2023-02-07 06:00|2023-02-06T21:00Z|2023-02-06 21:00:00+00|2023-02-06 17:30-0330|1675717200000"),
-    (Date("A", PARTS, zone="local"), "2023-02-07T06:00Z|2023-02-07 06:00+09:00|1675749600000|-86400000|1675749600|20230207|0"),
+    (
+        Date("A", PARTS),
+        "07.02.2023|02.13.2023|07/02/2023|13/02/2023|02/13/2023|02/02/2023|2023-02-07 06:00+09:00|6:00|None",
+    ),
+    (
+        Date("A", PARTS, zone="+09:00"),
+        "2023-02-07 06:00|2023-02-06T21:00Z|2023-02-06 21:00:00+00|2023-02-06 17:30-0330|1675717200000",
+    ),
+    (
+        Date("A", PARTS, zone="local"),
+        "2023-02-07T06:00Z|2023-02-07 06:00+09:00|1675749600000|-86400000|1675749600|20230207|0",
+    ),
     (Date("A", ["hour"], zone="-05:00"), "7:05 pm|0:00|24:00|06:00:00+00|06:00 UTC|2023-02-07 06:00"),
     (Number("A", mean=1.2), "1,025|1.025|-nan"),
     (Number("A", mean=1300.0, deviation=200.0), "1,250|1.250"),
@@ -63,11 +91,14 @@ TYPED: Final[Sequence[tuple[Column, str]]] = (
     (Number("A", mean=1.2, decimal=","), "1,025|1.025|1.5"),
     (Number("A", mean=400.0, deviation=900.0, decimal=","), "1,025|1.025"),
     (Number("A", mean=400.0, deviation=900.0, decimal=",", thousands="."), "1,025|1.025|1.025,5"),
-    (Category("A", ["007", "7", "250.1", "250.10", "012", "NA", "None"]), "007|7|07|7.0|250.1|250.10|250.100|12|NA|None|nil|?"),
+    (
+        Category("A", ["007", "7", "250.1", "250.10", "012", "NA", "None"]),
+        "007|7|07|7.0|250.1|250.10|250.100|12|NA|None|nil|?",
+    ),
     (Category("A", ["1", "2", "0"]), "None|yes|TRUE|-0|2,0"),
     (Category("A", ["-0", "0", "0.1"]), "-0.0|0.0|-0"),
     (Category("A", ["maybe", "no", "yes"]), "Y|n|1|2"),
-)  # fmt: skip
+)
 ONLY_PYTHON: Final[Sequence[tuple[Column, str]]] = (
     (NUMBER, "\u0663"),
     (WORD, "\u0667"),
@@ -134,9 +165,19 @@ def spec_of(
     """Return the `task.json` of a model that is only used. `more` is its `preprocessing`."""
     y = TensorSpec(name="y", shape=steps if kind == "classification" else (len(labels),))
     return TaskSpec(
-        task="golden", title="Golden", model="m", program_batch=1, x=TensorSpec(name="x", shape=shape), y=(y,), weights=(),
-        labels=tuple(labels), loss="own", client=ClientSettings(), kind=kind, preprocessing=more,
-    )  # fmt: skip
+        task="golden",
+        title="Golden",
+        model="m",
+        program_batch=1,
+        x=TensorSpec(name="x", shape=shape),
+        y=(y,),
+        weights=(),
+        labels=tuple(labels),
+        loss="own",
+        client=ClientSettings(),
+        kind=kind,
+        preprocessing=more,
+    )
 
 
 def rows_cases() -> list[Case]:
@@ -155,7 +196,9 @@ def rows_cases() -> list[Case]:
 
 
 def arrays_cases() -> list[Case]:
-    """Return the examples in JSON and in `.npy` files (`file`, in base64), for a model of [2, 3] numbers from 0 to 10."""
+    """Return the examples in JSON and in `.npy` files (`file`, in base64), for a model of [2,
+    3] numbers from 0 to 10.
+    """
     numbers = np.arange(12).reshape(2, 2, 3) % 11
     saved = [numbers.astype(kind) for kind in ("<f4", ">f8", "<i8", "<i2", "u1", "?")]
     files = [("x.json", text.encode()) for text in ARRAYS]

@@ -1,4 +1,7 @@
-"""Golden vectors for the web app's windows of logs and of sound. Each window is its times, and a weighted sum of its numbers."""
+"""Golden vectors for the web app's windows of logs and of sound.
+
+Each window is its times, and a weighted sum of its numbers.
+"""
 
 import io
 from collections.abc import Callable, Iterable, Iterator

@@ -1,7 +1,7 @@
 """Golden vectors for a browser as a client: its files, its training steps, and its inference results.
 
-The folder `digits` next to the vectors was written by `edgetrain tasks build digits --model mlp`: that program is small enough for the
-repository.
+The folder `digits` next to the vectors was written by `edgetrain tasks build digits --model mlp`:
+that program is small enough for the repository.
 """
 
 import base64
@@ -169,7 +169,9 @@ def training_cases(folder: Path, name: str = PROGRAM) -> list[dict[str, Any]]:
 
 
 def moments_cases(folder: Path) -> list[dict[str, Any]]:
-    """Return the norm of each tensor in the update of `CLIENT` if it shares Adam's second moments, whose roots are all `root`."""
+    """Return the norm of each tensor in the update of `CLIENT` if it shares Adam's second moments,
+    whose roots are all `root`.
+    """
     program, base, x, labels = _loaded(folder / PROGRAM)
     settings = ClientSettings(epochs=2, optimizer="adam", learning_rate=0.01, shared_moments=True)
     seed, number, client = CLIENT

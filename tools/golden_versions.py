@@ -42,12 +42,17 @@ def write(folder: Path = FOLDER) -> None:
         ("activity", "What a person does", spec_of((12, 2), ("walk", "sit", "climb"), steps=(12,)), 1.0),
         ("prices", "Prices of flats", spec_of((3,), ("rent", "price"), "regression"), 100.0),
         ("surfaces", "Surfaces, in colour", spec_of((8, 12, 3), ("wood", "stone", "fur")), 0.0005),
-        ("shades", "Surfaces, in grey", spec_of((8, 12, 1), ("wood", "stone", "fur"), "multilabel", x_range=[0, 255]), 0.001),
+        (
+            "shades",
+            "Surfaces, in grey",
+            spec_of((8, 12, 1), ("wood", "stone", "fur"), "multilabel", x_range=[0, 255]),
+            0.001,
+        ),
         ("moves", "How a person moves", spec_of(LOG.shape, ("walk", "sit", "climb"), **of_logs), 0.3),
         ("speeds", "How fast a person moves", spec_of(LOG.shape, ("speed",), "regression", **of_logs), 0.3),
         ("tones", "The pitch of a tone", spec_of(SOUND.shape, ("low", "<b>high</b>"), **of_sound), 0.0),
         ("usage", "The use of electricity", spec_of(METER.shape, ("kwh",), "regression", **of_meter), 0.01),
-    ):  # fmt: skip
+    ):
         weights = draws.normal(0, scale, (spec.x.size, int(np.prod(spec.steps)) * len(spec.labels)))
         model = _frozen(spec, weights.astype(np.float32))
         test = make_self_test(model, spec)

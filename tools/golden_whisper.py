@@ -1,6 +1,7 @@
 """Write what Transformers' own Whisper-tiny computes for a noisy whistle: `python -m tools.golden_whisper`.
 
-It needs `pip install torch transformers`, which Edgetrain does not. `tests/integration/tasks/test_whisper.py` compares our network with it.
+It needs `pip install torch transformers`, which Edgetrain does not.
+`tests/integration/tasks/test_whisper.py` compares our network with it.
 """
 
 from pathlib import Path

@@ -64,11 +64,15 @@ def _rows(resources: dict[str, dict[str, Any]]) -> Iterator[str]:
                 yield f"| {' | '.join((name.removesuffix('Role'), *_cells(statement)))} |"
 
 
+def _name_operator(operator: str) -> str:
+    if operator == "Null":
+        return "is set"
+    return "is" if "Equals" in operator else "like"
+
+
 def _cells(statement: dict[str, Any]) -> tuple[str, str, str]:
     narrowed = [
-        f"{key} {'is set' if operator == 'Null' else 'is' if 'Equals' in operator else 'like'} {_all(value)}".removesuffix(
-            " `false`"
-        )
+        f"{key} {_name_operator(operator)} {_all(value)}".removesuffix(" `false`")
         for operator, tests in statement.get("Condition", {}).items()
         for key, value in tests.items()
     ]
@@ -80,5 +84,7 @@ def _all(values: Any) -> str:
 
 
 def _brief(spelled: str) -> str:
-    """Shorten `${RunsBucket.Arn}/x` to `RunsBucket/x`; policy variables (`${aws:PrincipalTag/run}`) keep their braces."""
+    """Shorten `${RunsBucket.Arn}/x` to `RunsBucket/x`;
+    policy variables (`${aws:PrincipalTag/run}`) keep their braces.
+    """
     return REFERENCE.sub(r"\1", spelled)

@@ -1,7 +1,8 @@
-"""Train the network of `edgetrain.backbones.letters`: `python -m tools.letters_backbone edgetrain/tasks/pretrained/letters.safetensors`.
+"""Train the network of `edgetrain.backbones.letters`:
+`python -m tools.letters_backbone edgetrain/tasks/pretrained/letters.safetensors`.
 
-The network learns to classify the 62 characters of generated writers, and the program stores its layers without the last one. This
-takes seven minutes on one processor.
+The network learns to classify the 62 characters of generated writers,
+and the program stores its layers without the last one. This takes seven minutes on one processor.
 """
 
 import sys

@@ -1,4 +1,6 @@
-"""Write the table of what works where into docs/reference/run-input.md, from the matrix that `make test-matrix` tries."""
+"""Write the table of what works where into docs/reference/run-input.md,
+from the matrix that `make test-matrix` tries.
+"""
 
 from collections.abc import Sequence
 from itertools import groupby

@@ -1,9 +1,9 @@
 """Write the Postman collection from the published OpenAPI document.
 
-npm's `openapi-to-postmanv2` converts the document. This program adds stable ids, one bearer token for all requests (`{{token}}`, from
-`edgetrain token NAME`), and tests of each answer, which `newman` runs. It leaves out the routes of devices, whose tokens are signed by
-the device's own key, and those of rounds, whose tickets are for one client and one use. It also leaves out those of operators: a run of
-the whole collection should not roll out a version or revoke a key.
+npm's `openapi-to-postmanv2` converts the document. This program adds stable ids, one bearer token for all requests
+(`{{token}}`, from `edgetrain token NAME`), and tests of each answer, which `newman` runs. It leaves out the routes of
+devices, whose tokens are signed by the device's own key, and those of rounds, whose tickets are for one client and one
+use. It also leaves out those of operators: a run of the whole collection should not roll out a version or revoke a key.
 """
 
 import json
@@ -39,7 +39,8 @@ TEST: Final = """\
 pm.test("the service has no fault", () => pm.expect(pm.response.code).to.be.below(500));
 pm.test("the answer is JSON", () => pm.expect(pm.response.headers.get("Content-Type")).to.match(/^application\\/json/));
 pm.test("the request is one that the API takes", () => pm.expect(pm.response.code).to.be.below(400));"""
-#: Runs after `POST /runs`. A run has details and a report only when the state machine has begun it, and the collection asks for both.
+#: Runs after `POST /runs`. A run has details and a report only when the state machine has begun it,
+#: and the collection asks for both.
 WAIT_FOR_RUN: Final = """\
 const details = {
   url: pm.variables.replaceIn(`{{baseUrl}}/runs/${pm.response.json().run_id}/details`),

@@ -19,21 +19,23 @@ WIDTH: Final = 100
 HEAD: Final = """\
 # Python reference
 
-[Python and simulation](../python.md) is the introduction. `edgetrain.errors` has [the errors](errors.md), and `edgetrain.contracts` the \
+[Python and simulation](../python.md) is the introduction. \
+`edgetrain.errors` has [the errors](errors.md), and `edgetrain.contracts` the \
 types of records, such as [a run's input](run-input.md). `make generate` writes this page from the docstrings."""
 #: The names below `edgetrain`, by the heading of their section.
 SECTIONS: Final = {
     "Simulate": "partition datasets.load datasets.Dataset simulate Result predict Predictions evaluate export encode "
     "encode_columns RunOptions DataOptions",
     "Deployments": "connect up down Deployment Run Training",
-    "Parts of a deployment": "sdk.models.public.Models sdk.privacy.public.Privacy sdk.fleet.public.Devices sdk.sites.public.Sites "
-    "sdk.schedules.public.Schedules "
+    "Parts of a deployment": "sdk.models.public.Models sdk.privacy.public.Privacy sdk.fleet.public.Devices "
+    "sdk.sites.public.Sites sdk.schedules.public.Schedules "
     "sdk.users.public.Users sdk.feedback.public.Feedback sdk.feedback.public.CorrectedImage sdk.cloud.web.Web",
     "A data owner's site": "new_site open_site Site",
     "A device": "Device",
     "Detection": "LocalDetector draw generate_scene",
-    "Tasks and data": "Task get_task new_task update_task from_flower Examples TensorSpec ClientSettings PhotographDetection "
-    "LargePhotographDetection Dinov2Detection Linear Trees backbones inputs tables ClientSource ClientPart",
+    "Tasks and data": "Task get_task new_task update_task from_flower Examples TensorSpec ClientSettings "
+    "PhotographDetection LargePhotographDetection Dinov2Detection Linear Trees "
+    "backbones inputs tables ClientSource ClientPart",
     "The constructs": "cdk.FederatedTraining cdk.Site",
 }
 KINDS: Final = griffe.DocstringSectionKind
@@ -125,7 +127,10 @@ def _is_declared(attribute: griffe.Attribute) -> bool:
 
 
 def _attribute(attribute: griffe.Attribute, meaning: str) -> tuple[str, ...]:
-    """Return an attribute's row. Its meaning may also be its docstring, its `#:` comment, or the help of its `Option` or `Field`."""
+    """Return an attribute's row.
+
+    Its meaning may also be its docstring, its `#:` comment, or the help of its `Option` or `Field`.
+    """
     above = map(str.strip, reversed(attribute.module.lines[: (attribute.lineno or 1) - 1]))
     comment = " ".join(line[2:] for line in reversed(list(takewhile(lambda line: line.startswith("#:"), above))))
     name = f"`{attribute.name}`"

@@ -1,4 +1,7 @@
-"""Provide examples as `tf.data` batches. Each epoch of a job has the same batches, however often the job was interrupted."""
+"""Provide examples as `tf.data` batches.
+
+Each epoch of a job has the same batches, however often the job was interrupted.
+"""
 
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -14,7 +17,8 @@ from edgetrain.common.array_types import Array
 from edgetrain.models.detection.views import GENTLE, FixedView, Views
 from edgetrain.tasks.example_identity import hash_contents
 
-#: If features are computed only once, an image has up to this many views (itself and augmented copies), within MAX_TOTAL_VIEWS.
+#: If features are computed only once, an image has up to this many views (itself and augmented copies),
+#: within MAX_TOTAL_VIEWS.
 MAX_FIXED_VIEWS: Final = 3
 MAX_TOTAL_VIEWS: Final = 3_000
 
@@ -27,7 +31,9 @@ def shuffle_into_batches(rows: Array, size: int, rng: np.random.Generator) -> Ar
 
 
 def gather_batches(order: Array, x: Array, *others: Array) -> Any:
-    """Return a data set with a batch for each row of indices in `order`: from `x` as float32, and from each of the `others`."""
+    """Return a data set with a batch for each row of indices in `order`:
+    from `x` as float32, and from each of the `others`.
+    """
     all_x, *all_others = map(tf.constant, (x, *others))
 
     def gather(chosen: Any) -> tuple[Any, ...]:
@@ -70,10 +76,11 @@ def _disable_autotune(batches: Any) -> Any:
 def add_fixed_views(
     images: Array, objects: Array, seed: int, *, mirror: bool, wanted: Sequence[FixedView] | None = None
 ) -> tuple[Array, Array, Array]:
-    """Return the images and their objects, followed by augmented copies of them if they are few, and the first row of each view.
+    """Return the images and their objects, followed by augmented copies of them if they are few,
+    and the first row of each view.
 
-    Rows after the last stand for the mirrored ones. By default each copy is mild, and is also used mirrored. `wanted` views depend on
-    nothing but their image, so that later trainings find their features.
+    Rows after the last stand for the mirrored ones. By default each copy is mild, and is also used mirrored.
+    `wanted` views depend on nothing but their image, so that later trainings find their features.
     """
     room = max(0, min(MAX_TOTAL_VIEWS // len(images), limits.FIXED_VIEWS_BYTES // images.nbytes) - 1)
     planned = [FixedView(GENTLE)] * (MAX_FIXED_VIEWS - 1) if wanted is None else wanted

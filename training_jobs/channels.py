@@ -26,7 +26,8 @@ from training_jobs.folders import BASE, BASE_PROGRAM, BASE_SPEC, INDEX, TASK, Jo
 
 #: Input modes in which a channel's objects are files; `Pipe` provides a stream.
 FILE_MODES = ("File", "FastFile")
-#: The folder to which an import writes images (`edgetrain.keys.images_prefix`). Otherwise they are next to the COCO file.
+#: The folder to which an import writes images (`edgetrain.keys.images_prefix`).
+#: Otherwise they are next to the COCO file.
 IMAGES = "pictures"
 #: Images that are decoded at once, so that those of a large client are not in memory twice.
 DECODED_AT_ONCE = 64
@@ -34,9 +35,11 @@ DECODED_AT_ONCE = 64
 
 @dataclass(frozen=True)
 class Channel:
-    """All examples of a channel, `x` [n, ...] and `y` [n, ...] in the task's format; `labels` are set if the data define them.
+    """All examples of a channel, `x` [n, ...] and `y` [n, ...] in the task's format;
+    `labels` are set if the data define them.
 
-    `corrected` are the numbers of the examples that come from feedback. `sample_weight` is set if the examples have weights.
+    `corrected` are the numbers of the examples that come from feedback.
+    `sample_weight` is set if the examples have weights.
     """
 
     x: Array
@@ -79,7 +82,9 @@ def pad_objects(channel: Channel, most: int) -> Channel:
 
 
 def read_task(folders: JobFolders, name: str, folder: Path) -> Task:
-    """Return the task with this name, or in this file. The archive in channel `task`, if there is one, is unpacked into `folder`.
+    """Return the task with this name, or in this file.
+
+    The archive in channel `task`, if there is one, is unpacked into `folder`.
 
     Raises:
         TrainingJobInvalid: the channel contains something else.
@@ -95,7 +100,9 @@ def read_task(folders: JobFolders, name: str, folder: Path) -> Task:
 
 @dataclass(frozen=True)
 class BaseVersion:
-    """The weights that a training starts from. Without their `spec` they have to fit as they are. `index` is that of the job's data."""
+    """The weights that a training starts from. Without their `spec` they have to fit as they are.
+    `index` is that of the job's data.
+    """
 
     weights: dict[str, Array]
     spec: TaskSpec | None = None
@@ -142,7 +149,10 @@ def _check_mode(config: Path, name: str) -> None:
 
 
 def _read_images(task: Task, folder: Path, annotated: list[Path]) -> Channel:
-    """Decode a COCO folder into the task's examples. `annotated` are its files instances*.json, of which there must be one."""
+    """Decode a COCO folder into the task's examples.
+
+    `annotated` are its files instances*.json, of which there must be one.
+    """
     if len(annotated) > 1:
         raise TrainingJobInvalid(f"{folder} holds {len(annotated)} files instances*.json: expected one")
     imported = folder / IMAGES
@@ -167,7 +177,10 @@ def _read_images(task: Task, folder: Path, annotated: list[Path]) -> Channel:
 
 
 def _read_examples_file(path: Path, task: Task) -> Channel:
-    """Read `x`, `y` and any sample weights from a safetensors file. Raise `TrainingJobInvalid` if they do not fit the task."""
+    """Read `x`, `y` and any sample weights from a safetensors file.
+
+    Raise `TrainingJobInvalid` if they do not fit the task.
+    """
     try:
         tensors: dict[str, Array] = safetensors.numpy.load_file(path)
     except (OSError, safetensors.SafetensorError) as error:

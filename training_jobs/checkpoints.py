@@ -1,4 +1,7 @@
-"""Save a job's state after each epoch, in the folder that SageMaker copies to S3. An interruption loses at most one epoch."""
+"""Save a job's state after each epoch, in the folder that SageMaker copies to S3.
+
+An interruption loses at most one epoch.
+"""
 
 import hashlib
 import json
@@ -16,14 +19,17 @@ from edgetrain.federated import weights
 
 ENDING: Final = ".safetensors"
 STATE_KEY: Final = "state"
-#: How many recent checkpoints are kept: the newest, and an older one in case SageMaker has not stored the newest completely.
+#: How many recent checkpoints are kept:
+#: the newest, and an older one in case SageMaker has not stored the newest completely.
 KEPT_CHECKPOINTS: Final = 2
 
 Tensors = Mapping[str, npt.NDArray[Any]]
 
 
 class State(BaseModel):
-    """The state of a job after an epoch. `job` is a hash of its settings and data, so that checkpoints of other jobs are ignored."""
+    """The state of a job after an epoch.
+    `job` is a hash of its settings and data, so that checkpoints of other jobs are ignored.
+    """
 
     model_config = ConfigDict(frozen=True, extra="forbid")
 
@@ -42,14 +48,18 @@ class State(BaseModel):
 
 
 class Checkpoints:
-    """The checkpoints in a folder: one file for each epoch, with the weights, the optimiser's state and the job's state."""
+    """The checkpoints in a folder: one file for each epoch, with the weights,
+    the optimiser's state and the job's state.
+    """
 
     def __init__(self, folder: Path, job: str) -> None:
         self._folder = folder
         self._job = job
 
     def read_newest(self) -> tuple[State, dict[str, npt.NDArray[Any]]] | None:
-        """Return the state and tensors of this job's last complete checkpoint whose best epoch is also stored, or None."""
+        """Return the state and tensors of this job's last complete checkpoint whose best epoch is also
+        stored, or None.
+        """
         for file in sorted(self._folder.glob(f"epoch-*{ENDING}"), reverse=True):
             checkpoint = _read_checkpoint(file)
             if checkpoint is not None and checkpoint[0].job == self._job and self._file(checkpoint[0].best).is_file():

@@ -32,7 +32,8 @@ from training_jobs.hyperparameters import Hyperparameters
 from training_jobs.learner import Learner
 from training_jobs.time_limit import TimeIsUp, TimeLimit
 
-#: The same in all trainings, so that none validates on what another has trained on. An import's seed would leave nothing to draw.
+#: The same in all trainings, so that none validates on what another has trained on.
+#: An import's seed would leave nothing to draw.
 VALIDATION_SEED: Final = 2**63
 #: The prefixes of the metrics' names, for each evaluated part of the data.
 VALIDATION = "validation"
@@ -47,8 +48,9 @@ LogLine = Callable[[str], None]
 class FitResult:
     """A trained Keras model with its spec and metrics. Test metrics have no prefix; the others are named as in the log.
 
-    For a detector, `min_score` is the threshold for reporting an object, and detections below `doubt_score` are doubtful. `quality`
-    describes the results on the test set. `licences` are the files with the notices of pretrained layers.
+    For a detector, `min_score` is the threshold for reporting an object,
+    and detections below `doubt_score` are doubtful. `quality` describes the results on the test set.
+    `licences` are the files with the notices of pretrained layers.
     """
 
     model: Any
@@ -77,11 +79,13 @@ def fit(
     corrected: Sequence[int] = (),
     began: float | None = None,
 ) -> FitResult:
-    """Train until the validation loss has not improved for `patience` epochs, or the time is up; keep the best epoch's weights.
+    """Train until the validation loss has not improved for `patience` epochs, or the time is up;
+    keep the best epoch's weights.
 
-    The same examples and hyperparameters give the same model on one type of machine, however often the job was interrupted. With several
-    GPUs each processes one batch, and the learning rate is multiplied by their number (Goyal et al., "Accurate, Large Minibatch SGD", 2017,
-    section 2.1). If the backbone is tuned and there is no `base`, a training with the frozen backbone comes first.
+    The same examples and hyperparameters give the same model on one type of machine,
+    however often the job was interrupted. With several GPUs each processes one batch, and
+    the learning rate is multiplied by their number (Goyal et al., "Accurate, Large Minibatch SGD", 2017, section 2.1).
+    If the backbone is tuned and there is no `base`, a training with the frozen backbone comes first.
 
     Args:
         task: the task whose model is trained.
@@ -92,7 +96,8 @@ def fit(
         log: gets a line of metrics for each epoch, and other notes.
         validation: examples and their labels. By default a part of the training examples is held out.
         base: the version to start from.
-        corrected: the indices of examples from feedback. They are repeated until they make up `CORRECTED_SHARE` of an epoch.
+        corrected: the indices of examples from feedback.
+            They are repeated until they make up `CORRECTED_SHARE` of an epoch.
         began: the Unix time from which this instance's run time counts; by default, now.
 
     Raises:
@@ -163,7 +168,8 @@ def fit(
     while state.epoch < hyperparameters.epochs and state.epoch - state.best < max(1, hyperparameters.patience):
         if state.epoch and not limit.has_time_for_epoch():
             log(
-                f"stopping after epoch {state.epoch}: the next one would not end within {hyperparameters.max_seconds} seconds"
+                f"stopping after epoch {state.epoch}: "
+                f"the next one would not end within {hyperparameters.max_seconds} seconds"
             )
             break
         try:
@@ -175,7 +181,8 @@ def fit(
         except TimeIsUp as error:
             if not state.epoch:
                 raise TrainingJobInvalid(
-                    f"no epoch ended within {hyperparameters.max_seconds} seconds: expected a larger max_seconds or a faster instance"
+                    f"no epoch ended within {hyperparameters.max_seconds} seconds: "
+                    "expected a larger max_seconds or a faster instance"
                 ) from error
             log(f"stopping in epoch {state.epoch + 1}: {hyperparameters.max_seconds} seconds are over")
             break
@@ -196,7 +203,9 @@ def fit(
 
 
 def _check_publishable(learner: Learner) -> None:
-    """Check that the untrained model fits its task, and can be converted to a `model.tflite` that gives the same results."""
+    """Check that the untrained model fits its task, and can be converted to a `model.tflite` that gives
+    the same results.
+    """
     from edgetrain.tasks.compiler.exporting import check_answer
     from edgetrain.tasks.export.keras_files import freeze_and_compare
 
@@ -219,7 +228,10 @@ def _check_tunable(task: Task, name: str) -> None:
 def _evaluate_trained_model(
     learner: Learner, state: State, data: Examples, train: Array, validation: tuple[Array, Array], log: LogLine
 ) -> FitResult:
-    """Evaluate the kept weights on the test set, and choose a detector's thresholds. `train` has the training examples' indices."""
+    """Evaluate the kept weights on the test set, and choose a detector's thresholds.
+
+    `train` has the training examples' indices.
+    """
     from edgetrain.tasks.pretrained.table import has_backbone_after_0_5
     from edgetrain.tasks.tuning import round_to_half
 
@@ -264,7 +276,8 @@ def _evaluate_trained_model(
 def _measure_detector_quality(
     learner: Learner, data: Examples, train: Array, min_score: float, *, is_chosen: bool
 ) -> Quality:
-    """Measure a detector at `min_score` on the test set, and on a sample of the training rows `train` without augmentation.
+    """Measure a detector at `min_score` on the test set,
+    and on a sample of the training rows `train` without augmentation.
 
     `is_chosen` is whether that threshold was chosen on the validation set.
     """
@@ -284,7 +297,10 @@ def _measure_detector_quality(
 
 
 def split_off_validation(x: Array, y: Array, hyperparameters: Hyperparameters) -> tuple[Any, Any]:
-    """Return the row numbers for training, and those for validation, chosen by content. A single example is used for both."""
+    """Return the row numbers for training, and those for validation, chosen by content.
+
+    A single example is used for both.
+    """
     held_out = hold_out_rows(x, y, hyperparameters.validation_share, VALIDATION_SEED)
     return np.flatnonzero(~held_out), np.flatnonzero(held_out | (len(y) == 1))
 

@@ -30,7 +30,8 @@ VALIDATION: Final = "validation"
 TASK: Final = "task"
 #: The channel with initial weights, if there are any.
 BASE: Final = "base"
-#: The `task.json` and the training program of their version, and the index of the data, which has the names of their columns.
+#: The `task.json` and the training program of their version, and the index of the data,
+#: which has the names of their columns.
 BASE_SPEC: Final = "base_spec"
 BASE_PROGRAM: Final = "base_program"
 INDEX: Final = "index"
@@ -64,7 +65,9 @@ class JobFolders:
 
     @property
     def is_in_container(self) -> bool:
-        """Return False for `train --local` and the embedded cloud, which run a job as a process of the user's machine."""
+        """Return False for `train --local` and the embedded cloud,
+        which run a job as a process of the user's machine.
+        """
         return self.base == Path(DEFAULT_BASE)
 
     @property

@@ -1,4 +1,7 @@
-"""Check that a job can use its instance's GPUs. Frameworks would silently train on the processor, at several times its price."""
+"""Check that a job can use its instance's GPUs.
+
+Frameworks would silently train on the processor, at several times its price.
+"""
 
 import json
 import subprocess
@@ -55,7 +58,9 @@ def list_driver_gpus() -> list[str]:
 
 
 def list_trainer_gpus() -> list[str]:
-    """Return the GPUs that PyTorch can use, or those of the driver if it is not installed. Raise `NoGpu` if there are none.
+    """Return the GPUs that PyTorch can use, or those of the driver if it is not installed.
+
+    Raise `NoGpu` if there are none.
 
     PyTorch is asked in another process, because a trainer may set variables that it reads when it is imported.
     """
@@ -64,7 +69,10 @@ def list_trainer_gpus() -> list[str]:
 
 
 def _ask(who: str, *command: str) -> list[str]:
-    """Return the GPUs that a command prints, one in each line. Raise `NoGpu` with its last line if it fails or prints none."""
+    """Return the GPUs that a command prints, one in each line.
+
+    Raise `NoGpu` with its last line if it fails or prints none.
+    """
     try:
         done = subprocess.run(command, capture_output=True, text=True, timeout=ANSWER_SECONDS, check=False)
     except (OSError, subprocess.TimeoutExpired) as error:

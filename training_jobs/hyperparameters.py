@@ -33,17 +33,20 @@ class Hyperparameters(BaseModel):
     optimizer: Annotated[CentralOptimizer, BeforeValidator(_unquote)] = Field(
         default="adam", exclude_if=lambda name: name == "adam"
     )
-    #: The maximum learning rate: it is reached within the first steps, then falls to zero along a half cosine over all epochs.
+    #: The maximum learning rate: it is reached within the first steps,
+    #: then falls to zero along a half cosine over all epochs.
     learning_rate: float = Field(default=0.002, gt=0, le=10)
     #: Whether to train on horizontally flipped images too. Not suitable for text and digits.
     mirror: bool = False
-    #: Whether a detector gets a new, strongly changed view of each image in each epoch (`edgetrain.models.detection.views`).
+    #: Whether a detector gets a new, strongly changed view of each image in each epoch
+    #: (`edgetrain.models.detection.views`).
     views: bool = Field(default=False, exclude_if=lambda wanted: not wanted)
     #: Whether the model's frozen layers learn too, at a lower rate (`training_jobs.optimizer`).
     tune_backbone: bool = False
     #: Fraction of the training examples that is used for validation, unless there is a channel `validation`.
     validation_share: float = Field(default=0.1, gt=0, lt=1)
-    #: Epochs without a better validation loss until training stops, and the best epoch is kept. 0: the last one is kept.
+    #: Epochs without a better validation loss until training stops, and the best epoch is kept.
+    #: 0: the last one is kept.
     patience: int = Field(default=8, ge=0)
     seed: int = Field(default=7, ge=0, lt=2**31)
     #: SageMaker stops the job after this time. The job ends by itself before, with its best epoch.

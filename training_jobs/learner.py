@@ -33,7 +33,8 @@ from training_jobs.hyperparameters import Hyperparameters
 
 #: Steps until the learning rate reaches its maximum, but at most a tenth of all steps.
 WARM_UP_STEPS: Final = 100
-#: Examples whose losses are measured in one call. A call of a detector's loss runs some thousand operators, however small its batch is.
+#: Examples whose losses are measured in one call. A call of a detector's loss runs some thousand operators,
+#: however small its batch is.
 LOSSES_AT_ONCE: Final = 128
 #: The last epochs have no mosaics, so that training ends on realistic images. They are `epochs` divided by this number.
 PLAIN_EPOCHS_DIVISOR: Final = 10
@@ -42,10 +43,11 @@ PLAIN_VIEWS: Final = (FixedView(), FixedView(mirrored=True))
 
 
 class Learner:
-    """A task's model with its optimiser, and the examples `x` and `y`. An epoch trains on those with the indices `rows`.
+    """A task's model with its optimiser, and the examples `x` and `y`.
+    An epoch trains on those with the indices `rows`.
 
-    If the model begins with frozen layers, a step runs only the rest of it. Unless `views` asks for new augmentations in each epoch, the
-    frozen layers' output is computed once and cached.
+    If the model begins with frozen layers, a step runs only the rest of it.
+    Unless `views` asks for new augmentations in each epoch, the frozen layers' output is computed once and cached.
     """
 
     def __init__(
@@ -83,7 +85,10 @@ class Learner:
         )
 
         def loss(labels: Any, answers: Any) -> Any:
-            """Compute the loss of a batch. The losses need its size; if Keras does not know it, it is one device's batch."""
+            """Compute the loss of a batch.
+
+            The losses need its size; if Keras does not know it, it is one device's batch.
+            """
             size = answers.shape[0] or hyperparameters.batch_size
             shape = self.model.output_shape[1:]  # Keras drops the axis of a single column
             return self._loss.each(
@@ -145,7 +150,10 @@ class Learner:
         return () if base.spec is None else carry.notes
 
     def epoch(self, number: int) -> float:
-        """Train for one epoch, and return the mean loss. `number` counts from 0, and seeds the shuffling and the augmentation."""
+        """Train for one epoch, and return the mean loss.
+
+        `number` counts from 0, and seeds the shuffling and the augmentation.
+        """
         with self._make_batches(number) as batches:
             return float(self._head.fit(batches, verbose=0, shuffle=False).history["loss"][-1])
 
@@ -167,7 +175,10 @@ class Learner:
         )
 
     def _make_view_batcher(self, order: Array, epoch: int) -> Callable[[int], tuple[Array, Array]]:
-        """Return a function that makes batch n of `order` from newly augmented images. Mosaics never include a validation image."""
+        """Return a function that makes batch n of `order` from newly augmented images.
+
+        Mosaics never include a validation image.
+        """
         hyperparameters = self._hyperparameters
         has_mosaics = (
             hyperparameters.views and epoch < hyperparameters.epochs - hyperparameters.epochs // PLAIN_EPOCHS_DIVISOR
@@ -203,7 +214,10 @@ class Learner:
         return weighting_of(y, self._steps, None, spec.class_weight, sample_weight).weights if spec.weighted else None
 
     def evaluate(self, part: str, x: Array, y: Array, weights: Array | None = None) -> dict[str, float]:
-        """Return the loss and the task's metrics on `x` and `y`, prefixed with `part`. `weights` are those of the labels in the loss."""
+        """Return the loss and the task's metrics on `x` and `y`, prefixed with `part`.
+
+        `weights` are those of the labels in the loss.
+        """
         size = self._hyperparameters.batch_size
         answers = self.predict(x)
         filled = _pad_to_whole_batches(len(x), size)
@@ -289,7 +303,10 @@ def _pad_to_whole_batches(examples: int, size: int) -> Array:
 
 
 def _open_features(front: Any, spec: TaskSpec) -> Features:
-    """Return the cache for the output of a model's frozen first layers, if any. LiteRT runs them several times as fast as TensorFlow."""
+    """Return the cache for the output of a model's frozen first layers, if any.
+
+    LiteRT runs them several times as fast as TensorFlow.
+    """
     from edgetrain.tasks.compiler.exporting import export_front
 
     if front is None:

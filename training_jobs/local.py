@@ -40,7 +40,9 @@ TAIL_CHARACTERS: Final = 1000
 
 @dataclass(frozen=True)
 class CentralResult:
-    """The result of a central training: `metrics` on the test set (`accuracy`, `loss`, ...), and the `folder` with the model."""
+    """The result of a central training: `metrics` on the test set (`accuracy`, `loss`, ...),
+    and the `folder` with the model.
+    """
 
     metrics: dict[str, float]
     folder: Path
@@ -65,8 +67,10 @@ def train_locally(
 ) -> CentralResult:
     """Train a task's model on all data, in a separate process; `progress` gets each line that it prints.
 
-    `task` is its name, or the path of its file. The data are those of `source`, whose notes go to `progress` too, or else the task's own.
-    `folder` becomes the job's base folder; once the job has succeeded, its input and output replace those of an earlier one.
+    `task` is its name, or the path of its file. The data are those of `source`, whose notes go to `progress` too,
+    or else the task's own.
+    `folder` becomes the job's base folder; once the job has succeeded,
+    its input and output replace those of an earlier one.
     The other arguments are `Hyperparameters`; None leaves the default.
 
     Raises:
@@ -147,7 +151,8 @@ def _write_job_input(
 
 
 def _run_job_process(folders: JobFolders, progress: Callable[[str], None]) -> None:
-    """Run the training job on `folders` in a child process until it ends, and pass each line that it prints to `progress`.
+    """Run the training job on `folders` in a child process until it ends,
+    and pass each line that it prints to `progress`.
 
     The process is killed if an exception interrupts the wait.
 

@@ -64,7 +64,9 @@ class _ChannelWriter:
         folder.mkdir(parents=True)
 
     def add(self, part: ClientPart) -> None:
-        """Write a client's examples as a safetensors file, or write its images and keep their annotations for `finish`."""
+        """Write a client's examples as a safetensors file,
+        or write its images and keep their annotations for `finish`.
+        """
         if not part.pictures:
             tensors = {"x": part.x[:], "y": part.y} | (
                 {} if part.sample_weight is None else {SAMPLE_WEIGHT: part.sample_weight}

@@ -9,14 +9,16 @@ import tensorflow as tf
 from edgetrain.federated import orthogonal
 from edgetrain.tasks.keras_internals import variable_key
 
-#: The learning rate of layers that `tune_backbone` unfreezes, relative to the others': larger steps would erase what they have learned.
+#: The learning rate of layers that `tune_backbone` unfreezes, relative to the others':
+#: larger steps would erase what they have learned.
 PRETRAINED_RATE_FACTOR: Final = 0.01
 #: Added to a norm, so that a momentum of zero gives no step.
 MIN_NORM: Final = 1e-20
 
 
 class Optimizer(keras.optimizers.Adam):  # type: ignore[misc]
-    """Adam with a lower rate for the `pretrained` variables. With `muon`, matrices and kernels follow `edgetrain.federated.orthogonal`.
+    """Adam with a lower rate for the `pretrained` variables.
+    With `muon`, matrices and kernels follow `edgetrain.federated.orthogonal`.
 
     Keras's own Muon leaves the kernels of convolutions to Adam.
     """
@@ -56,7 +58,9 @@ class Optimizer(keras.optimizers.Adam):  # type: ignore[misc]
 
 
 def compute_muon_direction(momentum: Any) -> Any:
-    """Orthogonalise a momentum matrix by Newton-Schulz iterations, and scale it, as `edgetrain.federated.orthogonal` does in NumPy."""
+    """Orthogonalise a momentum matrix by Newton-Schulz iterations, and scale it,
+    as `edgetrain.federated.orthogonal` does in NumPy.
+    """
     rows, columns = momentum.shape
     if rows > columns:
         return tf.transpose(compute_muon_direction(tf.transpose(momentum)))

@@ -1,4 +1,6 @@
-"""Write a job's output in `model/`, which becomes model.tar.gz: the model in several formats, and a list of the files."""
+"""Write a job's output in `model/`, which becomes model.tar.gz: the model in several formats,
+and a list of the files.
+"""
 
 import hashlib
 import shutil
@@ -72,7 +74,9 @@ def save(
 
 
 def write_model_formats(folder: Path, fitted: FitResult, log: Callable[[str], None]) -> None:
-    """Write the model as `model.tflite` with its self-test, a training program, a frozen graph, a Keras file and a SavedModel."""
+    """Write the model as `model.tflite` with its self-test, a training program, a frozen graph,
+    a Keras file and a SavedModel.
+    """
     from edgetrain.tasks.compiler import exporting
     from edgetrain.tasks.compiler.frozen_prefix import halves_of
     from edgetrain.tasks.export.half_exports import export_saved_model, halve_frozen_graph

@@ -1,4 +1,7 @@
-"""List the GPUs of a central training. A site's container image has no TensorFlow, so this is not in `training_jobs.gpus`."""
+"""List the GPUs of a central training.
+
+A site's container image has no TensorFlow, so this is not in `training_jobs.gpus`.
+"""
 
 from training_jobs.gpus import NoGpu, list_driver_gpus
 

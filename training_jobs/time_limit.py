@@ -1,7 +1,8 @@
 """The time limit of a job's training.
 
-An epoch that reaches the limit is interrupted, and the best one so far becomes the model. SageMaker's own limit should be later: when it
-is reached, SageMaker sends SIGTERM, kills the container two minutes later, and reports the job as stopped.
+An epoch that reaches the limit is interrupted, and the best one so far becomes the model.
+SageMaker's own limit should be later: when it is reached, SageMaker sends SIGTERM,
+kills the container two minutes later, and reports the job as stopped.
 """
 
 import _thread
@@ -16,7 +17,8 @@ from typing import Any, Final
 
 #: Safety factor for the next epoch, relative to the longest one so far.
 EPOCH_SAFETY_FACTOR: Final = 1.1
-#: After this fraction of the time SIGTERM means that the time is up. Before, it means a spot interruption or that the job was stopped.
+#: After this fraction of the time SIGTERM means that the time is up.
+#: Before, it means a spot interruption or that the job was stopped.
 TIME_UP_FRACTION: Final = 0.9
 
 

@@ -1,10 +1,10 @@
 """Train a task's Keras model on all data at once: `python -m training_jobs.train`, as SageMaker runs it.
 
-It uses the folders of `training_jobs.folders`, prints one line of metrics for each epoch, and returns 0, or 1 with the reason in
-`output/failure`.
-Channels: `train`, `validation` and `test`, which is only for the final measurement. Without `validation`, a part of `train` is used, chosen
-by the seed. `base` may have initial weights, and `task` the parts of the task that the image lacks. With the `task.json` of
-these weights in `base_spec`, they are carried over to other classes and columns.
+It uses the folders of `training_jobs.folders`, prints one line of metrics for each epoch, and returns 0,
+or 1 with the reason in `output/failure`.
+Channels: `train`, `validation` and `test`, which is only for the final measurement. Without `validation`, a part
+of `train` is used, chosen by the seed. `base` may have initial weights, and `task` the parts of the task that the image
+lacks. With the `task.json` of these weights in `base_spec`, they are carried over to other classes and columns.
 """
 
 import os
@@ -92,8 +92,9 @@ def _with_defaults(wanted: Hyperparameters, defaults: TrainingDefaults | None, e
     if defaults.examples_seen is not None:
         least = min(limits.MIN_EPOCHS, defaults.epochs)
         _say(
-            f"Epochs: {wanted.epochs}. By default a training sees about {defaults.examples_seen:,} examples, in {least} to "
-            f"{defaults.epochs} epochs: {usual.epochs} for these {examples:,}. --epochs sets another number."
+            f"Epochs: {wanted.epochs}. By default a training sees about {defaults.examples_seen:,} examples, "
+            f"in {least} to {defaults.epochs} epochs: {usual.epochs} for these {examples:,}. "
+            "--epochs sets another number."
         )
     return wanted
 
@@ -124,7 +125,8 @@ def _say(line: str) -> None:
 if __name__ == "__main__":
     os.environ.setdefault("TF_CPP_MIN_LOG_LEVEL", "3")
     if platform.machine() == "x86_64":
-        # TensorFlow chooses oneDNN only since Cascade Lake, but it also speeds up a detector on Skylake, which ml.m5 and ml.c5 may have.
+        # TensorFlow chooses oneDNN only since Cascade Lake, but it also speeds up a detector on Skylake,
+        # which ml.m5 and ml.c5 may have.
         os.environ.setdefault("TF_ENABLE_ONEDNN_OPTS", "1")
     collect_rarely()
     sys.exit(main())

@@ -1,8 +1,10 @@
-"""Compare boosted trees from sums with scikit-learn's HistGradientBoosting on the pooled rows: scores, sizes, time and memory.
+"""Compare boosted trees from sums with scikit-learn's HistGradientBoosting on the pooled rows:
+scores, sizes, time and memory.
 
     python -m benchmarks.accuracy.boosted_trees FOLDER [--parts clients tables speed] [--splits 3] [--write]
 
-Tables are read and divided as by an import, and the learner's two sides are called directly. benchmarks/README.md names FOLDER's files.
+Tables are read and divided as by an import, and the learner's two sides are called directly.
+benchmarks/README.md names FOLDER's files.
 """
 
 import argparse
@@ -56,7 +58,9 @@ class Split:
         return self._score(answers if self.learner.objective.has_numbers else answers.argmax(1))
 
     def score_reference(self, seed: int) -> float:
-        """Return the score of HistGradientBoosting with its defaults, and the same gaps, categories and class weights."""
+        """Return the score of HistGradientBoosting with its defaults, and the same gaps,
+        categories and class weights.
+        """
         features = self.learner.features
         pooled = pool(self.clients)
         kind = HistGradientBoostingRegressor if self.learner.objective.has_numbers else HistGradientBoostingClassifier
@@ -168,7 +172,9 @@ def compare_tables(folder: Path, splits: int, leads: list[float]) -> Table:
 
 
 def measure_speed(rows: int) -> list[str]:
-    """Return the cells for a generated table with two classes: processor times of both sides, and a client's memory besides its rows."""
+    """Return the cells for a generated table with two classes: processor times of both sides,
+    and a client's memory besides its rows.
+    """
     random = np.random.default_rng(0)
     x = random.standard_normal((rows, COLUMNS), np.float32)
     y = (np.sin(2 * x[:, :10]).sum(1) + x[:, 10] * x[:, 11] + random.normal(size=rows) > 0).astype(np.float32)
@@ -223,7 +229,8 @@ def main() -> None:
         compare_tables(arguments.folder, arguments.splits, leads).show(None)
     if leads:
         print(
-            f"Lead on {len(leads)} tables: mean {np.mean(leads):+.1f}, median {np.median(leads):+.1f}, least {min(leads):+.1f}\n"
+            f"Lead on {len(leads)} tables: mean {np.mean(leads):+.1f}, median {np.median(leads):+.1f}, "
+            f"least {min(leads):+.1f}\n"
         )
     if "speed" in arguments.parts:
         shown = Table(

@@ -1,7 +1,9 @@
-"""Compare a detector trained by ten cameras with one trained on all images in one place: `python -m benchmarks.accuracy.cameras`.
+"""Compare a detector trained by ten cameras with one trained on all images in one place:
+`python -m benchmarks.accuracy.cameras`.
 
-A separate cloud is started, and generated scenes are imported once. The deployed state machines then run a central training, and a
-federation with a client for each camera. Both are measured by COCO's average precision on the same test scenes.
+A separate cloud is started, and generated scenes are imported once.
+The deployed state machines then run a central training, and a federation with a client for each camera.
+Both are measured by COCO's average precision on the same test scenes.
 """
 
 import argparse
@@ -61,7 +63,9 @@ def main() -> None:
 
 
 def draw(run: RunDocument, training: TrainingDocument, file: Path) -> None:
-    """Plot AP50 over the passes over all images: central training on its validation part, and finally on the test scenes."""
+    """Plot AP50 over the passes over all images: central training on its validation part,
+    and finally on the test scenes.
+    """
     import matplotlib as mpl
     from matplotlib.figure import Figure
 

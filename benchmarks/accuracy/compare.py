@@ -1,11 +1,14 @@
-"""Recreate the comparisons of docs/papers.md: `python -m benchmarks.accuracy.compare digits` (or `femnist`, `shakespeare`).
+"""Recreate the comparisons of docs/papers.md: `python -m benchmarks.accuracy.compare digits` (or `femnist`,
+`shakespeare`).
 
-A separate cloud is started, data are imported, the deployed state machine executes a run, and `edgetrain compare` compares it with
-central training. Everything is done with the command `edgetrain`, as a user would type it.
+A separate cloud is started, data are imported, the deployed state machine executes a run, and `edgetrain compare`
+compares it with central training. Everything is done with the command `edgetrain`, as a user would type it.
 
-Central training has the clients' optimizer, batch size and learning rate, and one thread. With large batches, batch size and learning
-rate are multiplied alike, after a warm-up (Goyal et al. 2017, arXiv:1706.02677). Epochs are the examples trained, divided by all examples.
-Owners send their data once for central training, and in a federation the updates that counted; each selected client receives the model.
+Central training has the clients' optimizer, batch size and learning rate, and one thread.
+With large batches, batch size and learning rate are multiplied alike, after a warm-up (Goyal et al.
+2017, arXiv:1706.02677). Epochs are the examples trained, divided by all examples.
+Owners send their data once for central training, and in a federation the updates that counted;
+each selected client receives the model.
 The networks have 38,282 parameters (digits), 117,694 (femnist) and 27,472 (shakespeare).
 """
 

@@ -85,7 +85,9 @@ def round_printer(progress: Callable[[str], None]) -> Callable[[RoundDocument], 
 def train_on_devices(
     collection: ImageCollection, model: str, seed: int, folder: Path, progress: Callable[[str], None]
 ) -> Path:
-    """Give each client's training images to a device, federate with masks and default settings, and return the model's folder."""
+    """Give each client's training images to a device, federate with masks and default settings,
+    and return the model's folder.
+    """
     with ExitStack() as running:
         running.callback(edgetrain.down, folder / "cloud")
         operator = edgetrain.up(folder / "cloud", stacks=["EdgetrainEdge"], progress=Notes(progress))

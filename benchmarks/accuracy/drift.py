@@ -1,4 +1,5 @@
-"""Replay real tables in their own order through the devices' counting and the cloud's judgement, with faults and without.
+"""Replay real tables in their own order through the devices' counting and the cloud's judgement,
+with faults and without.
 
 benchmarks/README.md describes the method, and the files in FOLDER.
 """
@@ -77,7 +78,9 @@ def train(name: str, table: OrderedTable) -> Predictor:
 
 
 def join_short_periods(rows: pd.DataFrame) -> pd.DataFrame:
-    """Return a device's rows with each period continued until it has enough of them to be judged, as a device's day is."""
+    """Return a device's rows with each period continued until it has enough of them to be judged,
+    as a device's day is.
+    """
     joined: dict[object, object] = {}
     waiting = []
     size = 0
@@ -132,12 +135,16 @@ class Replay:
                 return
         if kind not in SMALL_FAULTS:
             say(
-                f"missed {'with' if self._reference else 'without'} a reference: {device}, period {min(days)}, {column} {kind}"
+                f"missed {'with' if self._reference else 'without'} a reference: {device}, period {min(days)}, "
+                f"{column} {kind}"
             )
 
 
 def measure(predictor: Predictor, table: OrderedTable, onsets: int) -> list[Findings]:
-    """Return the findings with the version's reference and without. Each fault begins at `onsets` random devices and periods."""
+    """Return the findings with the version's reference and without.
+
+    Each fault begins at `onsets` random devices and periods.
+    """
     rows = {str(device): join_short_periods(own) for device, own in table.field.groupby(DEVICE)}
     days = {device: dict(answer_periods(predictor, table, own)) for device, own in rows.items()}
     say(f"accuracy {sum(day.right for own in days.values() for day in own.values()) / len(table.field):.3f}")

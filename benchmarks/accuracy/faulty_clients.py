@@ -1,4 +1,6 @@
-"""Simulated faulty clients for `benchmarks.accuracy.robustness`: they train on wrong labels, or replace their updates."""
+"""Simulated faulty clients for `benchmarks.accuracy.robustness`: they train on wrong labels,
+or replace their updates.
+"""
 
 import zlib
 from collections.abc import Callable, Collection, Sequence
@@ -38,7 +40,10 @@ def scaled_update(update: Float32, _rng: np.random.Generator) -> Float32:
 
 
 def training(stores: RoundStores, faulty: Collection[str], fault: Fault | None) -> CohortTrainer:
-    """Return a function that trains a cohort in this process. Clients in `faulty` replace their updates, if there is a `fault`."""
+    """Return a function that trains a cohort in this process.
+
+    Clients in `faulty` replace their updates, if there is a `fault`.
+    """
 
     class Sessions(SharedStores):
         def open_stores(self, run_id: str, client: str) -> RoundStores:
@@ -57,7 +62,9 @@ def training(stores: RoundStores, faulty: Collection[str], fault: Fault | None) 
 
 
 def flip_labels(federation: Federation, index: DataIndex, faulty: Collection[str], labels: int) -> DataIndex:
-    """Store a copy of the data set in which the clients in `faulty` have wrong labels: the last for the first, and so on."""
+    """Store a copy of the data set in which the clients in `faulty` have wrong labels:
+    the last for the first, and so on.
+    """
     dataset_id = f"{index.dataset_id}-{len(faulty)}"
     clients = []
     for client in index.clients:
@@ -82,7 +89,10 @@ class _FaultyStore:
         return getattr(self._store, name)
 
     def put_once(self, key: str, file: Body, **options: str) -> Written:
-        """Store the faulty update. It stays within `max_abs_delta`, because the aggregator would refuse it otherwise."""
+        """Store the faulty update.
+
+        It stays within `max_abs_delta`, because the aggregator would refuse it otherwise.
+        """
         body = bytes(file)
         begin = 8 + int.from_bytes(body[:8], "little")  # a safetensors file: its header's size, the header, the numbers
         update = np.frombuffer(body, "<f4", offset=begin)

@@ -1,8 +1,10 @@
-"""Measure generated tasks on photographs in folders of classes: `python -m benchmarks.accuracy.image_classes FOLDER...`.
+"""Measure generated tasks on photographs in folders of classes:
+`python -m benchmarks.accuracy.image_classes FOLDER...`.
 
-Each FOLDER has `train/CLASS/` and `test/CLASS/`. All runs are `edgetrain simulate` with its defaults, and the first one begins with an
-empty cache. The references are scikit-learn's linear models on the same features of all training images together, with the strength of
-their penalty chosen by cross-validation. `--model dinov2` gives a shorter table for that backbone.
+Each FOLDER has `train/CLASS/` and `test/CLASS/`.
+All runs are `edgetrain simulate` with its defaults, and the first one begins with an empty cache.
+The references are scikit-learn's linear models on the same features of all training images together,
+with the strength of their penalty chosen by cross-validation. `--model dinov2` gives a shorter table for that backbone.
 """
 
 import argparse

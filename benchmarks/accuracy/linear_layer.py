@@ -1,7 +1,8 @@
-"""Compare `Linear` with scikit-learn's logistic regression on the same features: accuracy, calibration error and log loss.
+"""Compare `Linear` with scikit-learn's logistic regression on the same features:
+accuracy, calibration error and log loss.
 
-The folders are those of benchmarks.accuracy.image_classes and benchmarks.accuracy.public_tables. The learner's two sides are called
-directly.
+The folders are those of benchmarks.accuracy.image_classes and benchmarks.accuracy.public_tables.
+The learner's two sides are called directly.
 """
 
 import argparse

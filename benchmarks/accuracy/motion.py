@@ -1,7 +1,9 @@
-"""Measure the default task for logs on people who took no part, beside a random forest on the usual statistics of the same windows.
+"""Measure the default task for logs on people who took no part,
+beside a random forest on the usual statistics of the same windows.
 
-`--hapt` has person-01.csv to person-30.csv, with the columns time, six channels and activity: the six basic activities of UCI's set 341
-(Reyes-Ortiz et al. 2015). `--barbell` is the folder PythonCode/data of github.com/daveebbelaar/tracking-barbell-exercises (Dave Ebbelaar,
+`--hapt` has person-01.csv to person-30.csv, with the columns time, six channels and activity:
+the six basic activities of UCI's set 341 (Reyes-Ortiz et al. 2015).
+`--barbell` is the folder PythonCode/data of github.com/daveebbelaar/tracking-barbell-exercises (Dave Ebbelaar,
 commit 41e5b85): a wristband's own files, with an accelerometer at 12.5 Hz and a gyroscope at 25 Hz.
 """
 

@@ -16,7 +16,9 @@ HOURLY_PERIOD_DAYS: Final = 3
 
 
 class OrderedTable(NamedTuple):
-    """Rows to train on, and those that devices answer in the `field`. `temperatures` are the `columns` in degrees Celsius."""
+    """Rows to train on, and those that devices answer in the `field`.
+    `temperatures` are the `columns` in degrees Celsius.
+    """
 
     training: pd.DataFrame
     field: pd.DataFrame

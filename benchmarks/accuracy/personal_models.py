@@ -1,7 +1,8 @@
 """Measure personal models on each client's own new examples, beside the shared model and training alone.
 
-FOLDER has the paths of `benchmarks.accuracy.personal_sets.SETS`. The helps of the benchmarks motion, sounds and series name the sources of
-hapt, digits and homes, and benchmarks/README.md those of the tables. Chem97 and TV16 are mlmRev's and stevedata's, from Rdatasets.
+FOLDER has the paths of `benchmarks.accuracy.personal_sets.SETS`. The helps of the benchmarks motion,
+sounds and series name the sources of hapt, digits and homes, and benchmarks/README.md those of the tables.
+Chem97 and TV16 are mlmRev's and stevedata's, from Rdatasets.
 """
 
 import argparse
@@ -81,7 +82,9 @@ def measure_clients(federation: Federation) -> tuple[list[str], float]:
 def divide_new_device(
     program: TrainingProgram, client: Client, sizes: Sequence[int]
 ) -> tuple[list[Examples], Examples]:
-    """Return a new device's examples for each size, and its test set: random rows, or in a log the latest of each class and later ones."""
+    """Return a new device's examples for each size, and its test set:
+    random rows, or in a log the latest of each class and later ones.
+    """
     spec = program.spec
     if find_kind(spec) is not LOGS:
         whole = join(*client)
@@ -115,7 +118,9 @@ def measure_new_devices(federation: Federation, sizes: Sequence[int]) -> Iterato
 
 
 def time_simulations(source: Source, folder: Path) -> list[str]:
-    """Return the processor seconds of `edgetrain simulate` with baselines, without and with `--personal`, and the increase."""
+    """Return the processor seconds of `edgetrain simulate` with baselines, without and with `--personal`,
+    and the increase.
+    """
     command = [sys.executable, "-m", "edgetrain.cli", "simulate", "--task", "timed", "--baselines"]
     for name, value in {source.form: folder / source.path, "model": source.model, **source.options}.items():
         for one in value if isinstance(value, list) else filter(None, [value]):

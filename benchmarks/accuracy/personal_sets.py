@@ -1,4 +1,6 @@
-"""The data sets of `benchmarks.accuracy.personal_models`, each client's examples in three parts, and the shared models."""
+"""The data sets of `benchmarks.accuracy.personal_models`, each client's examples in three parts,
+and the shared models.
+"""
 
 import math
 from collections.abc import Mapping
@@ -33,7 +35,9 @@ UNTRAINED: Final = 0.3
 
 
 class Source(NamedTuple):
-    """A file or folder, and how it is imported. Without a `model`, tables get a network, and the others a solved layer."""
+    """A file or folder, and how it is imported.
+    Without a `model`, tables get a network, and the others a solved layer.
+    """
 
     path: str
     options: Mapping[str, Any]
@@ -107,7 +111,9 @@ def join(*parts: Examples) -> Examples:
 
 
 def mark_held_out(program: TrainingProgram, untrained: Examples) -> tuple[Array, Array]:
-    """Return which untrained examples choose, and which measure: in a log the later ones of each class, without overlap."""
+    """Return which untrained examples choose, and which measure: in a log the later ones of each class,
+    without overlap.
+    """
     spec = program.spec
     rows = np.arange(untrained.size)
     if find_kind(spec) is not LOGS:

@@ -1,8 +1,10 @@
-"""Measure the detector on real photographs, centrally and federated: `python -m benchmarks.accuracy.photographs FOLDER`.
+"""Measure the detector on real photographs, centrally and federated:
+`python -m benchmarks.accuracy.photographs FOLDER`.
 
-FOLDER is a data set in COCO's, Pascal VOC's or YOLO's layout, or has such sets as its subfolders. Every training uses the model that
-the images choose, with its default settings. Its `model.tflite` is scored by pycocotools on all boxes of the set's test split, and of its
-validation split if it has one, in the pixels of the original images. The time of `dinov2` leaves out features that were already cached.
+FOLDER is a data set in COCO's, Pascal VOC's or YOLO's layout, or has such sets as its subfolders.
+Every training uses the model that the images choose, with its default settings.
+Its `model.tflite` is scored by pycocotools on all boxes of the set's test split, and of its validation split if it has
+one, in the pixels of the original images. The time of `dinov2` leaves out features that were already cached.
 """
 
 import argparse
@@ -125,7 +127,10 @@ class Cameras(ImageCollection):
 
 
 def main(arguments: Sequence[str] | None = None) -> None:
-    """Train every way on every set, and print the table. With `--write`, each row is written as soon as it is measured."""
+    """Train every way on every set, and print the table.
+
+    With `--write`, each row is written as soon as it is measured.
+    """
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("folder", type=Path)
     parser.add_argument(
@@ -167,7 +172,8 @@ def main(arguments: Sequence[str] | None = None) -> None:
 
 
 def find_sets(folder: Path) -> tuple[dict[str, ImageCollection], list[str]]:
-    """Return the data sets in a folder's subfolders or else the one in it, by name, and why other folders could not be read.
+    """Return the data sets in a folder's subfolders or else the one in it, by name,
+    and why other folders could not be read.
 
     Only sets with their own training and test splits count.
     """
@@ -192,7 +198,9 @@ def _read(folder: Path, refusals: list[str]) -> ImageCollection | None:
 def measure(
     collection: ImageCollection, ways: Sequence[str], named: str | None, seeds: int, folder: Path
 ) -> Iterator[tuple[str, dict[str, str]]]:
-    """Yield the table's rows for each split of this set as soon as they are measured: the constant box, then each way."""
+    """Yield the table's rows for each split of this set as soon as they are measured:
+    the constant box, then each way.
+    """
     splits = {f"{folder.name}, test": [image for image in collection if image.held_out]}
     if collection.has_validation:
         validation = [image for image in collection if image.validation]
@@ -234,7 +242,9 @@ def folder_name(way: str, named: str | None, seed: int) -> str:
 
 
 def train_and_keep(way: str, collection: ImageCollection, model: str, seed: int, kept: Path) -> None:
-    """Train, and make the folder `kept` with only the model's files and `RECORD`: the updates of a run take gigabytes."""
+    """Train, and make the folder `kept` with only the model's files and `RECORD`:
+    the updates of a run take gigabytes.
+    """
     kept.parent.mkdir(parents=True, exist_ok=True)
 
     def progress(line: str) -> None:

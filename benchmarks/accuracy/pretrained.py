@@ -1,7 +1,7 @@
 """Measure the pretrained detectors on COCO's images: `python -m benchmarks.accuracy.pretrained FOLDER`.
 
-FOLDER has COCO's layout: `annotations/instances_val2017.json` and `val2017/`. AP is pycocotools', over all classes that occur in the
-images. Each detector runs in a process of its own with one thread, as in one of the endpoint's workers.
+FOLDER has COCO's layout: `annotations/instances_val2017.json` and `val2017/`. AP is pycocotools', over all classes that
+occur in the images. Each detector runs in a process of its own with one thread, as in one of the endpoint's workers.
 """
 
 import argparse

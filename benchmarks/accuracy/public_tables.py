@@ -1,4 +1,5 @@
-"""Train public tables as they are, with default settings, beside scikit-learn's linear model and boosted trees on the same rows.
+"""Train public tables as they are, with default settings,
+beside scikit-learn's linear model and boosted trees on the same rows.
 
     python -m benchmarks.accuracy.public_tables FOLDER [--splits 5] [--alpha 0.5] [--local-epochs] [--tables NAME ...]
 
@@ -39,7 +40,8 @@ RARE: Final[dict[str, Any]] = {"clients": CLIENTS, "test_share": 0.3}
 
 @dataclass(frozen=True)
 class PublicTable:
-    """A file or folder, the options of the import, and how pandas reads it. `dropped` are the columns that a person leaves out.
+    """A file or folder, the options of the import, and how pandas reads it.
+    `dropped` are the columns that a person leaves out.
 
     If it `has_rare_classes`, all models weight the classes, and the score is the balanced accuracy.
     """
@@ -147,7 +149,9 @@ def make_encoder() -> Any:
 
 
 def pooled_scores(table: PublicTable, path: Path, seed: int) -> tuple[float, float, int]:
-    """Return the scores of a linear model and of trees on the rows that an import holds out, and their number. pandas reads the files."""
+    """Return the scores of a linear model and of trees on the rows that an import holds out, and their number.
+    pandas reads the files.
+    """
     files = sorted(path.iterdir()) if path.is_dir() else [path]
     ids = client_ids(file.stem for file in files)
     frames = {ids[file.stem]: pd.read_csv(file, **table.reading).drop(columns=[*table.dropped]) for file in files}
@@ -228,7 +232,8 @@ def main() -> None:
     arguments = parser.parse_args()
     of_run = {"optimizer": "adamw"} if arguments.local_epochs else {}  # the task's own, but given
     print(
-        "| table | options | test rows | Edgetrain | linear | trees | difference |\n| --- | --- | ---: | ---: | ---: | ---: | ---: |"
+        "| table | options | test rows | Edgetrain | linear | trees | difference |\n| --- | --- | ---: | ---: | ---: "
+        "| ---: | ---: |"
     )
     for name in arguments.tables:
         table = (TABLES | REAL_CLIENTS | WITH_TEXT)[name]
@@ -245,7 +250,8 @@ def main() -> None:
             for value in (given if isinstance(given, list) else [given])
         )
         print(
-            f"| {name} | {options and f'`{options}`'} | {rows:,.0f} | {own:.3f} | {linear:.3f} | {trees:.3f} | {lead:+.1f} |",
+            f"| {name} | {options and f'`{options}`'} | {rows:,.0f} | {own:.3f} | {linear:.3f} | {trees:.3f} "
+            f"| {lead:+.1f} |",
             flush=True,
         )
 

@@ -2,10 +2,10 @@
 
     python -m benchmarks.accuracy.robustness [--seeds 3] [--rules median krum ...] [--out build/robustness] [--json]
 
-Accuracy: twenty clients share the digits, and all of them train in every round. Up to 30 % of them have flipped labels (9 for 0, 8 for 1,
-and so on), send random numbers, or send their update reversed and ten times as long. Each rule is set to 30 % faulty clients, Bulyan to
-20 %, its limit with twenty clients. The figure is the mean of the last three of twelve rounds, on the test set. The rounds are those of
-`edgetrain simulate`.
+Accuracy: twenty clients share the digits, and all of them train in every round. Up to 30 % of them have
+flipped labels (9 for 0, 8 for 1, and so on), send random numbers, or send their update reversed and ten times as long.
+Each rule is set to 30 % faulty clients, Bulyan to 20 %, its limit with twenty clients. The figure is the mean of the
+last three of twelve rounds, on the test set. The rounds are those of `edgetrain simulate`.
 
 Time: processor time of one aggregating function, from the updates in memory to the mean or the rule's result.
 
@@ -117,7 +117,9 @@ def import_digits(federation: Federation, alpha: float, seed: int) -> DataIndex:
 
 
 def measure_accuracy(rules: list[str], seed: int) -> list[Played]:
-    """Execute all runs of a seed, which determines how the data are divided, which clients are faulty, and the order of examples."""
+    """Execute all runs of a seed, which determines how the data are divided, which clients are faulty,
+    and the order of examples.
+    """
     played = []
     order = np.random.default_rng(seed).permutation(CLIENTS)
     with tempfile.TemporaryDirectory(prefix="robustness-") as folder, quiet(), threadpool_limits(1):

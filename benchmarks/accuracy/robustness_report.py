@@ -60,7 +60,9 @@ def tables(runs: Sequence[Played], costs: Sequence[Cost]) -> dict[str, str]:
 
 
 def draw(runs: Sequence[Played], path: Path) -> None:
-    """Draw a panel for each rule: accuracy against the share of faulty clients, the mean and the range over the seeds."""
+    """Draw a panel for each rule: accuracy against the share of faulty clients,
+    the mean and the range over the seeds.
+    """
     import matplotlib as mpl
     from matplotlib.figure import Figure
 

@@ -1,9 +1,12 @@
-"""Measure forecasts and remaining life with the defaults, beside naive answers and scikit-learn. pandas scores what `predict` answers.
+"""Measure forecasts and remaining life with the defaults, beside naive answers and scikit-learn.
+pandas scores what `predict` answers.
 
-FOLDER has homes.csv (home, time, kwh: CityLearn Challenge 2022, Nweye, Nagy and others), grid.csv (zone, time, mw: PJM Interconnection,
-January to June 2017), transformers.csv (station, time, six loads, OT: ETTh1 and ETTh2, Zhou et al. 2021),
-and engines.csv with engines_test.csv (unit, cycle, 24 channels, rul up to 125: C-MAPSS FD001, Saxena et al. 2008).
-It also has the files of MONTHLY (Month, and a column of numbers: Time Series Data Library, Hyndman, from github.com/jbrownlee/Datasets).
+FOLDER has homes.csv (home, time, kwh: CityLearn Challenge 2022, Nweye, Nagy and others), grid.csv (zone, time, mw:
+PJM Interconnection, January to June 2017), transformers.csv (station, time, six loads, OT: ETTh1 and ETTh2, Zhou et al.
+2021), and engines.csv with engines_test.csv (unit, cycle, 24 channels, rul up to 125:
+C-MAPSS FD001, Saxena et al. 2008).
+It also has the files of MONTHLY (Month, and a column of numbers: Time Series Data Library, Hyndman,
+from github.com/jbrownlee/Datasets).
 """
 
 import argparse
@@ -35,7 +38,9 @@ CYCLES: Final = 30
 
 
 def tabulate_forecasts(model: str, log: pd.DataFrame, label: str, ahead: int) -> pd.DataFrame:
-    """Return a row for each hour that the model forecasts: its answer, the truth, earlier readings, and whether it tests."""
+    """Return a row for each hour that the model forecasts: its answer, the truth, earlier readings,
+    and whether it tests.
+    """
     answers = edgetrain.predict(model, log)
     times = pd.to_datetime(list(answers.ends or ())) + pd.Timedelta(hours=ahead)
     series = log.groupby("time")[label].first().asfreq("h")
@@ -46,7 +51,9 @@ def tabulate_forecasts(model: str, log: pd.DataFrame, label: str, ahead: int) ->
 
 
 def measure_forecast(file: Path, client: str, label: str, ahead: int) -> list[float]:
-    """Return the errors of Edgetrain, of the best naive answer, and of trees on the pooled lags, on each client's last fifth."""
+    """Return the errors of Edgetrain, of the best naive answer, and of trees on the pooled lags,
+    on each client's last fifth.
+    """
     name = f"{file.stem}_{ahead}"
     data = edgetrain.DataOptions(csv=file, client_column=client, label_column=label, ahead=f"{ahead}h")
     edgetrain.simulate(name, data=data, baselines=False, save=f"{name}-model")
@@ -68,7 +75,9 @@ def measure_forecast(file: Path, client: str, label: str, ahead: int) -> list[fl
 
 
 def measure_months(file: Path) -> list[float]:
-    """Return the errors of Edgetrain, of the month before, and of the same month a year before, on the last fifth of the forecasts."""
+    """Return the errors of Edgetrain, of the month before, and of the same month a year before,
+    on the last fifth of the forecasts.
+    """
     name = file.stem.replace("-", "_")
     data = edgetrain.DataOptions(csv=file, ahead="1month")
     edgetrain.simulate(name, data=data, baselines=False, save=f"{name}-model")

@@ -1,7 +1,8 @@
 """Measure generated tasks on clips, leaving out each client in turn: `python -m benchmarks.accuracy.sounds FOLDER...`.
 
-Each FOLDER has `CLIENT/CLASS/`. All runs are `edgetrain simulate` with its defaults; the task is generated once, from all clients. The
-disturbed clips go through `edgetrain predict`. The reference is a random forest on statistics of mel cepstra, trained in one place.
+Each FOLDER has `CLIENT/CLASS/`. All runs are `edgetrain simulate` with its defaults;
+the task is generated once, from all clients. The disturbed clips go through `edgetrain predict`.
+The reference is a random forest on statistics of mel cepstra, trained in one place.
 """
 
 import argparse

@@ -1,12 +1,13 @@
-"""Compare Edgetrain's strategies with Flower's on the same updates: print the largest difference of any parameter after any round.
+"""Compare Edgetrain's strategies with Flower's on the same updates:
+print the largest difference of any parameter after any round.
 
     python -m benchmarks.accuracy.strategies [--rounds 20] [--clients 10] [--parameters 20000] [--seed 7] [--json]
 
-Edgetrain's strategies run the whole path of a round: update files, bounds, exact sums, state written and read as bytes. Flower runs in a
-separate environment (build/peers/flower), once with float32 arrays, as it is normally used, and once with float64, which distinguishes a
-different algorithm from rounding errors. Two differences are removed: Flower initialises the second moment with 0, the paper and Edgetrain
-with tau^2; and Flower corrects FedAdam's learning rate for bias as in Adam, which the paper does not: here Edgetrain gets the rate that
-Flower uses in each round.
+Edgetrain's strategies run the whole path of a round: update files, bounds, exact sums, state written and read as bytes.
+Flower runs in a separate environment (build/peers/flower), once with float32 arrays, as it is normally used,
+and once with float64, which distinguishes a different algorithm from rounding errors. Two differences are removed:
+Flower initialises the second moment with 0, the paper and Edgetrain with tau^2; and Flower corrects FedAdam's learning
+rate for bias as in Adam, which the paper does not: here Edgetrain gets the rate that Flower uses in each round.
 """
 
 import argparse
@@ -31,8 +32,8 @@ from edgetrain.federated.strategies import get_strategy, state_names
 from edgetrain.federated.sums import aggregation, number_format
 from edgetrain.federated.sums.aggregation import UpdateRules
 
-#: Largest difference from float32 rounding over the rounds, in units in the last place of the largest parameter. Another algorithm would
-#: differ by thousands.
+#: Largest difference from float32 rounding over the rounds, in units in the last place of the largest parameter.
+#: Another algorithm would differ by thousands.
 LIMIT_IN_ULPS: Final = 64
 Float = npt.NDArray[Any]
 

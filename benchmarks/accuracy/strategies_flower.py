@@ -2,8 +2,9 @@
 
     python -m benchmarks.accuracy.strategies_flower IN.npz OUT.npz
 
-IN: `settings` (JSON: name -> settings as in a run's input), `base` [P], `deltas` [rounds, clients, P], `examples` [clients]. OUT: for each
-name and dtype the models after each round, `<name>-<dtype>` [rounds, P]. A client sends g + delta, g being Flower's own model.
+IN: `settings` (JSON: name -> settings as in a run's input), `base` [P], `deltas` [rounds, clients,
+P], `examples` [clients]. OUT: for each name and dtype the models after each round, `<name>-<dtype>` [rounds, P].
+A client sends g + delta, g being Flower's own model.
 """
 
 import json

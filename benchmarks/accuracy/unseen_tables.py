@@ -1,9 +1,10 @@
-"""Measure generated trees and networks on twelve tables that chose no setting, beside the better of scikit-learn's two models.
+"""Measure generated trees and networks on twelve tables that chose no setting,
+beside the better of scikit-learn's two models.
 
     python -m benchmarks.accuracy.unseen_tables FOLDER [--splits 3] [--tables NAME ...] [--write]
 
-All models get the same 70 % of the rows, and scikit-learn's metrics score their answers for the others. benchmarks/README.md names
-FOLDER's files.
+All models get the same 70 % of the rows, and scikit-learn's metrics score their answers for the others.
+benchmarks/README.md names FOLDER's files.
 """
 
 import argparse
@@ -31,7 +32,9 @@ PEERS: Final = ("linear", "boosted")
 
 
 class Source(NamedTuple):
-    """A table's label column, and the columns that a person leaves out because they show the label or repeat another."""
+    """A table's label column, and the columns that a person leaves out because they show the label or
+    repeat another.
+    """
 
     label: str
     has_classes: bool = True
@@ -73,7 +76,10 @@ def score_classifier(truth: Array, probabilities: Array, classes: Array) -> Scor
 
 
 def score_edgetrain(table: Source, train: pd.DataFrame, test: pd.DataFrame, seed: int, model: str) -> Scores:
-    """Score a federation with the task that Edgetrain generates. Only its last round is used, so the test rows choose nothing."""
+    """Score a federation with the task that Edgetrain generates.
+
+    Only its last round is used, so the test rows choose nothing.
+    """
     options: dict[str, Any] = {"model": "trees"} if model == "trees" else {}
     with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
         result = edgetrain.simulate(

@@ -1,4 +1,6 @@
-"""Compare the accuracy and the uploaded bytes of int8 and float32 updates: `python -m benchmarks.accuracy.update_formats`."""
+"""Compare the accuracy and the uploaded bytes of int8 and float32 updates:
+`python -m benchmarks.accuracy.update_formats`.
+"""
 
 import argparse
 import tempfile

@@ -1,10 +1,13 @@
-"""A small network like MobileNetV3 for 64 x 64 colour images: inverted residual blocks, squeeze and excite, and hard swish."""
+"""A small network like MobileNetV3 for 64 x 64 colour images: inverted residual blocks, squeeze and excite,
+and hard swish.
+"""
 
 from typing import Any
 
 labels = tuple(f"c{i}" for i in range(10))
 
-#: Of each block: kernel size, expanded channels, output channels, stride, activation, and whether it has squeeze and excite.
+#: Of each block: kernel size, expanded channels, output channels, stride, activation,
+#: and whether it has squeeze and excite.
 BLOCKS = (
     (3, 16, 16, 2, "relu", True),
     (3, 72, 24, 2, "relu", False),

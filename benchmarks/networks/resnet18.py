@@ -1,4 +1,6 @@
-"""ResNet-18 for 32 x 32 colour images: a first convolution of 3 x 3 and no pool after it, with explicit padding before each stride."""
+"""ResNet-18 for 32 x 32 colour images: a first convolution of 3 x 3 and no pool after it,
+with explicit padding before each stride.
+"""
 
 from typing import Any
 

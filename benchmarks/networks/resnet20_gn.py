@@ -1,4 +1,6 @@
-"""ResNet-20 for 32 x 32 colour images, with group normalisation in place of batch normalisation, as is usual in federated learning."""
+"""ResNet-20 for 32 x 32 colour images, with group normalisation in place of batch normalisation,
+as is usual in federated learning.
+"""
 
 from typing import Any
 

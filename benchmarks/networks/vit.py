@@ -1,4 +1,6 @@
-"""A small vision transformer for 32 x 32 colour images: 64 patches of 4 x 4, learned positions, four blocks, and the patches' mean."""
+"""A small vision transformer for 32 x 32 colour images: 64 patches of 4 x 4, learned positions, four blocks,
+and the patches' mean.
+"""
 
 from typing import Any
 

@@ -27,7 +27,8 @@ PARTS: Final[dict[str, tuple[Sequence[Trial], Callable[[Store], str]]]] = {
 
 
 def chosen(patterns: Sequence[str]) -> list[Trial]:
-    """Return the runs that patterns name, in the patterns' order: a part, a row (`flamby/scaffold`), a run, or any with `*`.
+    """Return the runs that patterns name, in the patterns' order: a part, a row (`flamby/scaffold`), a run,
+    or any with `*`.
 
     Raises:
         ValueError: a pattern names none.
@@ -47,7 +48,10 @@ def chosen(patterns: Sequence[str]) -> list[Trial]:
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Measure what is missing, and print the tables of the chosen parts. Return 1 if a part's data are not available."""
+    """Measure what is missing, and print the tables of the chosen parts.
+
+    Return 1 if a part's data are not available.
+    """
     parser = argparse.ArgumentParser(prog="python -m benchmarks.papers", description=__doc__)
     parser.add_argument("patterns", nargs="*", default=[*PARTS], help=f"parts ({', '.join(PARTS)}) or rows (all)")
     parser.add_argument("--list", action="store_true", help="only print the names of the runs")

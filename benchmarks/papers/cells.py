@@ -10,7 +10,10 @@ DEVIATION: Final = "SD"
 
 
 def over_seeds(percents: Sequence[float], wanted: int) -> tuple[str, str]:
-    """Return the cells of the mean and the standard deviation. The first says if some of the `wanted` seeds are missing."""
+    """Return the cells of the mean and the standard deviation.
+
+    The first says if some of the `wanted` seeds are missing.
+    """
     if not percents:
         return MISSING, ""
     deviation = f"{stdev(percents):.1f}" if len(percents) > 1 else ""

@@ -1,10 +1,12 @@
-"""FLamby's Fed-Heart-Disease (Ogier du Terrail et al. 2022): the mean accuracy of four hospitals' test sets, over five seeds.
+"""FLamby's Fed-Heart-Disease (Ogier du Terrail et al. 2022): the mean accuracy of four hospitals' test sets,
+over five seeds.
 
-Settings and published figures are from `flamby/config_heart_disease.json` and `flamby/results/results_benchmark_fed_heart_disease/` in
-github.com/owkin/FLamby, commit edacf54.
+Settings and published figures are from `flamby/config_heart_disease.json` and
+`flamby/results/results_benchmark_fed_heart_disease/` in github.com/owkin/FLamby, commit edacf54.
 
-The model is a logistic regression, trained for 15 rounds of 100 steps in batches of 4. Each run begins with the weights that PyTorch
-draws for its seed: FedAvg has not converged after 15 rounds, and other initial weights move it by several points.
+The model is a logistic regression, trained for 15 rounds of 100 steps in batches of 4.
+Each run begins with the weights that PyTorch draws for its seed: FedAvg has not converged after 15 rounds,
+and other initial weights move it by several points.
 """
 
 from collections.abc import Mapping, Sequence
@@ -30,7 +32,8 @@ from edgetrain.datasets.public.source import PublicSource
 SEEDS: Final = range(42, 47)
 ROUNDS: Final = 15
 HOSPITALS: Final = ("cleveland", "hungarian", "switzerland", "va")
-#: A fifth client with the training rows of all hospitals. Other rows must not have it: SCAFFOLD averages over idle clients, too.
+#: A fifth client with the training rows of all hospitals. Other rows must not have it:
+#: SCAFFOLD averages over idle clients, too.
 POOLED: Final = "pooled"
 
 
@@ -75,7 +78,10 @@ METHODS: Final = {
 
 
 def _with_pooled(files: Sequence[Path]) -> Owned:
-    """Read the hospitals, and add the pooled client. FLamby scales its rows all together, so each hospital's scaling is undone first."""
+    """Read the hospitals, and add the pooled client.
+
+    FLamby scales its rows all together, so each hospital's scaling is undone first.
+    """
     read = read_heart(files)
     rows = []
     for file, (x, _), (test_x, _) in zip(files, read.train.values(), read.test.values(), strict=True):

@@ -1,4 +1,5 @@
-"""McMahan et al. 2017, table 1: rounds until the 2NN has 97 % on MNIST, with 10 of 100 clients, one epoch and batches of 10.
+"""McMahan et al. 2017, table 1: rounds until the 2NN has 97 % on MNIST, with 10 of 100 clients,
+one epoch and batches of 10.
 
 The learning rate is not tuned here.
 """

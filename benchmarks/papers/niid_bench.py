@@ -1,9 +1,10 @@
-"""NIID-Bench (Li, Diao, Chen, He 2022): Fashion-MNIST over ten clients by Dirichlet 0.5, the best test accuracy of 50 rounds.
+"""NIID-Bench (Li, Diao, Chen, He 2022): Fashion-MNIST over ten clients by Dirichlet 0.5,
+the best test accuracy of 50 rounds.
 
 Settings and published figures are those of `baselines/niid_bench` in github.com/flwrlabs/flower, commit 77068b8.
 
-Taking the best round, as the source does, is slightly optimistic. The clients' shares and the initial weights are drawn here, and
-FedProx has `proximal_mu` 0.01, which the source tunes.
+Taking the best round, as the source does, is slightly optimistic.
+The clients' shares and the initial weights are drawn here, and FedProx has `proximal_mu` 0.01, which the source tunes.
 """
 
 from functools import cache
@@ -20,7 +21,8 @@ from benchmarks.tables import markdown
 CLIENTS: Final = 10
 ROUNDS: Final = 50
 SEED: Final = 42
-#: PyTorch adds its decay of 1e-5 to the gradient, where a momentum of 0.9 multiplies it by ten. Ours is applied to the weights.
+#: PyTorch adds its decay of 1e-5 to the gradient, where a momentum of 0.9 multiplies it by ten.
+#: Ours is applied to the weights.
 CLIENT: Final = {
     "optimizer": "sgd",
     "learning_rate": 0.01,
@@ -39,7 +41,10 @@ PUBLISHED: Final = {
 
 
 def divided(labels: npt.NDArray[Any], clients: int, alpha: float, seed: int) -> list[npt.NDArray[np.int64]]:
-    """Return each client's rows. Unlike in `edgetrain.partition`, a client with its even share gets nothing of the remaining classes."""
+    """Return each client's rows.
+
+    Unlike in `edgetrain.partition`, a client with its even share gets nothing of the remaining classes.
+    """
     rng = np.random.default_rng(seed)
     owners = np.full(len(labels), clients)
     for label in np.unique(labels):

@@ -1,7 +1,9 @@
-"""The clients' optimizers on two data sets with real clients, measured on validation data: the basis of the generated tasks' settings.
+"""The clients' optimizers on two data sets with real clients, measured on validation data:
+the basis of the generated tasks' settings.
 
-WISDM v1.1 (Kwapisz, Weiss, Moore 2010) is the file `wisdm/WISDM_ar_v1.1_transformed.arff` in the folder `EDGETRAIN_DATASETS`. A fifth
-of each person's rows is for validation. Of FEMNIST's writers, only the training examples are read, and a tenth of them is for validation.
+WISDM v1.1 (Kwapisz, Weiss, Moore 2010) is the file `wisdm/WISDM_ar_v1.1_transformed.arff`
+in the folder `EDGETRAIN_DATASETS`. A fifth of each person's rows is for validation.
+Of FEMNIST's writers, only the training examples are read, and a tenth of them is for validation.
 """
 
 import io

@@ -1,4 +1,6 @@
-"""One simulated run of a benchmark, whose curves are kept in a file, so that a long benchmark can be interrupted and divided."""
+"""One simulated run of a benchmark, whose curves are kept in a file,
+so that a long benchmark can be interrupted and divided.
+"""
 
 import contextlib
 import json
@@ -33,7 +35,9 @@ class Curves:
         return self.figures["accuracy"]
 
     def add(self, round_: RoundDocument) -> None:
-        """Add a round's metrics, and the accuracies of the global model and the clients' own models on the clients' test sets."""
+        """Add a round's metrics, and the accuracies of the global model and the clients' own models on the
+        clients' test sets.
+        """
         values = dict(round_.metrics)
         for whose, metrics in (("clients'", round_.client_metrics), ("own models'", round_.personal_metrics)):
             if (spread := metrics.get("accuracy")) is not None:
@@ -45,7 +49,9 @@ class Curves:
 
 @dataclass(frozen=True)
 class Trial:
-    """A run. `options` are keywords of `edgetrain.simulate` that JSON can hold, and `inputs` returns the others: task and data."""
+    """A run. `options` are keywords of `edgetrain.simulate` that JSON can hold, and `inputs` returns the others:
+    task and data.
+    """
 
     name: str
     options: Mapping[str, Any]

@@ -2,10 +2,11 @@
 
 The writers are in the folder `femnist` of `EDGETRAIN_DATASETS`, as LEAF's files or as one .npz for each.
 
-The 105 writers of the manual, with 14,708 training and 1,685 test characters, are the 20 pairs of files in `data/femnist/data` of
-github.com/slz-ai/leaf-torch, commit 5a94e3b7, whose training file has less than 4 MiB. Writers with many characters are missing, and
-70 % of the test characters are digits. Clients have the task's settings: two epochs, batches of 20, SGD at 0.1. The seeds select the
-writers and draw the initial weights. An own model reads its writer's test characters, so all rows are measured on the same characters.
+The 105 writers of the manual, with 14,708 training and 1,685 test characters, are the 20 pairs of
+files in `data/femnist/data` of github.com/slz-ai/leaf-torch, commit 5a94e3b7, whose training file has less than 4 MiB.
+Writers with many characters are missing, and 70 % of the test characters are digits. Clients have the task's settings:
+two epochs, batches of 20, SGD at 0.1. The seeds select the writers and draw the initial weights.
+An own model reads its writer's test characters, so all rows are measured on the same characters.
 """
 
 from collections.abc import Mapping, Sequence
@@ -48,7 +49,10 @@ TRIALS: Final = tuple(trial for row in ROWS for trial in trials_of(row))
 
 
 def accuracy_of(run: Curves) -> list[float]:
-    """Return the accuracy on all test characters after each round. If writers have their own models, each reads its own characters."""
+    """Return the accuracy on all test characters after each round.
+
+    If writers have their own models, each reads its own characters.
+    """
     return run.figures.get("own models' weighted accuracy", run.accuracy)
 
 

@@ -2,12 +2,12 @@
 
     python -m benchmarks.privacy [--task digits|writers] [--clients 20 100 1000] [--rounds 20] [--seeds 1] [--json]
 
-Edgetrain runs are simulated. In Flower, clients in plain NumPy train the same model from the same weights on the same data. Flower draws a
-fixed number of clients and has no accounting: it gets the noise that Edgetrain computes for the epsilon. Each accuracy is the mean of the
-last three rounds.
+Edgetrain runs are simulated. In Flower, clients in plain NumPy train
+the same model from the same weights on the same data. Flower draws a fixed number of clients and has no accounting:
+it gets the noise that Edgetrain computes for the epsilon. Each accuracy is the mean of the last three rounds.
 
-With `--task writers`, each client is a generated writer. Only their digits are used, at the size of those of the task `digits`, and with
-its model and settings.
+With `--task writers`, each client is a generated writer.
+Only their digits are used, at the size of those of the task `digits`, and with its model and settings.
 """
 
 import argparse
@@ -86,7 +86,10 @@ class Clients(ClientSource):
 
 
 def digits(clients: int, seed: int) -> list[ClientPart]:
-    """Divide the digits, so that clients have few labels. For many clients, each image is also moved by one pixel in all directions."""
+    """Divide the digits, so that clients have few labels.
+
+    For many clients, each image is also moved by one pixel in all directions.
+    """
     images = Digits().load()
     x = images.x
     y = images.y
@@ -102,7 +105,10 @@ def digits(clients: int, seed: int) -> list[ClientPart]:
 
 
 def writers(clients: int, seed: int) -> list[ClientPart]:
-    """Generate one writer for each client, and others for testing. Keep their digits, each scaled to fill 8x8 pixels."""
+    """Generate one writer for each client, and others for testing.
+
+    Keep their digits, each scaled to fill 8x8 pixels.
+    """
     source = GeneratedWriters(Femnist(), clients + TESTERS, seed, HoldOut())
     parts = []
     for number in range(clients + TESTERS):

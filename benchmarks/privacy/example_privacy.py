@@ -2,7 +2,8 @@
 
     python -m benchmarks.privacy.example_privacy FOLDER [--data heart]
 
-benchmarks/README.md names the files that FOLDER has to contain. Learning rates are chosen on validation rows; the table has the test rows.
+benchmarks/README.md names the files that FOLDER has to contain. Learning rates are chosen on validation rows;
+the table has the test rows.
 """
 
 import argparse
@@ -55,7 +56,9 @@ class Data:
 
 @dataclass(frozen=True)
 class Work:
-    """A data set with its model and its run. Each learning rate is tried `tries` times, and the best one is measured `repeats` times."""
+    """A data set with its model and its run.
+    Each learning rate is tried `tries` times, and the best one is measured `repeats` times.
+    """
 
     read: Callable[[Path], Data]
     hidden: tuple[int, ...]
@@ -97,7 +100,10 @@ def heart(folder: Path) -> Data:
 
 
 def adult(folder: Path) -> Data:
-    """Return the census as 20 random clients. A fifth of its training file is for validation, and its test file for the test."""
+    """Return the census as 20 random clients.
+
+    A fifth of its training file is for validation, and its test file for the test.
+    """
     about = TABLES["Adult, accuracy"]
 
     def encoded(name: str) -> Rows:
@@ -225,7 +231,8 @@ def main() -> None:
     parser.add_argument("--data", choices=WORKS, action="append")
     arguments = parser.parse_args()
     print(
-        "| data | epsilon | Edgetrain | SD | Opacus | SD | learning rate | noise | Opacus's noise | seconds | Opacus's seconds |"
+        "| data | epsilon | Edgetrain | SD | Opacus | SD | learning rate | noise | Opacus's noise | seconds | "
+        "Opacus's seconds |"
     )
     print("| --- |" + " ---: |" * 10)
     for name in arguments.data or WORKS:

@@ -1,4 +1,6 @@
-"""Train a federation by DP-SGD with Opacus, for `benchmarks.privacy.example_privacy`. It runs in the environment of the peer `opacus`.
+"""Train a federation by DP-SGD with Opacus, for `benchmarks.privacy.example_privacy`.
+
+It runs in the environment of the peer `opacus`.
 
 Standard input has the work as JSON, and standard output gets the results.
 """

@@ -2,8 +2,8 @@
 
     python -m benchmarks.privacy.masked_round [--rounds 4] [--turns 2] [--json]
 
-Seconds are the median of all rounds except the first two of each simulation. Processor time is that of whole simulations with their
-processes. Both should produce the same models; the output reports whether they do.
+Seconds are the median of all rounds except the first two of each simulation. Processor time is that of whole
+simulations with their processes. Both should produce the same models; the output reports whether they do.
 """
 
 import os

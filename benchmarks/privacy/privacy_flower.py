@@ -1,10 +1,12 @@
-"""Private federated averaging in Flower, with clients in plain NumPy (started by `benchmarks.privacy` in Flower's environment).
+"""Private federated averaging in Flower, with clients in plain NumPy (started by `benchmarks.privacy` in
+Flower's environment).
 
     python -m benchmarks.privacy.privacy_flower WORK.npz
 
-WORK: `x` [n, 64] and `y` [n], of which client i has those from `starts[i]` to `starts[i + 1]`; `x_test`, `y_test`; `weight_0`... in the
-order kernel, bias, kernel, bias...; `settings` (JSON), one object for each run. Flower's `DifferentialPrivacyServerSideFixedClipping` clips
-and averages the updates, and adds the noise. Prints a line for each run: the accuracy after each round, as a JSON list.
+WORK: `x` [n, 64] and `y` [n], of which client i has those from `starts[i]` to `starts[i + 1]`; `x_test`, `y_test`;
+`weight_0`... in the order kernel, bias, kernel, bias...; `settings` (JSON), one object for each run.
+Flower's `DifferentialPrivacyServerSideFixedClipping` clips and averages the updates, and adds the noise.
+Prints a line for each run: the accuracy after each round, as a JSON list.
 """
 
 import json

@@ -1,8 +1,10 @@
-"""Measure generated tasks at epsilon 3 for single examples, with five owners and no other option, next to a run without privacy.
+"""Measure generated tasks at epsilon 3 for single examples, with five owners and no other option,
+next to a run without privacy.
 
 That run has the task that Edgetrain generates from the data themselves, without public values.
 
-`--tables` has houses/houses.csv and activities/wisdm.csv (benchmarks/README.md#public-tables), of which a fifth is the test set.
+`--tables` has houses/houses.csv and activities/wisdm.csv (benchmarks/README.md#public-tables),
+of which a fifth is the test set.
 `--hapt` is the folder of `benchmarks.accuracy.motion`, and `--digits` has the spoken digits as SPEAKER/WORD/*.wav.
 """
 
@@ -66,7 +68,10 @@ class Case:
 
 
 def write_table(path: Path, label: str, bounds: Bounds, *, task_file: str | None = None) -> list[DataOptions]:
-    """Write a table's training and test rows. With `task_file`, also write the task that `edgetrain tasks new` gives."""
+    """Write a table's training and test rows.
+
+    With `task_file`, also write the task that `edgetrain tasks new` gives.
+    """
     rows = pd.read_csv(path).sample(frac=1, random_state=1)
     rows[len(rows) // 5 :].to_csv("train.csv", index=False)
     rows[: len(rows) // 5].to_csv("test.csv", index=False)
@@ -80,7 +85,10 @@ def write_table(path: Path, label: str, bounds: Bounds, *, task_file: str | None
 
 
 def link_hapt(folder: Path) -> list[DataOptions]:
-    """Divide the 21 training people among the owners. The nine published test people are one more client, which does not train."""
+    """Divide the 21 training people among the owners.
+
+    The nine published test people are one more client, which does not train.
+    """
     files = sorted(folder.glob("*.csv"))
     owners = {file: f"owner{at % OWNERS}" for at, file in enumerate(one for one in files if one.stem not in PUBLISHED)}
     for file in files:

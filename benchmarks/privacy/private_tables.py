@@ -2,7 +2,8 @@
 
     python -m benchmarks.privacy.private_tables FOLDER [--seeds 3]
 
-benchmarks/README.md names the files that FOLDER has to contain. pandas sets a fifth of the rows aside, and scores all models on them.
+benchmarks/README.md names the files that FOLDER has to contain.
+pandas sets a fifth of the rows aside, and scores all models on them.
 """
 
 import argparse
@@ -95,7 +96,9 @@ def linear_score(table: Table, rows: pd.DataFrame, aside: pd.DataFrame) -> float
 def own_scores(
     table: Table, rows: pd.DataFrame, aside: pd.DataFrame, epsilon: float | None, seed: int
 ) -> tuple[float, float]:
-    """Return the score of a federation's model on the rows that were set aside, and the metric that its run has published."""
+    """Return the score of a federation's model on the rows that were set aside,
+    and the metric that its run has published.
+    """
     private: Any = {} if epsilon is None else {"epsilon": epsilon, "privacy_clip_norm": 1, "max_error": table.max_error}
     with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
         rows.to_csv("rows.csv", index=False)
@@ -117,7 +120,8 @@ def main() -> None:
     parser.add_argument("--seeds", type=int, default=3)
     arguments = parser.parse_args()
     print(
-        "| table | scikit-learn | no privacy | epsilon 8 (published) | epsilon 2 (published) |\n| --- | ---: | ---: | ---: | ---: |"
+        "| table | scikit-learn | no privacy | epsilon 8 (published) | epsilon 2 (published) |\n"
+        "| --- | ---: | ---: | ---: | ---: |"
     )
     for name, table in TABLES.items():
         shown = "{:.3f}".format if table.max_error is None else "{:,.0f}".format

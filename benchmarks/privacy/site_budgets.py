@@ -1,7 +1,8 @@
 """Measure what a site's privacy budget costs in accuracy on the four heart hospitals.
 
-benchmarks/README.md names the files that FOLDER has to contain. The task is that of `edgetrain tasks new` with public bounds. It is
-simulated with the noise that a first run without options gets at sites. Figures are means over several splits of the patients.
+benchmarks/README.md names the files that FOLDER has to contain. The task is that of
+`edgetrain tasks new` with public bounds. It is simulated with the noise that a first run without options gets at sites.
+Figures are means over several splits of the patients.
 """
 
 import argparse

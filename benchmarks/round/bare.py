@@ -1,9 +1,10 @@
-"""The reference work written by hand: FedAvg in two TensorFlow processes without any framework, the practical lower bound of a round.
+"""The reference work written by hand: FedAvg in two TensorFlow processes without any framework,
+the practical lower bound of a round.
 
     python -m benchmarks.round.bare W1.npz ROUNDS       (in the environment of the peer `tensorflow`)
 
-Each process keeps one traced step. The models are passed in shared memory, and each process adds up the results of its own clients. Prints
-one JSON line like `benchmarks.round`.
+Each process keeps one traced step. The models are passed in shared memory,
+and each process adds up the results of its own clients. Prints one JSON line like `benchmarks.round`.
 """
 
 import functools
@@ -120,7 +121,9 @@ def helper(file: str, pipe: Connection, model: Any, total: Any) -> None:
 
 
 def halves(work: Work, cohort: list[int]) -> tuple[list[int], list[int]]:
-    """Divide the cohort between two processes: assign the largest clients first, each to the process with fewer examples."""
+    """Divide the cohort between two processes: assign the largest clients first,
+    each to the process with fewer examples.
+    """
     sizes = np.diff(work.starts)
     lists: tuple[list[int], list[int]] = ([], [])
     for client in sorted(cohort, key=lambda client: -sizes[client]):

@@ -2,13 +2,14 @@
 
     python -m benchmarks.round.beside [--network resnet8] [--peers bare flower] [--passes 3] [--json]
 
-Programs run alternately, each pass in a new process, with the same work file (`benchmarks.round.reference_work`). Other projects run in
-separate environments (`benchmarks.peers`), which the first use installs. For each program it prints the seconds of a round (by the
-program's own clock, without evaluation), the total run time, and the CPU seconds of all its processes. Peak memory is the sum of their
-proportional set sizes, sampled four times a second in a further short pass, because sampling slows programs with many processes. `bare` is
-two TensorFlow processes without a framework: the practical lower bound, and the 1.00 of the ratios.
-Edgetrain's permanent preparations (deployment, program, data) are done before the first pass. `--write` keeps the rows of peers
-that were not measured. Linux only.
+Programs run alternately, each pass in a new process, with the same work file (`benchmarks.round.reference_work`).
+Other projects run in separate environments (`benchmarks.peers`), which the first use installs.
+For each program it prints the seconds of a round (by the program's own clock, without evaluation),
+the total run time, and the CPU seconds of all its processes. Peak memory is the sum of their proportional set sizes,
+sampled four times a second in a further short pass, because sampling slows programs with many processes.
+`bare` is two TensorFlow processes without a framework: the practical lower bound, and the 1.00 of the ratios.
+Edgetrain's permanent preparations (deployment, program, data) are done before the first pass.
+`--write` keeps the rows of peers that were not measured. Linux only.
 """
 
 import json
@@ -28,7 +29,8 @@ from benchmarks.trees import run_watched
 
 BOUND: Final = "bare"
 MEMORY_ROUNDS: Final = 4
-#: Program -> the environment of its interpreter, its module, and the arguments between the file and the number of rounds.
+#: Program -> the environment of its interpreter, its module,
+#: and the arguments between the file and the number of rounds.
 PROGRAMS: Final[Mapping[str, tuple[str | None, str, tuple[str, ...]]]] = {
     "ours": (None, "benchmarks.round", ("--json", "--data")),
     "simulated": (None, "benchmarks.round.simulated", ("--json", "--data")),

@@ -2,10 +2,10 @@
 
     python -m benchmarks.round.dense [--rounds 30] [--passes 3] [--json]
 
-The work is that of McMahan et al. 2017: MNIST as float32 among 100 clients, 10 of them a round, the 2NN (199,210 parameters), one epoch of
-SGD in batches of 10. A round includes the accuracy on the 10,000 test images. It is measured in processor time: that of all processes of
-`edgetrain.simulate`, and that of a loop with one thread, which checks and stores nothing. The two take turns; the first two rounds of a
-pass are left out.
+The work is that of McMahan et al. 2017: MNIST as float32 among 100 clients, 10 of them a round, the
+2NN (199,210 parameters), one epoch of SGD in batches of 10. A round includes the accuracy on the 10,000 test images.
+It is measured in processor time: that of all processes of `edgetrain.simulate`, and that of a loop with one thread,
+which checks and stores nothing. The two take turns; the first two rounds of a pass are left out.
 """
 
 import argparse

@@ -1,10 +1,12 @@
-"""Measure a whole round: the deployed state machine in the embedded cloud, on the reference work (`benchmarks.round.reference_work`).
+"""Measure a whole round: the deployed state machine in the embedded cloud,
+on the reference work (`benchmarks.round.reference_work`).
 
     python -m benchmarks.round [--network resnet8] [--rounds 20] [--json]
 
-A round's seconds are from SelectClients to the end of CloseRound in the execution's history: execution engine, functions, S3, state table,
-checks and exact sums. Evaluation comes after and is not counted. Prepared files (deployment, program, data) stay under
-build/benchmarks/round/ for the next time. With `--json` there is one line on standard output, everything else goes to standard error.
+A round's seconds are from SelectClients to the end of CloseRound in the execution's history:
+execution engine, functions, S3, state table, checks and exact sums. Evaluation comes after and is not counted.
+Prepared files (deployment, program, data) stay under build/benchmarks/round/ for the next time.
+With `--json` there is one line on standard output, everything else goes to standard error.
 """
 
 import time

@@ -159,7 +159,10 @@ class Played:
 
 @contextmanager
 def deployed_cloud(folder: Path) -> Iterator[tuple[str, Connection]]:
-    """Start an embedded cloud on `folder`, and yield its endpoint. The application is deployed if it is missing or has changed."""
+    """Start an embedded cloud on `folder`, and yield its endpoint.
+
+    The application is deployed if it is missing or has changed.
+    """
     running = start_cloud(folder, 0)
     try:
         connection = Connection.embedded(running.endpoint)
@@ -175,7 +178,10 @@ def deployed_cloud(folder: Path) -> Iterator[tuple[str, Connection]]:
 
 @contextmanager
 def reference_cloud(folder: Path, file: Path) -> Iterator[tuple[Connection, Federation]]:
-    """Start such a cloud with the work's program and data. The program is built again whenever the sources have changed."""
+    """Start such a cloud with the work's program and data.
+
+    The program is built again whenever the sources have changed.
+    """
     with deployed_cloud(folder) as (endpoint, connection):
         federation = connect(connection)
         task = task_of(file)
@@ -224,7 +230,10 @@ def _seconds(history: Sequence[Mapping[str, Any]]) -> list[float]:
 
 
 def wait_for(federation: Federation, started: StartedRun) -> None:
-    """Wait for the run to end. Following it would read each round's records, which would add load to the measured cloud."""
+    """Wait for the run to end.
+
+    Following it would read each round's records, which would add load to the measured cloud.
+    """
     while True:
         execution = federation.executions.describe(started.execution_arn)
         if execution is None or execution.status != "RUNNING":
@@ -255,7 +264,9 @@ def reports(connection: Connection, log_group: str) -> Iterator[str]:
 
 
 def init_seconds(connection: Connection, log_group: str) -> float | None:
-    """Return the time from the start of a function's first process to its first event (imports); None if no start was cold."""
+    """Return the time from the start of a function's first process to its first event (imports);
+    None if no start was cold.
+    """
     for line in reports(connection, log_group):
         if match := re.search(r"Init Duration: ([\d.]+) ms", line):
             return float(match[1]) / 1000

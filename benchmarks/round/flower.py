@@ -2,8 +2,9 @@
 
     python -m benchmarks.round.flower W1.npz ROUNDS       (in the environment of the peer `flower`)
 
-It uses the Message API on Ray: one CPU per client, two actors, TensorFlow's step from `benchmarks.round.bare`, and the data cached in each
-actor. Each node represents one client of the file's cohort. Training and aggregation are timed, evaluation is not.
+It uses the Message API on Ray: one CPU per client, two actors, TensorFlow's step from `benchmarks.round.bare`,
+and the data cached in each actor. Each node represents one client of the file's cohort.
+Training and aggregation are timed, evaluation is not.
 """
 
 import os

@@ -1,9 +1,11 @@
-"""Show how the time of a round is spent: `python -m benchmarks.round.profile_round [--data W1.npz] [--rounds 10] [--json]`.
+"""Show how the time of a round is spent:
+`python -m benchmarks.round.profile_round [--data W1.npz] [--rounds 10] [--json]`.
 
-Runs the reference work like `benchmarks.round`, then reads the execution's history (seconds of each state of a round) and the REPORT lines
-of the functions (seconds in them). The rest of a state's time is spent in the execution engine, the Lambda runtime and the network. `client
-work` comes from the receipts of the slower of the two concurrent training functions: reading a client's data and training. The medians
-leave out the first two rounds. Evaluation is not part of a round.
+Runs the reference work like `benchmarks.round`, then reads
+the execution's history (seconds of each state of a round) and the REPORT lines of the functions (seconds in them).
+The rest of a state's time is spent in the execution engine, the Lambda runtime and the network.
+`client work` comes from the receipts of the slower of the two concurrent training functions:
+reading a client's data and training. The medians leave out the first two rounds. Evaluation is not part of a round.
 """
 
 import json
@@ -49,7 +51,8 @@ def profile(file: Path, rounds: int) -> dict[str, Any]:
     rows = []
     for state, seconds in states.items():
         inside = functions.get(INSIDE.get(state, state), [])
-        # If functions of one state run concurrently, their calls are grouped by round, and the longest of each group counts.
+        # If functions of one state run concurrently, their calls are grouped by round,
+        # and the longest of each group counts.
         longest = _longest_per_round(inside, rounds)
         rows.append({"state": state, "seconds": _median(seconds), "in_functions": _median(longest)})
     inside_rounds = zip(*(seconds for state, seconds in states.items() if state not in AFTER), strict=True)

@@ -1,13 +1,16 @@
-"""The reference work of `benchmarks.round`: one file that fixes as much as possible, so that other projects do the same work.
+"""The reference work of `benchmarks.round`: one file that fixes as much as possible,
+so that other projects do the same work.
 
     python -m benchmarks.round.reference_work build/benchmarks/W1.npz [--network resnet8]       (needs scikit-learn)
 
-Data: scikit-learn's 1,797 digits, scaled bilinearly to 28x28, float32 in [0, 1]; 359 test images chosen by seed; the others 13 times, moved
-by up to two pixels; divided among 100 clients by Dirichlet(0.3) over the labels. Model: convolutions 5x5 of 32 and 64, each with ReLU and
-2x2 max-pool, dense 512, dense 10: 1,663,370 parameters. A client trains one epoch in the file's order, with batches of 20 and SGD 0.1; the
-server averages by examples. There are ten clients a round: the file lists them, and contains the initial weights.
+Data: scikit-learn's 1,797 digits, scaled bilinearly to 28x28, float32 in [0, 1]; 359 test images chosen by seed;
+the others 13 times, moved by up to two pixels; divided among 100 clients by Dirichlet(0.3) over the labels. Model:
+convolutions 5x5 of 32 and 64, each with ReLU and 2x2 max-pool, dense 512, dense 10: 1,663,370 parameters.
+A client trains one epoch in the file's order, with batches of 20 and SGD 0.1; the server averages by examples.
+There are ten clients a round: the file lists them, and contains the initial weights.
 
-The second work has the same clients and the network `benchmarks.networks.resnet8`. Its images are 32x32, with three equal channels.
+The second work has the same clients and the network `benchmarks.networks.resnet8`.
+Its images are 32x32, with three equal channels.
 """
 
 import argparse
@@ -53,7 +56,8 @@ Int32 = npt.NDArray[np.int32]
 
 @dataclass(frozen=True)
 class Work:
-    """`x` is float32 [examples, *image] and `y` int32 [examples]; client i has those from `starts[i]` to `starts[i + 1]`.
+    """`x` is float32 [examples, *image] and `y` int32 [examples];
+    client i has those from `starts[i]` to `starts[i + 1]`.
 
     `cohorts` is int64 [rounds, 10]. The `weights` are in Keras's order.
     """

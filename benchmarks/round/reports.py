@@ -17,7 +17,9 @@ def report(
     import_seconds: float,
     versions: Mapping[str, str],
 ) -> dict[str, Any]:
-    """Return the line. `seconds` has the duration of each round, `metrics` (accuracy, loss) are those of the model after each."""
+    """Return the line. `seconds` has the duration of each round, `metrics` (accuracy,
+    loss) are those of the model after each.
+    """
     return {
         "peer": peer,
         "rounds": len(seconds),

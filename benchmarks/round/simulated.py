@@ -2,8 +2,8 @@
 
     python -m benchmarks.round.simulated [--network resnet8] [--rounds 20] [--json]
 
-A round's seconds are from the selection of its clients to its model, according to its record. The training program is built once and
-cached.
+A round's seconds are from the selection of its clients to its model, according to its record.
+The training program is built once and cached.
 """
 
 import time

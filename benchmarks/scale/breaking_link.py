@@ -10,7 +10,8 @@ HOST: Final = "127.0.0.1"
 
 
 class BreakingLink:
-    """Relays connections to the port of `url` on the loopback, and cuts each when it has carried `most` bytes in one direction.
+    """Relays connections to the port of `url` on the loopback,
+    and cuts each when it has carried `most` bytes in one direction.
 
     It replaces the port in what passes, so presigned URLs lead through it, too, and keep a valid signature.
     """

@@ -2,9 +2,10 @@
 
     python -m benchmarks.scale.fleet [--devices 500] [--rounds 2] [--json]
 
-Simulated devices ask for work as often as the API requests, download the model, report that they train, and upload an update, in rounds
-that need one update from each. They do not train: the benchmark compares the duration of each request with the same request from a single
-device. Afterwards it checks that every update is in its round, and verifies the run. Devices and cloud share the machine.
+Simulated devices ask for work as often as the API requests, download the model, report that they train,
+and upload an update, in rounds that need one update from each.
+They do not train: the benchmark compares the duration of each request with the same request from a single device.
+Afterwards it checks that every update is in its round, and verifies the run. Devices and cloud share the machine.
 """
 
 import argparse
@@ -245,10 +246,10 @@ def show(document: dict[str, Any], page: Path | None) -> None:
         table.add_row(kind, f"{row['requests']:,}", f"{row['p50_ms']:g}", f"{row['p99_ms']:g}", ratio)
     table.show(page)
     print(
-        f"{document['devices']} devices, {document['rounds']} rounds in {document['seconds']} s: {document['requests']:,} requests, "
-        f"{document['busiest_a_second']} a second in the busiest {WINDOW} seconds, "
-        f"{document['without_answer']} without an answer; updates counted: {document['updates_counted']}, run {document['status']}, "
-        f"findings of its verification: {len(document['findings'])}"
+        f"{document['devices']} devices, {document['rounds']} rounds in {document['seconds']} s: "
+        f"{document['requests']:,} requests, {document['busiest_a_second']} a second in the busiest {WINDOW} seconds, "
+        f"{document['without_answer']} without an answer; updates counted: {document['updates_counted']}, "
+        f"run {document['status']}, findings of its verification: {len(document['findings'])}"
     )
 
 

@@ -1,8 +1,9 @@
-"""Estimate the cost on AWS of an idle fleet: `python -m benchmarks.scale.fleet_price [--devices 1000] [--detectors | --both] [--json]`.
+"""Estimate the cost on AWS of an idle fleet:
+`python -m benchmarks.scale.fleet_price [--devices 1000] [--detectors | --both] [--json]`.
 
-No cloud is needed: list prices (`edgetrain/server/reports/prices.py`), without any free tier, are multiplied by what the requests use. The
-result is compared with a fleet whose devices ask every 30 seconds. Intervals, caches and samples are those of the code. Durations and
-sizes are assumptions, which are printed with the figures.
+No cloud is needed: list prices (`edgetrain/server/reports/prices.py`), without any free tier, are
+multiplied by what the requests use. The result is compared with a fleet whose devices ask every 30 seconds. Intervals,
+caches and samples are those of the code. Durations and sizes are assumptions, which are printed with the figures.
 """
 
 import argparse
@@ -35,11 +36,13 @@ MODEL = "GetDeviceModel"
 FLEETS: Final = {"wait for work": (WORK,), "run a model": (MODEL,), "do both": (WORK, MODEL)}
 #: Assumed for warm functions.
 SECONDS: Final = {WORK: 0.020, MODEL: 0.010, "AddDeviceReport": 0.025, "AuthoriseDevice": 0.010, "tick": 0.050}
-#: Assumed: the share of cold starts, which AWS puts below this; their billed time; and at least one for each function in this time.
+#: Assumed: the share of cold starts, which AWS puts below this; their billed time;
+#: and at least one for each function in this time.
 COLD_SHARE = 0.01
 COLD_SECONDS = 1.5
 WARM_SECONDS = 600
-#: Assumed for one request: the API's access log with the lines of both functions; the answer; the certificates of a new connection.
+#: Assumed for one request: the API's access log with the lines of both functions; the answer;
+#: the certificates of a new connection.
 LOG_BYTES = 1_400
 ANSWER_BYTES = 500
 HANDSHAKE_BYTES = 5_000
@@ -102,7 +105,8 @@ def estimate_polls(
         between = limits.IDLE_REPORT_SECONDS if is_requested and not is_awake else limits.DEVICE_REPORT_SECONDS
         reports = calls["AddDeviceReport"] = devices / max(seconds, between) + devices / DAY_SECONDS
     reads, writes = (sum(UNITS[name][part] * rate for name, rate in calls.items()) for part in (0, 1))
-    # Rare polls miss the authoriser's cache, renew their check-in, and open a connection. Each new token misses the cache, too.
+    # Rare polls miss the authoriser's cache, renew their check-in, and open a connection.
+    # Each new token misses the cache, too.
     misses = 1 / limits.DEVICE_AUTHORISED_SECONDS + 1 / (limits.DEVICE_TOKEN_SECONDS - SPARE_SECONDS)
     authorised = calls["AuthoriseDevice"] = min(polls, devices * misses) + reports
     kept = min(polls, devices / limits.CHECK_IN_KEPT_SECONDS) if route == WORK else 0
@@ -133,12 +137,17 @@ def estimate_polls(
 
 
 def compute_parts_rate(devices: int, *, is_staged: bool) -> float:
-    """Return the parts of counts that these devices share in a second: at each day's end, and during stages of one day each."""
+    """Return the parts of counts that these devices share in a second:
+    at each day's end, and during stages of one day each.
+    """
     return devices * (1 + (REPORTS_PER_STAGE if is_staged else 0)) / DAY_SECONDS
 
 
 def estimate_watching(sharing: int, *, is_staged: bool = False) -> dict[str, float]:
-    """Return what the ticks use in a second, if this many devices share their counts. A sample is judged once an hour."""
+    """Return what the ticks use in a second, if this many devices share their counts.
+
+    A sample is judged once an hour.
+    """
     ticks = TICKS / limits.TICK_SECONDS
     parts = compute_parts_rate(sharing, is_staged=is_staged)
     judged = parts + min(sharing, limits.MAX_POOLED_SOURCES) / 3_600
@@ -162,7 +171,10 @@ def estimate_watching(sharing: int, *, is_staged: bool = False) -> dict[str, flo
 def price_month(
     devices: int, routes: tuple[str, ...], *, is_awake: bool = False, every: float | None = None
 ) -> dict[str, Any]:
-    """Return the calculation for a month. A row's `amount` is for one request. A fleet that `is_awake` is in a roll-out's stages."""
+    """Return the calculation for a month.
+
+    A row's `amount` is for one request. A fleet that `is_awake` is in a roll-out's stages.
+    """
     used: Any = Counter(estimate_watching(devices if MODEL in routes else 0, is_staged=is_awake))
     pauses = {route: every or compute_pause(devices, route, len(routes), is_awake=is_awake) for route in routes}
     for route, pause in pauses.items():
@@ -198,9 +210,15 @@ def table() -> str:
 
 
 def sizes_table() -> str:
-    """Return the reference's table of large fleets that run a model. A rollback needs the longest pause, with its random part."""
+    """Return the reference's table of large fleets that run a model.
+
+    A rollback needs the longest pause, with its random part.
+    """
     lines = [
-        "| devices that run a model | dollars for an idle month | dollars for a day awake | a rollback has arrived, if idle | if awake |",
+        (
+            "| devices that run a model | dollars for an idle month | dollars for a day awake | a rollback has "
+            "arrived, if idle | if awake |"
+        ),
         "| ---: | ---: | ---: | ---: | ---: |",
     ]
     for devices in (1_000, 10_000, 100_000, 1_000_000):
@@ -244,12 +262,16 @@ def main() -> None:
     console = Console(width=140)
     console.print(shown)
     console.print(
-        f"{devices:,} devices that pause for {requested['every_seconds']:,.0f} s and their jitter make {requested['requests'] / 1e6:,.1f} "
-        f"million requests in 30 days, without traces. Assumed for each: {LOG_BYTES:,} bytes of logs, {ANSWER_BYTES} for the answer, and "
-        f"{HANDSHAKE_BYTES:,} for a new connection. Functions take "
+        f"{devices:,} devices that pause for {requested['every_seconds']:,.0f} s and their jitter "
+        f"make {requested['requests'] / 1e6:,.1f} million requests in 30 days, without traces. Assumed for each: "
+        f"{LOG_BYTES:,} bytes of logs, {ANSWER_BYTES} for the answer, and {HANDSHAKE_BYTES:,} for a new connection. "
+        "Functions take "
         + ", ".join(f"{1000 * seconds:g} ms ({name})" for name, seconds in SECONDS.items())
-        + f", in {PROCESSES} processes each; at least {COLD_SHARE:.0%} of the calls are cold starts of {COLD_SECONDS} s. Each device that "
-        f"runs a model shares {COUNTS_KB} KB of counts a day. Prices of {prices.DATE}, {prices.REGION}, without any free tier."
+        + (
+            f", in {PROCESSES} processes each; at least {COLD_SHARE:.0%} of the calls are "
+            f"cold starts of {COLD_SECONDS} s. Each device that runs a model shares {COUNTS_KB} KB of counts a day. "
+            f"Prices of {prices.DATE}, {prices.REGION}, without any free tier."
+        )
     )
 
 

@@ -1,6 +1,7 @@
 """Time jobs at their usual size and at ten times that: `python -m benchmarks.scale.growth`.
 
-A ratio of up to 10 means that the time grows no faster than the job. All data are generated. It takes about a quarter of an hour.
+A ratio of up to 10 means that the time grows no faster than the job. All data are generated.
+It takes about a quarter of an hour.
 """
 
 import argparse

@@ -2,9 +2,10 @@
 
     python -m benchmarks.scale.large_model [--millions 100] [--json]
 
-A network of three dense layers trains with SGD for two rounds in a new embedded cloud, with two clients one after the other in one
-function, and is promoted. A second run trains on, and compares its version with the first. The figures are the largest `Max Memory Used` in
-each function's REPORT lines. The embedded cloud ends a function that exceeds its memory or its /tmp.
+A network of three dense layers trains with SGD for two rounds in a new embedded cloud,
+with two clients one after the other in one function, and is promoted. A second run trains on,
+and compares its version with the first. The figures are the largest `Max Memory Used` in each function's REPORT lines.
+The embedded cloud ends a function that exceeds its memory or its /tmp.
 100 million parameters take 10 GB of disk space while it runs.
 """
 

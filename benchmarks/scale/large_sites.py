@@ -2,8 +2,8 @@
 
     python -m benchmarks.scale.large_sites [--megabytes 500] [--breaks-after 6]
 
-The trainer adds a constant, so the result is known. The figures are the largest `Max Memory Used` in the functions' REPORT lines, in a new
-embedded cloud. 500 MB take 10 GB of disk space while it runs.
+The trainer adds a constant, so the result is known. The figures are the largest `Max Memory Used` in the functions'
+REPORT lines, in a new embedded cloud. 500 MB take 10 GB of disk space while it runs.
 """
 
 import argparse
@@ -52,7 +52,9 @@ LOG_SECONDS: Final = 5
 
 @dataclass(frozen=True)
 class Measured:
-    """A run's seconds, whether its model is the expected one, the link, and the peak MB of each log group's function."""
+    """A run's seconds, whether its model is the expected one, the link,
+    and the peak MB of each log group's function.
+    """
 
     seconds: float
     is_right: bool

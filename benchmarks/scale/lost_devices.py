@@ -1,7 +1,8 @@
 """Measure how long rounds take when devices drop out: `python -m benchmarks.scale.lost_devices`.
 
-The API's handlers and their DynamoDB store (in moto) answer devices on a simulated clock. A device needs a log-normal time for its
-work, with a median of 31 s and 5 to 200 s for 98 % of the devices. One that drops out does so at a random moment of that time.
+The API's handlers and their DynamoDB store (in moto) answer devices on a simulated clock.
+A device needs a log-normal time for its work, with a median of 31 s and 5 to 200 s for 98 % of the devices.
+One that drops out does so at a random moment of that time.
 """
 
 import argparse

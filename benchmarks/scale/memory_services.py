@@ -1,4 +1,5 @@
-"""Answer boto3's requests to DynamoDB, S3, KMS and Step Functions from memory, so that a benchmark pays for signing and parsing.
+"""Answer boto3's requests to DynamoDB, S3, KMS and Step Functions from memory,
+so that a benchmark pays for signing and parsing.
 
 Conditions of writes are not checked: one function runs at a time.
 """
@@ -54,7 +55,9 @@ class Generated:
 
 
 class SortedTexts:
-    """Texts by their keys, which can be read in order from any key on. Generated ones can be replaced, but not deleted."""
+    """Texts by their keys, which can be read in order from any key on.
+    Generated ones can be replaced, but not deleted.
+    """
 
     def __init__(self) -> None:
         self.texts: dict[str, str] = {}

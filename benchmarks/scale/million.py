@@ -1,6 +1,8 @@
-"""Compare the ticks and a rollback in a fleet of a million devices and in one of 10,000: `python -m benchmarks.scale.million`.
+"""Compare the ticks and a rollback in a fleet of a million devices and in one of 10,000:
+`python -m benchmarks.scale.million`.
 
-The deployment is that of `benchmarks.scale.ticks`, with two tasks. The exit status is 1 if a job needs more than twice as much.
+The deployment is that of `benchmarks.scale.ticks`, with two tasks.
+The exit status is 1 if a job needs more than twice as much.
 """
 
 import argparse

@@ -1,4 +1,5 @@
-"""The small clients of `benchmarks.scale.simulation_scale` in Flower's simulation, with two actors and a training step in NumPy.
+"""The small clients of `benchmarks.scale.simulation_scale` in Flower's simulation,
+with two actors and a training step in NumPy.
 
 python -m benchmarks.scale.scale_flower CLIENTS OF_A_ROUND ROUNDS       (in the environment of the peer `flower`)
 """

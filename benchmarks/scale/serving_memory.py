@@ -1,6 +1,7 @@
 """The shared endpoint's resident memory with 5, 20 and 50 served tasks: `python -m benchmarks.scale.serving_memory`.
 
-Each task is a copy of the small pretrained detector. The container's application runs in this process, and reads its files from memory.
+Each task is a copy of the small pretrained detector. The container's application runs in this process,
+and reads its files from memory.
 """
 
 import argparse

@@ -1,8 +1,8 @@
 """Simulate runs with increasing numbers of clients: `python -m benchmarks.scale.simulation_scale [--peer flower]`.
 
-Each client has twenty rows of eight numbers (`benchmarks.scale.small_clients`), so that training takes almost no time, and the overhead of
-a run is measured. Neither the time of a round nor memory should depend on the total number of clients. Memory is the peak of the program's
-whole tree of processes.
+Each client has twenty rows of eight numbers (`benchmarks.scale.small_clients`), so that training takes almost no time,
+and the overhead of a run is measured. Neither the time of a round nor memory should depend on the total number of
+clients. Memory is the peak of the program's whole tree of processes.
 """
 
 import argparse

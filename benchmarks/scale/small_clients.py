@@ -1,4 +1,7 @@
-"""Clients with very little data: twenty rows of eight numbers, created on access. Needs only NumPy, for other projects' environments."""
+"""Clients with very little data: twenty rows of eight numbers, created on access.
+
+Needs only NumPy, for other projects' environments.
+"""
 
 from typing import Any, Final
 

@@ -1,4 +1,5 @@
-"""Measure the ticks and the console's overview with a large fleet and a year's history: `python -m benchmarks.scale.ticks`.
+"""Measure the ticks and the console's overview with a large fleet and a year's history:
+`python -m benchmarks.scale.ticks`.
 
 benchmarks/README.md describes the method.
 """
@@ -96,7 +97,10 @@ def receive(task: str, source: str, part: CountsPart) -> ReceivedCounts:
 
 
 def store_fleet(cloud: MemoryServices, fleet: Numbering, version: int, counts: Counts) -> None:
-    """Store the devices with counts of two versions, and waiting parts. Their rows are made on demand, so a million cost nothing."""
+    """Store the devices with counts of two versions, and waiting parts.
+
+    Their rows are made on demand, so a million cost nothing.
+    """
     row: WatchRow | None = None
     for name in ("first", "second", "third"):
         part = CountsPart(id=name, version=version, counts=counts, ends_day=name != "third")
@@ -240,7 +244,10 @@ def store_schedules(cloud: MemoryServices, task: str, days: int) -> None:
 def measure_calls(
     cloud: MemoryServices, call: Callable[[], object], is_done: Callable[[], bool], bound: float
 ) -> list[object]:
-    """Repeat a call until its work is done. Return their number, and the most requests, processor seconds and memory of one."""
+    """Repeat a call until its work is done.
+
+    Return their number, and the most requests, processor seconds and memory of one.
+    """
     seconds = list[float]()
     requests = list[int]()
     while not seconds or not is_done():

@@ -1,11 +1,12 @@
-"""Averaging the updates of a round: Edgetrain compared with Flower's `aggregate`, plain NumPy, and only reading the files.
+"""Averaging the updates of a round: Edgetrain compared with Flower's `aggregate`, plain NumPy,
+and only reading the files.
 
     python -m benchmarks.speed.aggregation [--shapes 10x1200000 10x50000000] [--repeats 5] [--json]
 
-Every method runs in a new process on one core, on the same files in the page cache. `first` is a process's first call, as in a Lambda
-function; `warm` is the median of the others. GB/s counts the bytes of the updates (10^9); GB/CPU s is the same for the warm calls per
-second of CPU time, which hardly depends on the machine's other load. `extra MB` is the peak of the resident memory minus that after the
-imports; it includes the result if the method keeps it in memory.
+Every method runs in a new process on one core, on the same files in the page cache. `first` is a process's first call,
+as in a Lambda function; `warm` is the median of the others. GB/s counts the bytes of the updates (10^9); GB/CPU s is
+the same for the warm calls per second of CPU time, which hardly depends on the machine's other load. `extra MB` is the
+peak of the resident memory minus that after the imports; it includes the result if the method keeps it in memory.
 """
 
 import argparse

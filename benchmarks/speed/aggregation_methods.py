@@ -1,9 +1,10 @@
-"""One way to average the update files of a folder, measured in its own process (started by `benchmarks.speed.aggregation`).
+"""One way to average the update files of a folder,
+measured in its own process (started by `benchmarks.speed.aggregation`).
 
     python -m benchmarks.speed.aggregation_methods METHOD FOLDER REPEATS
 
-Prints one JSON line. The module imports only NumPy, so that it can run in another project's environment. Files: safetensors with one
-tensor.
+Prints one JSON line. The module imports only NumPy, so that it can run in another project's environment. Files:
+safetensors with one tensor.
 """
 
 import contextlib
@@ -85,7 +86,9 @@ class FileSink:
 
 
 def edgetrain_tile(paths: Sequence[Path]) -> Float:
-    """Run AggregateTile: check header, names, shapes, bounds and finiteness, and compute the exact sum, piece by piece."""
+    """Run AggregateTile: check header, names, shapes, bounds and finiteness, and compute the exact sum,
+    piece by piece.
+    """
     sink = Uploader()
     form, weight, _ = _tile(paths, sink)
     mean: Float = np.frombuffer(sink.first, "<i8") / (weight * 2.0**form.fraction_bits)
@@ -93,7 +96,9 @@ def edgetrain_tile(paths: Sequence[Path]) -> Float:
 
 
 def edgetrain_round(paths: Sequence[Path]) -> Float:
-    """Run AggregateTile and CloseRound: write the partial sum to a file, and compute the next model from it and the base model."""
+    """Run AggregateTile and CloseRound: write the partial sum to a file,
+    and compute the next model from it and the base model.
+    """
     from edgetrain.federated import weights
     from edgetrain.federated.next_model import make_next_model
     from edgetrain.federated.strategies import FedAvg

@@ -1,4 +1,5 @@
-"""Build the training programs of networks from `keras.applications`, without pretrained weights, and train each for a few steps.
+"""Build the training programs of networks from `keras.applications`, without pretrained weights,
+and train each for a few steps.
 
     python -m benchmarks.speed.applications [NAME ...] [--side 96] [--write]
 

@@ -1,7 +1,7 @@
 """Measure the cost of authorising a request: `python -m benchmarks.speed.authorise`.
 
-A function's session puts and gets small objects through the HTTP front, in this process and without a socket, alternately with and without
-authorisation. Its role has as many statements as a step's. Prints CPU time per request.
+A function's session puts and gets small objects through the HTTP front, in this process and without a socket,
+alternately with and without authorisation. Its role has as many statements as a step's. Prints CPU time per request.
 """
 
 import argparse

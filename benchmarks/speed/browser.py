@@ -2,9 +2,11 @@
 
     python -m benchmarks.speed.browser [--rounds 5] [--json]
 
-The web app's training worker and Python's LiteRT on one thread run alternately, with the same model (LEAF's network with 118 thousand
-parameters), examples and steps. Then TensorFlow.js runs once, which takes a minute, on each of its backends that has the necessary kernels.
-A headless browser has no graphics card, so the processor does the work of WebGL. Needs Node.js, Chromium and the web app (`make web`).
+The web app's training worker and Python's LiteRT on one thread run alternately,
+with the same model (LEAF's network with 118 thousand parameters), examples and steps.
+Then TensorFlow.js runs once, which takes a minute, on each of its backends that has the necessary kernels.
+A headless browser has no graphics card, so the processor does the work of WebGL.
+Needs Node.js, Chromium and the web app (`make web`).
 """
 
 import argparse

@@ -1,7 +1,7 @@
 """DETR's first answer and memory in a new process of the shared endpoint: `python -m benchmarks.speed.cold_start`.
 
-The process reads its models from an embedded cloud. It then alternates between DETR and the small detector, and each has to be
-loaded only once.
+The process reads its models from an embedded cloud. It then alternates between DETR and the small detector,
+and each has to be loaded only once.
 """
 
 import json

@@ -1,7 +1,8 @@
 """Measure whole commands on their defaults, beside the short scripts of commands_peer.py. Linux only.
 
-Each side is a new process that reads the same files, trains, and scores. Edgetrain begins with an empty cache, generates its task, and
-also trains its baselines. `--tables` is the folder of benchmarks.accuracy.public_tables, and `--hapt` that of benchmarks.accuracy.motion.
+Each side is a new process that reads the same files, trains, and scores.
+Edgetrain begins with an empty cache, generates its task, and also trains its baselines.
+`--tables` is the folder of benchmarks.accuracy.public_tables, and `--hapt` that of benchmarks.accuracy.motion.
 Without them, only generated tables are measured.
 """
 

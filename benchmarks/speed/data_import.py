@@ -1,7 +1,9 @@
-"""Measure the import of a LEAF folder into an embedded cloud: seconds, MB/s and memory. `python -m benchmarks.speed.data_import`.
+"""Measure the import of a LEAF folder into an embedded cloud: seconds, MB/s and memory.
 
-The files are generated, in LEAF's layout and with its numbers of samples. The command runs in a separate process, as a user would type it;
-the training program is built before.
+`python -m benchmarks.speed.data_import`.
+
+The files are generated, in LEAF's layout and with its numbers of samples.
+The command runs in a separate process, as a user would type it; the training program is built before.
 """
 
 import argparse
@@ -59,7 +61,8 @@ def main() -> None:
     for name in ("first", "again"):
         result = report[name]
         print(
-            f"{name}: {size / 1e6:.0f} MB in {result['seconds']} s ({result['mb_per_s']} MB/s), peak {result['peak_mb']} MB"
+            f"{name}: {size / 1e6:.0f} MB in {result['seconds']} s ({result['mb_per_s']} MB/s), "
+            f"peak {result['peak_mb']} MB"
         )
 
 

@@ -1,8 +1,9 @@
 """Measure the overhead of the API around a detector: `python -m benchmarks.speed.detect`.
 
-One photograph is sent through API Gateway, Lambda and endpoint of a separate embedded cloud, and alternately through the model in this
-process (decode, rotate, scale, detect), so that other load on the machine affects both. Prints requests a second, p50 and p99 of both, and
-the API's overhead in milliseconds. The image is first stored in S3, as in a deployment.
+One photograph is sent through API Gateway, Lambda and endpoint of a separate embedded cloud, and alternately
+through the model in this process (decode, rotate, scale, detect), so that other load on the machine affects both.
+Prints requests a second, p50 and p99 of both, and the API's overhead in milliseconds.
+The image is first stored in S3, as in a deployment.
 """
 
 import argparse

@@ -1,8 +1,8 @@
 """Measure the overhead of Edgetrain's code around a detector: `python -m benchmarks.speed.detector`.
 
-Training: the central trainer's epochs (augmented images, validation with AP, checkpoints, reproducible results) alternate with a plain
-Keras loop with the same network, loss, batches and images. Detection: a device's processing of a photograph (decode, rotate, scale,
-model, boxes) alternates with the plain interpreter on a prepared tensor.
+Training: the central trainer's epochs (augmented images, validation with AP, checkpoints, reproducible results)
+alternate with a plain Keras loop with the same network, loss, batches and images. Detection: a device's processing of a
+photograph (decode, rotate, scale, model, boxes) alternates with the plain interpreter on a prepared tensor.
 """
 
 import argparse

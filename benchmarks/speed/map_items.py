@@ -1,8 +1,8 @@
 """Measure the overhead of an item in a Distributed Map: `python -m benchmarks.speed.map_items`.
 
-The state machine is the deployed one, reduced to its map: items from S3, a Lambda task with a time-out, retriers and a catcher, then a
-Pass. The function answers at once, so only the embedded cloud's work is measured: reading, evaluating, passing to a thread and back, and
-recording nine events and two rows per item.
+The state machine is the deployed one, reduced to its map: items from S3, a Lambda task with a time-out,
+retriers and a catcher, then a Pass. The function answers at once, so only the embedded cloud's work is measured:
+reading, evaluating, passing to a thread and back, and recording nine events and two rows per item.
 """
 
 import argparse

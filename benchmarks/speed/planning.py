@@ -1,4 +1,6 @@
-"""Compare planned with recorded runs in an embedded cloud: seconds, bytes and dollars. `python -m benchmarks.speed.planning`
+"""Compare planned with recorded runs in an embedded cloud: seconds, bytes and dollars.
+
+`python -m benchmarks.speed.planning`
 
 A first run warms up the cloud. Then each of several sizes is planned from the runs before it, and executed.
 """

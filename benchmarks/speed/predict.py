@@ -1,8 +1,9 @@
 """Measure what the API adds to a predictor: `python -m benchmarks.speed.predict`. Linux only.
 
-A table with numbers, categories and gaps is federated and promoted in a separate embedded cloud. Each body is sent through API Gateway,
-Lambda and the endpoint, and alternately to the predictor in this process (read, encode, run, write JSON). Prints the processor time of a
-request, which is that of all processes of the cloud for the API, and the time until the answer.
+A table with numbers, categories and gaps is federated and promoted in a separate embedded cloud.
+Each body is sent through API Gateway, Lambda and the endpoint, and alternately to the predictor in this process (read,
+encode, run, write JSON). Prints the processor time of a request,
+which is that of all processes of the cloud for the API, and the time until the answer.
 """
 
 import argparse

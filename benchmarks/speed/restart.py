@@ -2,8 +2,9 @@
 
     python -m benchmarks.speed.restart [--objects 5000] [--items 20000] [--bytes 4096] [--json]
 
-Both are measured in this process, through the HTTP front and without sockets: the time is that of the store and of moto, not of HTTP. A
-write ends when it is on the disk. The CPU time of a restart hardly depends on the machine's other load.
+Both are measured in this process, through the HTTP front and without sockets:
+the time is that of the store and of moto, not of HTTP. A write ends when it is on the disk.
+The CPU time of a restart hardly depends on the machine's other load.
 """
 
 import argparse

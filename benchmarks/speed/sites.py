@@ -1,9 +1,10 @@
-"""Measure a round with three sites, for the keeper and as peers, beside one with the same data imported, in one embedded cloud.
+"""Measure a round with three sites, for the keeper and as peers, beside one with the same data imported,
+in one embedded cloud.
 
     python -m benchmarks.speed.sites [--rounds 8] [--turns 2] [--json]
 
-The runs alternate. Seconds are the median of all rounds except the first two of each run. All should produce the same models; the
-output reports whether they do.
+The runs alternate. Seconds are the median of all rounds except the first two of each run.
+All should produce the same models; the output reports whether they do.
 """
 
 import argparse

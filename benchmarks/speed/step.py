@@ -1,14 +1,17 @@
-"""Compare Edgetrain with TensorFlow and PyTorch: a training step on one core and on all cores, and the build before the first step.
+"""Compare Edgetrain with TensorFlow and PyTorch: a training step on one core and on all cores,
+and the build before the first step.
 
-    python -m benchmarks.speed.step [--sizes 118k 1.7M 6.6M] [--networks resnet8 ...] [--settings] [--rounds 5] [--fresh 3] [--json]
-    [--write]
+    python -m benchmarks.speed.step [--sizes 118k 1.7M 6.6M] [--networks resnet8 ...] [--settings] [--rounds 5] [--fresh
+    3] [--json] [--write]
 
-All clients do the same, in turns: load the global weights, do up to 10 steps of plain SGD with 20 examples, return the weights. A ratio is
-the median of the rounds' ratios: of processor time on one core, and of elapsed time on all cores, which needs an idle machine. The build's
-ratio compares the processor time of `edgetrain tasks build` with that of Keras to the end of its first step, both in new processes.
+All clients do the same, in turns: load the global weights, do up to 10 steps of plain SGD with 20 examples,
+return the weights. A ratio is the median of the rounds' ratios: of processor time on one core,
+and of elapsed time on all cores, which needs an idle machine. The build's ratio compares the processor time of
+`edgetrain tasks build` with that of Keras to the end of its first step, both in new processes.
 
-`--sizes`, `--networks` and `--settings` select what is measured. Without them it is everything. The first run installs PyTorch into a
-separate environment. With `EDGETRAIN_ENGINE=litert` the program runs in LiteRT. `taskset` limits the cores. Linux only.
+`--sizes`, `--networks` and `--settings` select what is measured. Without them it is everything.
+The first run installs PyTorch into a separate environment. With `EDGETRAIN_ENGINE=litert` the program runs in LiteRT.
+`taskset` limits the cores. Linux only.
 """
 
 import argparse
@@ -61,7 +64,8 @@ def compare_steps(workers: Mapping[str, Worker], work: Work, rounds: int) -> dic
     keras, twin, program = (facts[f"{kind} {ONE}"] for kind in ("tensorflow", "torch", "program"))
     if twin["trainable"] != keras["trainable"]:
         raise SystemExit(
-            f"the PyTorch twin of {work.name} has {twin['trainable']:,} trainable parameters: expected {keras['trainable']:,}, as in Keras"
+            f"the PyTorch twin of {work.name} has {twin['trainable']:,} trainable parameters: "
+            f"expected {keras['trainable']:,}, as in Keras"
         )
     times = alternately(turns, rounds)
     if len(workers[f"program {ONE}"].digests | workers[f"program {ALL}"].digests) != 1:

@@ -1,4 +1,6 @@
-"""Time `edgetrain tasks build`, and compare it with Keras's first step: for `benchmarks.speed.step` and `benchmarks.speed.applications`."""
+"""Time `edgetrain tasks build`, and compare it with Keras's first step:
+for `benchmarks.speed.step` and `benchmarks.speed.applications`.
+"""
 
 import json
 import os
@@ -54,7 +56,9 @@ def output_of(module: str, *arguments: object, environment: Mapping[str, str] | 
 
 
 def build(file: Path, folder: Path) -> dict[str, Any]:
-    """Build a task file into `folder`, in a new process with an empty cache and no cloud. Return the cost and the program's size.
+    """Build a task file into `folder`, in a new process with an empty cache and no cloud.
+
+    Return the cost and the program's size.
 
     Raises:
         ProcessFailed: the build failed.
@@ -75,7 +79,8 @@ def build(file: Path, folder: Path) -> dict[str, Any]:
 
 
 def compare_build(file: Path, folder: Path) -> dict[str, Any]:
-    """Return the result of `build`, the cost of Keras's first step with the same file, and the ratio of their processor seconds.
+    """Return the result of `build`, the cost of Keras's first step with the same file,
+    and the ratio of their processor seconds.
 
     Raises:
         ProcessFailed: one of them failed.

@@ -1,7 +1,8 @@
 """Count the multiply-adds of a Keras model's plain forward and backward pass. Importing this module imports TensorFlow.
 
-Only matrix products and convolutions count, as their definitions compute them, with the padding. The backward pass of a product is two
-products of the same size: one for each operand's gradient. The first layer needs no gradient for its input.
+Only matrix products and convolutions count, as their definitions compute them, with the padding.
+The backward pass of a product is two products of the same size: one for each operand's gradient.
+The first layer needs no gradient for its input.
 """
 
 from collections.abc import Callable

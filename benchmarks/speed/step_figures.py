@@ -13,7 +13,9 @@ Times = Mapping[str, Sequence[float]]
 
 
 def step_figures(times: Mapping[str, Times], steps: int) -> dict[str, Any]:
-    """Return a network's figures: by processor time on one core, and by elapsed time on all. Clients are named `WORKER/CLIENT`.
+    """Return a network's figures: by processor time on one core, and by elapsed time on all.
+
+    Clients are named `WORKER/CLIENT`.
 
     A peer that is faster with one thread than with several may use one on all cores, too.
     """

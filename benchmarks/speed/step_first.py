@@ -37,7 +37,9 @@ def in_program(folder: Path) -> None:
 
 
 def cost() -> dict[str, float]:
-    """Return this process's age, its processor seconds with those of its children, and the peak of its resident memory."""
+    """Return this process's age, its processor seconds with those of its children,
+    and the peak of its resident memory.
+    """
     ticks = int(Path("/proc/self/stat").read_text().rpartition(")")[2].split()[19])
     # Unlike `getrusage`, this does not include the memory of the process that started this one.
     peak_kb = int(Path("/proc/self/status").read_text().partition("VmHWM:")[2].split()[0])

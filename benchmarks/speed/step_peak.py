@@ -1,4 +1,6 @@
-"""Measure the most multiply-adds of float32 that one core does in a second, with a loop in C that never reads memory."""
+"""Measure the most multiply-adds of float32 that one core does in a second,
+with a loop in C that never reads memory.
+"""
 
 import ctypes
 import subprocess
@@ -43,7 +45,9 @@ TRIALS: Final = 5
 
 
 class Peak:
-    """The loop, compiled for this processor. `best` is the highest rate so far, in multiply-adds per processor second."""
+    """The loop, compiled for this processor.
+    `best` is the highest rate so far, in multiply-adds per processor second.
+    """
 
     def __init__(self) -> None:
         with tempfile.TemporaryDirectory(prefix="edgetrain-peak-") as folder:

@@ -1,4 +1,6 @@
-"""The cost of client settings for `benchmarks.speed.step`: the same steps of a small dense network with each, and with plain SGD."""
+"""The cost of client settings for `benchmarks.speed.step`: the same steps of a small dense network with each,
+and with plain SGD.
+"""
 
 from collections.abc import Mapping
 from functools import partial

@@ -56,7 +56,10 @@ class TensorFlowClient:
 
 
 def load(work: Work, *, is_reference: bool) -> Loaded:
-    """Return the network's client. The reference also writes the examples and its trained weights, and counts the work."""
+    """Return the network's client.
+
+    The reference also writes the examples and its trained weights, and counts the work.
+    """
     keras.utils.clear_session()
     model = runpy.run_path(work.file)["model"]()
     base = weights_in(Path(work.folder))

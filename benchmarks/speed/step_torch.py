@@ -1,4 +1,7 @@
-"""PyTorch's worker for `benchmarks.speed.step`. It runs in the peer's environment: `python -m benchmarks.speed.step_torch THREADS`."""
+"""PyTorch's worker for `benchmarks.speed.step`.
+
+It runs in the peer's environment: `python -m benchmarks.speed.step_torch THREADS`.
+"""
 
 import sys
 from typing import Any, Final

@@ -1,4 +1,6 @@
-"""Time the clients of `benchmarks.speed.step` in turns. Each runs in a worker: a process that lasts for the whole benchmark.
+"""Time the clients of `benchmarks.speed.step` in turns.
+
+Each runs in a worker: a process that lasts for the whole benchmark.
 
 Requests and replies are lines of JSON. This module also runs in PyTorch's environment.
 """
@@ -42,7 +44,10 @@ class Work:
 
     @property
     def trained(self) -> Path:
-        """Return the file with TensorFlow's weights after a turn. It exists only if training draws no random numbers."""
+        """Return the file with TensorFlow's weights after a turn.
+
+        It exists only if training draws no random numbers.
+        """
         return Path(self.folder, "trained.npz")
 
 

@@ -1,7 +1,8 @@
 """The networks of `benchmarks.speed.step` in PyTorch. This module runs in the peer's environment.
 
-A twin has the trainable parameters and the shapes of its Keras model. It pads both sides equally, as is usual in PyTorch. A convolution
-over time is one over an image of height 1, because only images can be stored with `channels_last`.
+A twin has the trainable parameters and the shapes of its Keras model.
+It pads both sides equally, as is usual in PyTorch. A convolution over time is one over an image of height 1,
+because only images can be stored with `channels_last`.
 """
 
 from collections.abc import Callable

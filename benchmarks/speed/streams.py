@@ -1,6 +1,7 @@
 """Measure `device run` on hours of a stream: `python -m benchmarks.speed.streams TASK FILE` (Linux).
 
-This machine has to be an enrolled device to which the task is rolled out. FILE, a CSV log or a WAV file, is repeated on its standard input:
+This machine has to be an enrolled device to which the task is rolled out.
+FILE, a CSV log or a WAV file, is repeated on its standard input:
 first as fast as the device reads, and then in real time and in small pieces, as a logger or a microphone writes.
 """
 

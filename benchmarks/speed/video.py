@@ -1,7 +1,8 @@
 """Measure `device run` on a camera: `python -m benchmarks.speed.video` (Linux).
 
-In a separate cloud, one device trains a detector for photographs and gets it rolled out. Its real process then reads a camera on the
-loopback that is faster than the model. It takes turns with the plain interpreter on a prepared tensor, so that other load affects both.
+In a separate cloud, one device trains a detector for photographs and gets it rolled out.
+Its real process then reads a camera on the loopback that is faster than the model.
+It takes turns with the plain interpreter on a prepared tensor, so that other load affects both.
 """
 
 import argparse
@@ -75,7 +76,9 @@ def camera(frame: bytes) -> Iterator[str]:
 
 
 class Device:
-    """A running `device run`. `lines` has the time of each line, and `memory` the resident bytes after every hundredth."""
+    """A running `device run`.
+    `lines` has the time of each line, and `memory` the resident bytes after every hundredth.
+    """
 
     def __init__(self, process: "subprocess.Popen[bytes]") -> None:
         self.process = psutil.Process(process.pid)

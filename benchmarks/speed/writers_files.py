@@ -1,4 +1,6 @@
-"""Generate files in LEAF's layout with any size, for measuring the import: random images, and LEAF's numbers of samples."""
+"""Generate files in LEAF's layout with any size, for measuring the import:
+random images, and LEAF's numbers of samples.
+"""
 
 import json
 from collections.abc import Iterator

@@ -1,4 +1,6 @@
-"""Completes the commands that messages advise, so that they reach the cloud, site or device of the command that is running."""
+"""Completes the commands that messages advise, so that they reach the cloud,
+site or device of the command that is running.
+"""
 
 import re
 import shlex
@@ -41,6 +43,9 @@ def _with_places(advice: str, context: Any) -> str:
 
 
 def is_typed(name: str, context: Any) -> bool:
-    """Return whether an option is on the command line. The environment and the defaults also apply to the next command."""
+    """Return whether an option is on the command line.
+
+    The environment and the defaults also apply to the next command.
+    """
     source = context.get_parameter_source(name)
     return source is not None and source.name == "COMMANDLINE"

@@ -53,7 +53,8 @@ from edgetrain.cli.commands import (
 )
 from edgetrain.cli.groups import CONTEXT, Commands, print_help_without_command
 
-#: Panel -> a command's name -> its function or group, and its line in the help. `edgetrain NAME` is edgetrain/cli/commands/NAME.py.
+#: Panel -> a command's name -> its function or group, and its line in the help.
+#: `edgetrain NAME` is edgetrain/cli/commands/NAME.py.
 CONTENTS: dict[str, dict[str, tuple[Any, str]]] = {
     "Start here": {
         "simulate": (simulate.simulate, "Try a federated run on this machine, without a cloud."),
@@ -141,7 +142,10 @@ def main(
         ),
     ] = False,
 ) -> None:
-    """Train one model across many devices or data owners. Commands other than `deploy` use the embedded cloud, or that of --cloud."""
+    """Train one model across many devices or data owners.
+
+    Commands other than `deploy` use the embedded cloud, or that of --cloud.
+    """
     print_help_without_command(context)
 
 

@@ -26,7 +26,9 @@ class Application(Group):
     contents: ClassVar[Mapping[str, Mapping[str, tuple[Any, str]]]] = {}
 
     def format_help(self, ctx: Any, formatter: Any) -> None:
-        """Print the table of contents, which may also name a command of a group, and leave the options to the epilogue."""
+        """Print the table of contents, which may also name a command of a group,
+        and leave the options to the epilogue.
+        """
         shown = copy.copy(self)
         shown.params = []
         shown.add_help_option = False

@@ -1,4 +1,6 @@
-"""Adds the detector `coco` to an embedded cloud in a separate process, so that `edgetrain up` does not wait for its download."""
+"""Adds the detector `coco` to an embedded cloud in a separate process,
+so that `edgetrain up` does not wait for its download.
+"""
 
 import os
 import subprocess

@@ -22,8 +22,8 @@ PROGRAMS: Final = ("chromium", "chromium-browser", "google-chrome")
 #: Where macOS has them instead, in /Applications or in the user's folder of that name.
 APPLICATIONS: Final = ("Chromium.app/Contents/MacOS/Chromium", "Google Chrome.app/Contents/MacOS/Google Chrome")
 FRAMES_A_SECOND: Final = 5
-#: Chromium prepares its address bar's menus and a spare process for every context, even without a screen. They take three quarters of a
-#: new context's processor time. A browser ignores names that it does not know.
+#: Chromium prepares its address bar's menus and a spare process for every context, even without a screen.
+#: They take three quarters of a new context's processor time. A browser ignores names that it does not know.
 UNUSED_FEATURES: Final = ("WebUIOmniboxPopup", "WebUIOmniboxAimPopup", "SpareRendererForSitePerProcess")
 
 
@@ -72,7 +72,8 @@ def browser(program: str, *, camera: bytes | None = None, options: Sequence[str]
 def _disabled_features(chromium: "BrowserType", program: str) -> str:
     """Return the option that disables `UNUSED_FEATURES` in addition to those that Playwright disables.
 
-    Chromium reads only the last such option. Playwright does not publish its list, so this function asks a browser for it.
+    Chromium reads only the last such option.
+    Playwright does not publish its list, so this function asks a browser for it.
     """
     with chromium.launch(executable_path=program, args=["--disable-gpu"]) as running:
         command = running.new_browser_cdp_session().send("SystemInfo.getInfo")["commandLine"]
@@ -89,7 +90,10 @@ def _camera(folder: Path, image: bytes | None) -> list[str]:
 
 
 def _film(image: bytes) -> bytes:
-    """Return two equal frames as a YUV4MPEG2 file, which the browser repeats. Few frames a second keep the machine free for the rest."""
+    """Return two equal frames as a YUV4MPEG2 file, which the browser repeats.
+
+    Few frames a second keep the machine free for the rest.
+    """
     from PIL import Image
 
     light, *colours = Image.open(io.BytesIO(image)).convert("YCbCr").split()

@@ -30,7 +30,9 @@ def deploy_application(
     *,
     context: Mapping[str, str] | None = None,
 ) -> dict[str, str]:
-    """Deploy the application into an embedded cloud, as `edgetrain.sdk.cloud.clouds.deploy_embedded` does, with notes in the console."""
+    """Deploy the application into an embedded cloud, as `edgetrain.sdk.cloud.clouds.deploy_embedded` does,
+    with notes in the console.
+    """
     return deploy_embedded(endpoint, progress, only, context=context)
 
 
@@ -67,7 +69,10 @@ def stop_cloud(folder: Path) -> None:
 
 
 def deployment(cloud: CloudName, data_dir: Path | None, stack: str | None) -> "Deployment":
-    """Return the Python API for the cloud of the command line, with notes and progress in the console. It connects on first use."""
+    """Return the Python API for the cloud of the command line, with notes and progress in the console.
+
+    It connects on first use.
+    """
     from edgetrain.sdk.deployment import Deployment
 
     return Deployment(partial(find_connection, cloud, data_dir, stack), console)

@@ -34,7 +34,10 @@ def confirm_worse(comparison: "Comparison") -> None:
 
 
 def confirm_change(change: "InterfaceChange", *, yes: bool) -> bool | None:
-    """Ask whether the result of a run or a training may go live with this change. None: there is no terminal to ask in."""
+    """Ask whether the result of a run or a training may go live with this change.
+
+    None: there is no terminal to ask in.
+    """
     if yes or not _has_terminal():
         return yes or None
     return typer.confirm(f"Replace version {change.other_version} if the result is good enough?", err=True)

@@ -1,7 +1,7 @@
 """Output of commands: results go to standard output, everything else to standard error.
 
-With `--json`, a command prints only one JSON document to standard output. If a stream is not a terminal, there are no colours and no
-live updates.
+With `--json`, a command prints only one JSON document to standard output.
+If a stream is not a terminal, there are no colours and no live updates.
 """
 
 import json
@@ -69,7 +69,10 @@ def result(text: str) -> None:
 
 
 def result_with_advice(text: str) -> None:
-    """Print a line of a command's result that advises a command. Other results are printed as they are, because they may quote users."""
+    """Print a line of a command's result that advises a command.
+
+    Other results are printed as they are, because they may quote users.
+    """
     result(completed(text))
 
 
@@ -110,7 +113,10 @@ def fit_numbers(drawn: "Table") -> "Table":
 
 @contextmanager
 def counting(title: str) -> Iterator[Callable[[int, int], None]]:
-    """Show a progress bar on a terminal, or one line elsewhere. Yields a function that takes the done and the total number."""
+    """Show a progress bar on a terminal, or one line elsewhere.
+
+    Yields a function that takes the done and the total number.
+    """
     console = stderr()
     if not console.is_interactive:
         note(f"{title} ...")

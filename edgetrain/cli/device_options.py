@@ -52,8 +52,10 @@ MaxEpsilon = Annotated[
     float | None,
     typer.Option(
         metavar="EPSILON",
-        help="Only train with noise that this device or the keeper of --mask-keeper adds, and stop before all its updates together "
-        "exceed this epsilon.",
+        help=(
+            "Only train with noise that this device or the keeper of --mask-keeper adds, "
+            "and stop before all its updates together exceed this epsilon."
+        ),
         show_default=False,
     ),
 ]
@@ -62,8 +64,10 @@ AllowCode = Annotated[
     list[str] | None,
     typer.Option(
         metavar="FILE|SHA256",
-        help="A Python file of the operator that may run here, such as a strategy or a trainer. It gets all your rights: read it "
-        "first. Repeat the option for several files.",
+        help=(
+            "A Python file of the operator that may run here, such as a strategy or a trainer. "
+            "It gets all your rights: read it first. Repeat the option for several files."
+        ),
         show_default=False,
     ),
 ]
@@ -100,7 +104,10 @@ class Permissions(NamedTuple):
 
 
 def choose_terms(task: str, data: Path | None, allowed: Permissions, option: str) -> tuple[Path, "Terms"]:
-    """Return the folder with the examples, and what the options for training allow. `option` is the one that gives `data`."""
+    """Return the folder with the examples, and what the options for training allow.
+
+    `option` is the one that gives `data`.
+    """
     from edgetrain.clients.device.allowed_code import identify_code
     from edgetrain.clients.device.terms import terms_of_options
 
@@ -121,7 +128,8 @@ def choose_terms(task: str, data: Path | None, allowed: Permissions, option: str
 
         if mask_keeper is not None or max_epsilon is not None or codes:
             raise UsageError(
-                "--policy is given with --mask-keeper, --max-epsilon or --allow-code: expected these settings in the policy"
+                "--policy is given with --mask-keeper, --max-epsilon or --allow-code: "
+                "expected these settings in the policy"
             )
         if test_recent is not None:
             raise UsageError("--policy is given with --test-recent: expected test_recent in the policy")

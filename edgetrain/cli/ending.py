@@ -32,8 +32,8 @@ def safe_ending() -> Iterator[None]:
 def _forget_interrupt() -> None:
     """Keep `python -m` from ending by SIGINT after a `KeyboardInterrupt` that was handled.
 
-    CPython takes it for unhandled if it passed through `exec` of a string, which dataclasses use during imports. The next such
-    evaluation resets that.
+    CPython takes it for unhandled if it passed through `exec` of a string, which dataclasses use during imports.
+    The next such evaluation resets that.
     """
     eval("None")  # noqa: S307
 

@@ -60,7 +60,9 @@ def explained(error: Exception) -> Exception:
 
 
 def _explain_throttling(error: Exception) -> Exception | None:
-    """Return an error with a remedy if this is AWS's error for a throttled request, or a transient one that it has caused."""
+    """Return an error with a remedy if this is AWS's error for a throttled request,
+    or a transient one that it has caused.
+    """
     is_translated = type(error) in (errors.TransientError, errors.FunctionUnavailable)
     cause = error.__cause__ if is_translated else error
     if not type(cause).__module__.startswith("botocore"):  # a device has no botocore

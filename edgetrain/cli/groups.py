@@ -75,8 +75,8 @@ class _Command(_PlainHelp, TyperCommand):
 class Commands(typer.Typer):
     """Commands that get the options of `SHARED` by the names of their parameters.
 
-    A parameter `deployment` receives the Python API of the cloud that `--cloud`, `--stack` and `--data-dir` choose. `~` is expanded in
-    all paths, because a shell does not in `--out=~/x`.
+    A parameter `deployment` receives the Python API of the cloud that `--cloud`, `--stack` and `--data-dir` choose.
+    `~` is expanded in all paths, because a shell does not in `--out=~/x`.
     """
 
     def command(self, name: str | None = None, **settings: Any) -> Callable[[Command], Command]:

@@ -16,10 +16,11 @@ Command = TypeVar("Command", bound=Callable[..., Any])
 
 @dataclass(frozen=True, kw_only=True)
 class Layout:
-    """A decorator that arranges a command's help. `usual` and `hidden` name parameters, and `topics` are the panels in their order.
+    """A decorator that arranges a command's help.
+    `usual` and `hidden` name parameters, and `topics` are the panels in their order.
 
-    A command with very many options has `examples` and a `summary` in place of `usual`. It maps the usual parameters to a few words
-    each, so that the beginning of the help fits on one screen. Their whole texts follow under their topics.
+    A command with very many options has `examples` and a `summary` in place of `usual`. It maps the usual parameters to
+    a few words each, so that the beginning of the help fits on one screen. Their whole texts follow under their topics.
     """
 
     topics: tuple[str, ...]
@@ -60,7 +61,9 @@ class Described(NamedTuple):
 
 
 def describe_parameter(parameter: Any, context: Any) -> Described:
-    """Return a parameter's texts without Typer's notation, such as `<int range>`, `x>=1` and a default in parentheses."""
+    """Return a parameter's texts without Typer's notation, such as `<int range>`,
+    `x>=1` and a default in parentheses.
+    """
     names, text = parameter.get_help_record(context)
     added = text.removeprefix(parameter.help or "")
     default = re.search(r"default: (?:\((.*)\)|(.*?))(?:; [^()]*)?\]$", added)

@@ -21,7 +21,10 @@ InputFile = Annotated[
     typer.Option(
         "--input",
         metavar="FILE",
-        help="JSON file with the run's input (docs/reference/run-input.md), or `-` for standard input. Options override its fields.",
+        help=(
+            "JSON file with the run's input (docs/reference/run-input.md), or `-` for standard input. "
+            "Options override its fields."
+        ),
         rich_help_panel=RUN,
     ),
 ]
@@ -62,7 +65,9 @@ def with_measuring_options(command: Command) -> Command:
 
 
 def with_run_options(*names: str) -> Callable[[Command], Command]:
-    """Give a command these run options, or all, in place of its parameter `run_options`, which receives those that are set."""
+    """Give a command these run options, or all, in place of its parameter `run_options`,
+    which receives those that are set.
+    """
     table = {name: RunOptions.__annotations__[name] for name in names or OPTIONS}
 
     def given(**values: Any) -> dict[str, Any]:
@@ -104,7 +109,10 @@ def _has_opposite(annotation: Any) -> bool:
 
 
 def _parameter(name: str, annotation: Any) -> inspect.Parameter:
-    """Return Typer's form of an option. Its type is the first that Python takes, or text if a command line has no such values."""
+    """Return Typer's form of an option.
+
+    Its type is the first that Python takes, or text if a command line has no such values.
+    """
     option = option_of(annotation)
     first = get_args(get_args(annotation)[0])[0]
     assert option is not None, name  # noqa: S101

@@ -87,7 +87,10 @@ OperatorOption = Annotated[
     str | None,
     typer.Option(
         metavar="NAME",
-        help="Create this person's account with the operator role, and print its password once. Given an e-mail address, mail it.",
+        help=(
+            "Create this person's account with the operator role, and print its password once. "
+            "Given an e-mail address, mail it."
+        ),
         show_default=False,
     ),
 ]
@@ -96,7 +99,10 @@ CocoOption = Annotated[
     typer.Option(
         "--coco/--no-coco",
         envvar=COCO_VARIABLE,
-        help="Serve DETR, a detector of COCO's 80 classes, as task `coco`. Downloads 167 MB from the Hugging Face hub once.",
+        help=(
+            "Serve DETR, a detector of COCO's 80 classes, as task `coco`. "
+            "Downloads 167 MB from the Hugging Face hub once."
+        ),
     ),
 ]
 
@@ -105,8 +111,10 @@ ThresholdOption = Annotated[
     list[str] | None,
     typer.Option(
         metavar="CLASS=P",
-        help="A class's threshold, such as fails=0.1; repeat it for others. The class with the largest probability / threshold is "
-        "answered, so one of two classes from its threshold on.",
+        help=(
+            "A class's threshold, such as fails=0.1; repeat it for others. The class with the largest probability / "
+            "threshold is answered, so one of two classes from its threshold on."
+        ),
         show_default="the version's",
     ),
 ]
@@ -135,7 +143,9 @@ def is_model_folder(model: str) -> bool:
 
 @contextmanager
 def naming_missing_folder(model: str) -> Iterator[None]:
-    """If a `ModelArgument` is taken for a task and leads nowhere, add to the error that it is no model's folder either."""
+    """If a `ModelArgument` is taken for a task and leads nowhere,
+    add to the error that it is no model's folder either.
+    """
     try:
         yield
     except (CloudNotRunning, NotDeployed, ModelNotFound, TaskNotFound) as error:

@@ -11,7 +11,10 @@ from edgetrain.cli.advice import is_typed
 
 
 def format_changed(context: Any, document: Mapping[str, Any], changes: Mapping[str, Any]) -> str:
-    """Return the command of Click's `context` with these changes; None removes an option. `document` is what `--input` had."""
+    """Return the command of Click's `context` with these changes; None removes an option.
+
+    `document` is what `--input` had.
+    """
     values = {name: value for name, value in context.params.items() if is_typed(name, context)} | dict(changes)
     if "test_clients" in changes:  # it replaces the other ways to choose the test set
         values |= dict.fromkeys(("test_share", "test_last"))

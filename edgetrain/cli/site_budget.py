@@ -14,8 +14,9 @@ from edgetrain.errors import Interrupted, SiteInvalid
 #: What the question suggests if the invitation proposes nothing.
 USUAL: Final = 8
 WHY: Final = (
-    "Without a privacy budget, the operator can reconstruct rows of your data. With one, the site adds noise to all that it trains, which "
-    "costs some accuracy, and stops when the budget is spent. A smaller epsilon protects more (docs/site_policy.md#privacy-budgets)."
+    "Without a privacy budget, the operator can reconstruct rows of your data. With one, "
+    "the site adds noise to all that it trains, which costs some accuracy, and stops when the budget is spent. "
+    "A smaller epsilon protects more (docs/site_policy.md#privacy-budgets)."
 )
 
 

@@ -20,7 +20,10 @@ class Steps:
 
     @contextmanager
     def step(self, title: str, *, draws: bool = False) -> Iterator[Say]:
-        """Start the next step. Yields a function that prints a line below its title. `draws`: the step has its own live output."""
+        """Start the next step. Yields a function that prints a line below its title.
+
+        `draws`: the step has its own live output.
+        """
         self._number += 1
         where = console.stderr()
         began = self._clock()

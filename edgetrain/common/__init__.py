@@ -1,1 +1,3 @@
-"""Helpers that know nothing of training: text as people write it, files, caches, keys, locks, and the application's sources."""
+"""Helpers that know nothing of training: text as people write it, files, caches, keys, locks,
+and the application's sources.
+"""

@@ -9,7 +9,10 @@ from pathlib import Path
 
 
 def pack(files: Mapping[str, bytes]) -> bytes:
-    """Return a `.tar.gz` with these files, by their paths. Equal files give equal bytes everywhere: it has no times and no owner."""
+    """Return a `.tar.gz` with these files, by their paths.
+
+    Equal files give equal bytes everywhere: it has no times and no owner.
+    """
     packed = io.BytesIO()
     with (  # uncompressed, because weights would shrink only by a tenth
         gzip.GzipFile(filename="", mode="wb", compresslevel=0, fileobj=packed, mtime=0) as compressed,
@@ -38,7 +41,8 @@ def unpack(body: bytes, folder: Path) -> None:
     """Write the archive's files below `folder`. (Not every Python 3.11 has `tarfile`'s own filters.)
 
     Raises:
-        tarfile.TarError, OSError, EOFError: it is not a gzip-compressed tar archive, or contains something other than files and folders.
+        tarfile.TarError, OSError, EOFError: it is not a gzip-compressed tar archive,
+            or contains something other than files and folders.
     """
     root = folder.resolve()
     with tarfile.open(fileobj=io.BytesIO(body), mode="r:gz") as archive:

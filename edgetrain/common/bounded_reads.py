@@ -1,4 +1,6 @@
-"""Read a file into memory without trusting that it ends: its name may be that of a pipe, or of a device such as `/dev/zero`."""
+"""Read a file into memory without trusting that it ends: its name may be that of a pipe,
+or of a device such as `/dev/zero`.
+"""
 
 import errno
 from pathlib import Path
@@ -12,7 +14,10 @@ PIECE_BYTES: Final = 2**20
 
 
 def read_stream(stream: IO[bytes], max_bytes: int) -> bytes:
-    """Return the rest of a stream. As soon as it has more than `max_bytes`, raise an `OSError` whose `strerror` says so."""
+    """Return the rest of a stream.
+
+    As soon as it has more than `max_bytes`, raise an `OSError` whose `strerror` says so.
+    """
     pieces: list[bytes] = []
     size = 0
     while piece := stream.read(PIECE_BYTES):
@@ -30,7 +35,10 @@ def read_bounded_file(path: Path, max_bytes: int) -> bytes:
 
 
 def read_file_or_pipe(path: Path) -> bytes:
-    """Return the content of a regular file of any size, or at most `MAX_PIPE_BYTES` of anything else. Raises `OSError`."""
+    """Return the content of a regular file of any size, or at most `MAX_PIPE_BYTES` of anything else.
+
+    Raises `OSError`.
+    """
     if path.is_file():
         return path.read_bytes()
     return read_bounded_file(path, MAX_PIPE_BYTES)

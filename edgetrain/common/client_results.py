@@ -20,7 +20,9 @@ UNFIT_METRICS: Final = frozenset({"r2", "r2_score", "pearson_correlation", "conc
 def average_by_client(
     owners: Sequence[str], sums: "Array", counts: "Array", errors: "Array | None" = None
 ) -> list[ClientResult]:
-    """Return each client's total of `sums` divided by its total of `counts`, unless that is 0. All have an entry for each example.
+    """Return each client's total of `sums` divided by its total of `counts`, unless that is 0.
+
+    All have an entry for each example.
 
     Signed `errors` give the bias in the same way. An example whose owner is "" belongs to no client.
     """
@@ -40,7 +42,10 @@ def average_by_client(
 
 
 def rank_clients(metric: str, results: Sequence[ClientResult]) -> ClientResults | None:
-    """Return the weakest clients and the percentiles of all; None for fewer than two. Of equally weak ones, the larger is first."""
+    """Return the weakest clients and the percentiles of all; None for fewer than two.
+
+    Of equally weak ones, the larger is first.
+    """
     if len(results) < 2:
         return None
     kind = metric_of(metric)
@@ -60,7 +65,9 @@ def rank_clients(metric: str, results: Sequence[ClientResult]) -> ClientResults 
 
 
 def rank_evaluations(evaluations: Sequence[ClientEvaluation]) -> ClientResults | None:
-    """Rank clients that were measured one by one, by a metric that all of them have; by the loss only if there is no other."""
+    """Rank clients that were measured one by one, by a metric that all of them have;
+    by the loss only if there is no other.
+    """
     own = sorted(evaluations[0].metrics if evaluations else (), key=lambda name: name == "loss")
     for metric in (*PREFERRED_METRICS, *own):
         if metric not in UNFIT_METRICS and all(metric in one.metrics for one in evaluations):

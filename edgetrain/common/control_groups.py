@@ -10,7 +10,8 @@ GROUPS: Final = Path("/sys/fs/cgroup")
 
 
 def groups_of(controller: str, membership: Path = MEMBERSHIP, groups: Path = GROUPS) -> Iterator[Path]:
-    """Yield the folders of this process's control groups and of all above them, in version 2 and for a `controller` of version 1.
+    """Yield the folders of this process's control groups and of all above them,
+    in version 2 and for a `controller` of version 1.
 
     Not all exist: a container may see its own group as the root.
     """

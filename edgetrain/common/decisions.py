@@ -14,8 +14,8 @@ def decide_classes(
 ) -> npt.NDArray[np.intp]:
     """Return the number of the class with the largest probability / threshold, for outputs [..., classes].
 
-    Without thresholds that is the most likely class. In a tie the class with the smaller threshold wins, and then the first. So one of
-    two classes is predicted from its threshold on.
+    Without thresholds that is the most likely class. In a tie the class with the smaller threshold wins,
+    and then the first. So one of two classes is predicted from its threshold on.
     """
     if thresholds is None:
         return np.asarray(outputs.argmax(-1))
@@ -27,14 +27,19 @@ def decide_classes(
 
 
 def divide_by_thresholds(probabilities: Float64, thresholds: Sequence[float] | None) -> Float64:
-    """Return the numbers that the decision compares: each class's probability / threshold, or the probabilities themselves."""
+    """Return the numbers that the decision compares: each class's probability / threshold,
+    or the probabilities themselves.
+    """
     return probabilities if thresholds is None else probabilities / np.asarray(thresholds)
 
 
 def move_thresholds(
     thresholds: Sequence[float] | None, places: Sequence[int | None], width: int
 ) -> tuple[float, ...] | None:
-    """Return a model's thresholds for `width` classes, of which its own are at `places`. It never gives the others, so theirs are moot."""
+    """Return a model's thresholds for `width` classes, of which its own are at `places`.
+
+    It never gives the others, so theirs are moot.
+    """
     if thresholds is None:
         return None
     by_place = dict(zip(places, thresholds, strict=True))

@@ -11,7 +11,9 @@ from edgetrain.errors import ProgramInvalid
 
 @dataclass(frozen=True)
 class Delivery:
-    """`pieces` returns the content with a SHA-256. The trainer gets a copy below `folder`, by default in the temporary directory."""
+    """`pieces` returns the content with a SHA-256.
+    The trainer gets a copy below `folder`, by default in the temporary directory.
+    """
 
     pieces: Callable[[str], Iterable[bytes]]
     folder: Path | None = None

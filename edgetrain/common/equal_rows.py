@@ -38,7 +38,9 @@ def _make_factors(width: int) -> Keys:
 
 
 def has_few_combinations(x: Array, examples: int) -> bool:
-    """Return whether inputs like these are often equal by chance among this many examples, as in a table of a few categories."""
+    """Return whether inputs like these are often equal by chance among this many examples,
+    as in a table of a few categories.
+    """
     combinations = 1
     taken = np.zeros(len(x), np.bool_)
     categories = 0

@@ -7,7 +7,9 @@ from edgetrain import limits
 
 @dataclass(frozen=True)
 class FunctionMemory:
-    """Megabytes of the function that trains clients, and of those that start a run, evaluate its model and publish it."""
+    """Megabytes of the function that trains clients, and of those that start a run,
+    evaluate its model and publish it.
+    """
 
     client_mb: int = limits.LAMBDA_VCPU_MB
     server_mb: int = limits.LAMBDA_VCPU_MB

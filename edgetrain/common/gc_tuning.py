@@ -11,14 +11,20 @@ THRESHOLDS: Final = (2000, 10, 50)
 
 
 def collect_rarely() -> None:
-    """Make full collections rare, and skip those at the exit. Only a program's entry point calls this, never a library function."""
+    """Make full collections rare, and skip those at the exit.
+
+    Only a program's entry point calls this, never a library function.
+    """
     gc.set_threshold(*THRESHOLDS)
     atexit.register(gc.freeze)
 
 
 @contextmanager
 def keep_for_good() -> Iterator[None]:
-    """Collect nothing during a large import, and never look at the objects that exist after it. Only for a program's own process."""
+    """Collect nothing during a large import, and never look at the objects that exist after it.
+
+    Only for a program's own process.
+    """
     gc.disable()
     try:
         yield

@@ -18,7 +18,8 @@ from edgetrain.errors import VersionNotSupported
 NAME: Final = "edgetrain"
 #: The file in which installers record a package's origin (PEP 610).
 ORIGIN: Final = "direct_url.json"
-#: The libraries whose private names are used to build tasks, and by the embedded cloud. pyproject.toml has their ranges.
+#: The libraries whose private names are used to build tasks, and by the embedded cloud.
+#: pyproject.toml has their ranges.
 OF_TASKS: Final = ("keras", "tensorflow", "tensorflow-cpu")
 OF_THE_CLOUD: Final = ("moto", "psutil")
 #: A requirement in a package's metadata, such as `moto[server]==5.2.5; sys_platform == 'linux'`.
@@ -45,7 +46,10 @@ def check_versions(libraries: Iterable[str]) -> None:
 
 
 def unsupported_versions(libraries: Iterable[str]) -> Iterator[Unsupported]:
-    """Yield each installed library that is outside its range. An image has locked versions, and no record of the ranges."""
+    """Yield each installed library that is outside its range.
+
+    An image has locked versions, and no record of the ranges.
+    """
     try:
         requirements = metadata.requires(NAME) or ()
     except metadata.PackageNotFoundError:

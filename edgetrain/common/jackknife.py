@@ -16,9 +16,12 @@ FIRST_QUANTILES: Final = (12.7062, 4.3027, 3.1824, 2.7764)
 def compute_client_interval(
     score: Callable[[Array], float], clients: Array, most: float = math.inf, max_groups: int = 100
 ) -> tuple[float, float]:
-    """Return the 95 % interval of a score from 0 to `most`, by leaving out one client after the other. There are at least two.
+    """Return the 95 % interval of a score from 0 to `most`, by leaving out one client after the other.
 
-    `clients` has each row's client, and `score` gets a mask of rows. More clients than `max_groups` are left out in groups.
+    There are at least two.
+
+    `clients` has each row's client, and `score` gets a mask of rows.
+    More clients than `max_groups` are left out in groups.
     """
     whole = float(score(np.ones(len(clients), bool)))
     half = compute_margin(score, clients, max_groups)

@@ -9,7 +9,10 @@ from pathlib import Path
 
 @contextmanager
 def locked(path: Path, on_wait: Callable[[], None] = lambda: None) -> Iterator[None]:
-    """Lock an existing file during the block, after waiting for other processes that have locked it. `on_wait` is called before that."""
+    """Lock an existing file during the block, after waiting for other processes that have locked it.
+
+    `on_wait` is called before that.
+    """
     with path.open() as file:
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)

@@ -1,4 +1,7 @@
-"""Write a LiteRT file tensor by tensor and operator by operator, without TensorFlow. The same calls give the same bytes."""
+"""Write a LiteRT file tensor by tensor and operator by operator, without TensorFlow.
+
+The same calls give the same bytes.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -78,7 +81,10 @@ class ModelWriter:
         return self.stored(np.asarray(values, np.int32))
 
     def scaled(self, tensor: Tensor, scale: npt.ArrayLike, zero: int = 0, axis: int = 0) -> Tensor:
-        """Declare that a tensor's integer q means (q - zero) * scale, and return it. Several scales are for the places along `axis`."""
+        """Declare that a tensor's integer q means (q - zero) * scale, and return it.
+
+        Several scales are for the places along `axis`.
+        """
         scales = np.asarray(scale, np.float32).ravel()
         self._tensors[tensor.index].quantization = schema.QuantizationParametersT(
             scale=scales, zeroPoint=np.full(len(scales), zero, np.int64), quantizedDimension=axis
@@ -137,7 +143,10 @@ class ModelWriter:
 
 
 def channel_scales(kernel: Array, axis: int = 0) -> Array:
-    """Return the least scale with which each output channel of a kernel fits into int8. The result has the kernel's number of axes."""
+    """Return the least scale with which each output channel of a kernel fits into int8.
+
+    The result has the kernel's number of axes.
+    """
     largest = np.abs(kernel).max(axis=tuple(other for other in range(kernel.ndim) if other != axis), keepdims=True)
     scales: Array = np.maximum(largest / INT8_LEVELS, MIN_SCALE).astype(np.float32)
     return scales

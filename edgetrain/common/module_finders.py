@@ -1,4 +1,7 @@
-"""Finders of the modules that belong to users' tasks. Two tasks may have modules of the same name: those of the latest are used."""
+"""Finders of the modules that belong to users' tasks.
+
+Two tasks may have modules of the same name: those of the latest are used.
+"""
 
 import sys
 from abc import abstractmethod

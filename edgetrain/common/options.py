@@ -33,7 +33,8 @@ FOREIGN_KEYWORDS: Final = {
     **dict.fromkeys(("min_available_clients", "min_available_nodes", "client_fn", "client_app", "client_resources")),
     **dict.fromkeys(("evaluate_fn", "initial_parameters", "initial_arrays")),
 }
-#: Keywords of `fit` and of `EarlyStopping` that need more than another name -> a keyword that has to be known, and the hint.
+#: Keywords of `fit` and of `EarlyStopping` that need more than another name -> a keyword that has to be
+#: known, and the hint.
 FOREIGN_HINTS: Final = {
     "sample_weight": (
         "test_share",
@@ -50,8 +51,9 @@ MIN_LIKENESS: Final = 0.75
 class Option:
     """An option's help, and how it is typed.
 
-    `panel` is its group in the help, and `default` what applies without it. `flags` are its names on the command line, unless that is the
-    Python name with hyphens. `field` is its dotted place in a run's input, unless that is the Python name. A share may be typed as `20%`.
+    `panel` is its group in the help, and `default` what applies without it.
+    `flags` are its names on the command line, unless that is the Python name with hyphens.
+    `field` is its dotted place in a run's input, unless that is the Python name. A share may be typed as `20%`.
     """
 
     panel: str

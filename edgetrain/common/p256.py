@@ -12,7 +12,8 @@ from edgetrain.errors import KeyInvalid
 ALGORITHM: Final = ec.ECDSA(hashes.SHA256())
 PrivateKey = ec.EllipticCurvePrivateKey
 PublicKey = ec.EllipticCurvePublicKey
-#: Exceptions of `cryptography` for input that it cannot load: not a key, password-protected, or of an unknown type or curve.
+#: Exceptions of `cryptography` for input that it cannot load: not a key, password-protected,
+#: or of an unknown type or curve.
 UNREADABLE: Final = (ValueError, TypeError, UnsupportedAlgorithm)
 
 

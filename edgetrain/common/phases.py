@@ -33,7 +33,10 @@ CLEAR: Final = "\r\x1b[K"
 
 
 def on_standard_error(note: Note) -> Note:
-    """Mark a function that prints its notes to standard error. If that is a terminal, a build draws its progress there."""
+    """Mark a function that prints its notes to standard error.
+
+    If that is a terminal, a build draws its progress there.
+    """
     setattr(note, MARK, True)
     return note
 
@@ -126,7 +129,9 @@ def phase(name: str) -> None:
 def shown(
     note: Callable[[str], None] | None, task: str, *, is_continued: bool = False
 ) -> Iterator[Callable[[str], None]]:
-    """Show the phases that begin in the block. `note` may be called from another thread. Yields the function for other notes.
+    """Show the phases that begin in the block.
+
+    `note` may be called from another thread. Yields the function for other notes.
 
     `is_continued`: the block executes a task's file, and its time counts for the build that follows.
     """

@@ -1,4 +1,6 @@
-"""A file's content in several buffers, so that a large one can be hashed, stored and sent without being copied into one."""
+"""A file's content in several buffers, so that a large one can be hashed,
+stored and sent without being copied into one.
+"""
 
 import hashlib
 import io
@@ -81,7 +83,9 @@ def sha256_of_file(path: Path) -> str:
 
 
 def verified(pieces: Iterable[bytes], size: int | None, sha256: str, error: Exception) -> Iterator[bytes]:
-    """Yield the pieces. Raise `error` if they have another size (if one is given) or SHA-256, at the latest after the last one."""
+    """Yield the pieces. Raise `error` if they have another size (if one is given) or SHA-256,
+    at the latest after the last one.
+    """
     digest = hashlib.sha256()
     come = 0
     for piece in pieces:

@@ -1,4 +1,6 @@
-"""Send requests for the internet through the proxy that the environment names (`https_proxy`), and those for an embedded cloud directly."""
+"""Send requests for the internet through the proxy that the environment names (`https_proxy`),
+and those for an embedded cloud directly.
+"""
 
 from functools import cache, partial
 from ipaddress import ip_address
@@ -15,7 +17,8 @@ if TYPE_CHECKING:
 def proxy_for(url: str) -> str | None:
     """Return the proxy for a URL, or None if `no_proxy` names its host or the host is local.
 
-    Local hosts are this machine, private addresses (`192.168.1.20`) and names of a local network (`camera`, `camera.local`).
+    Local hosts are this machine, private addresses (`192.168.1.20`) and names of a local network (`camera`,
+    `camera.local`).
     """
     parts = urlsplit(url)
     host = parts.hostname or ""

@@ -1,4 +1,6 @@
-"""Silence TensorFlow, which writes many messages to standard error while it is imported and converts, some before switches take effect."""
+"""Silence TensorFlow, which writes many messages to standard error while it is imported and converts,
+some before switches take effect.
+"""
 
 import os
 import sys
@@ -19,7 +21,9 @@ _SWITCH: Final = threading.RLock()
 
 @contextmanager
 def quiet() -> Iterator[None]:
-    """Suppress what this process writes to standard error; if the block raises, the end of the output is added to the error as a note."""
+    """Suppress what this process writes to standard error;
+    if the block raises, the end of the output is added to the error as a note.
+    """
     os.environ.setdefault("TF_CPP_MIN_LOG_LEVEL", "3")
     with tempfile.TemporaryFile() as held:
         with _SWITCH:

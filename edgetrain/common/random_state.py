@@ -9,7 +9,10 @@ import numpy as np
 
 @contextmanager
 def random_state_kept() -> Iterator[None]:
-    """Restore Python's and NumPy's global generators after the block. Otherwise the caller's next Keras model would always be the same."""
+    """Restore Python's and NumPy's global generators after the block.
+
+    Otherwise the caller's next Keras model would always be the same.
+    """
     pythons = random.getstate()
     numpys = np.random.get_state()
     try:

@@ -34,7 +34,9 @@ def dynamo_run_time(seconds: float, run_id: str) -> str:
 
 
 def dynamo_run_count(task: str | None) -> str:
-    """Return the sort key of the number of a task's runs in the index; without a task, the beginning of all such keys."""
+    """Return the sort key of the number of a task's runs in the index;
+    without a task, the beginning of all such keys.
+    """
     return "COUNT#" if task is None else f"COUNT#{task}#"
 
 
@@ -140,7 +142,8 @@ DYNAMO_DEVICES: Final = "DEVICES"
 #: The devices in the order of their names, and how far those that earlier versions enrolled have been added.
 DYNAMO_DEVICE_NAMES: Final = "DEVICE-NAMES"
 DYNAMO_NAMES_PROGRESS: Final = ("DEVICE-NAMES-PROGRESS", "PROGRESS")
-#: The same for the names of the devices' fleets. Its progress covers both indexes; only earlier versions write the other.
+#: The same for the names of the devices' fleets. Its progress covers both indexes;
+#: only earlier versions write the other.
 DYNAMO_FLEET_MEMBERS: Final = "FLEET-MEMBERS"
 DYNAMO_FLEETS_PROGRESS: Final = (DYNAMO_NAMES_PROGRESS[0], "FLEETS")
 DYNAMO_ENROLMENTS: Final = "ENROLMENTS"

@@ -1,6 +1,7 @@
 """Hidden folders for files that are not complete yet.
 
-A process locks its scratch folder. So one that is not locked was left by a killed process, and the next writer removes it.
+A process locks its scratch folder. So one that is not locked was left by a killed process,
+and the next writer removes it.
 """
 
 import fcntl
@@ -44,7 +45,10 @@ def open_scratch(parent: Path) -> Iterator[Path]:
 
 
 def remove_abandoned(parent: Path) -> None:
-    """Remove the scratch folders of killed processes. They are numbered from 0, so that a large `parent` need not be listed."""
+    """Remove the scratch folders of killed processes.
+
+    They are numbered from 0, so that a large `parent` need not be listed.
+    """
     for number in count():
         scratch = parent / f"{PREFIX}{number}"
         if not os.path.lexists(scratch):
@@ -62,7 +66,9 @@ def remove_abandoned(parent: Path) -> None:
 
 
 def create_locked(folder: Path) -> int | None:
-    """Create a folder that only this user can enter, and return the descriptor that locks it; None if the name is taken."""
+    """Create a folder that only this user can enter, and return the descriptor that locks it;
+    None if the name is taken.
+    """
     try:
         folder.mkdir(mode=0o700)
     except FileExistsError:

@@ -1,4 +1,7 @@
-"""Keep arrays for later in bounded memory. What does not fit waits in a temporary file that has no name, so a crash leaves nothing."""
+"""Keep arrays for later in bounded memory.
+
+What does not fit waits in a temporary file that has no name, so a crash leaves nothing.
+"""
 
 import math
 import os
@@ -50,8 +53,8 @@ class Spool:
                     data = data[file.write(data[: 2**30]) :]
             except OSError as error:
                 raise UsageError(
-                    f"large data wait in {tempfile.gettempdir()}, which cannot be written ({error.strerror}): set TMPDIR to a "
-                    "folder with room for three times the size of the files"
+                    f"large data wait in {tempfile.gettempdir()}, which cannot be written ({error.strerror}): "
+                    "set TMPDIR to a folder with room for three times the size of the files"
                 ) from error
             self._in_file += array.nbytes
             return SpooledArray(self, self._in_file - array.nbytes, array.shape, array.dtype)

@@ -1,4 +1,7 @@
-"""Refuse the systems on which Edgetrain does not run. There it is installed without its dependencies, so this module needs none."""
+"""Refuse the systems on which Edgetrain does not run.
+
+There it is installed without its dependencies, so this module needs none.
+"""
 
 import os
 import sys
@@ -13,7 +16,10 @@ class SystemNotSupported(ImportError):
 
 
 def refuse_other_systems() -> None:
-    """Raise `SystemNotSupported` on systems other than Linux and macOS on arm64. If nothing catches it, Python prints no traceback."""
+    """Raise `SystemNotSupported` on systems other than Linux and macOS on arm64.
+
+    If nothing catches it, Python prints no traceback.
+    """
     if sys.platform == "linux" or (sys.platform == "darwin" and os.uname().machine == "arm64"):
         return
     names = {"win32": "Windows", "cygwin": "Windows", "darwin": "macOS for Intel processors"}

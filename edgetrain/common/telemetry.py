@@ -1,7 +1,7 @@
 """The metrics of a run: their names, units and the collector of each step (`edgetrain.deployment.handlers` sends them).
 
-A metric's name begins with the state that emits it. Only the attempt that did the work emits it: an attempt that finds the work done emits
-nothing, so that sums over a run are correct.
+A metric's name begins with the state that emits it. Only the attempt that did the work emits it:
+an attempt that finds the work done emits nothing, so that sums over a run are correct.
 """
 
 from collections.abc import Mapping
@@ -16,8 +16,8 @@ Unit = Literal["Count", "Seconds", "Bytes", "Percent"]
 class Kind:
     """One metric.
 
-    `by_reason`: there is a total and one value for each reason (the class name of an error). `by_task`: there is one value for each task
-    and no total.
+    `by_reason`: there is a total and one value for each reason (the class name of an error).
+    `by_task`: there is one value for each task and no total.
     """
 
     unit: Unit
@@ -39,7 +39,8 @@ KINDS: Final[Mapping[str, Kind]] = MappingProxyType(
         "SealRoundAccepted": Kind("Count", "Accepted updates when the round is sealed."),
         "SealRoundSpare": Kind(
             "Count",
-            "Accepted updates beyond the quorum; negative if the quorum is missed. Not measured if the quorum is the whole cohort.",
+            "Accepted updates beyond the quorum; negative if the quorum is missed. "
+            "Not measured if the quorum is the whole cohort.",
         ),
         "AggregateTileBytes": Kind("Bytes", "Size of all updates in a tile."),
         "AggregateTileRefused": Kind("Count", "Updates that were refused during aggregation.", by_reason=True),

@@ -3,7 +3,8 @@
 import os
 from typing import Final
 
-#: ONNX Runtime; Hugging Face's hub client, which `timm` and `transformers` use; Flower. They read these when they are imported.
+#: ONNX Runtime; Hugging Face's hub client, which `timm` and `transformers` use; Flower.
+#: They read these when they are imported.
 OPT_OUTS: Final = {"ORT_DISABLE_TELEMETRY": "1", "HF_HUB_DISABLE_TELEMETRY": "1", "FLWR_TELEMETRY_ENABLED": "0"}
 
 

@@ -31,7 +31,8 @@ def writable_folder(name: str) -> Path:
 def caches_elsewhere(variables: Mapping[str, str]) -> dict[str, str]:
     """Return environment variables that move other programs' download caches, if the home folder is not writable.
 
-    Those programs do not look for another place themselves. `variables` maps the name of a folder to the variable that a program reads.
+    Those programs do not look for another place themselves.
+    `variables` maps the name of a folder to the variable that a program reads.
     """
     if os.access(os.path.expanduser("~"), os.W_OK):  # noqa: PTH111 (`Path.home` fails for a user without one)
         return {}

@@ -61,10 +61,13 @@ def replace_file(
 
 @contextmanager
 def stage_file(path: Path, mode: int | None = None, *, is_new: bool = False, is_cache: bool = False) -> Iterator[Path]:
-    """Yield a hidden path to write to. If the block ends without an error, its content replaces that of `path` atomically.
+    """Yield a hidden path to write to.
 
-    A link is followed, and a pipe or a device gets the complete content. An existing file keeps its permissions, and a new one
-    follows the umask, unless there is a `mode`. `is_new` refuses an existing file. `is_cache` does not wait for the disk.
+    If the block ends without an error, its content replaces that of `path` atomically.
+
+    A link is followed, and a pipe or a device gets the complete content.
+    An existing file keeps its permissions, and a new one follows the umask, unless there is a `mode`.
+    `is_new` refuses an existing file. `is_cache` does not wait for the disk.
 
     Raises:
         FileExistsError: the file exists, and `is_new` is set.
@@ -102,7 +105,9 @@ def stage_file(path: Path, mode: int | None = None, *, is_new: bool = False, is_
 
 
 def check_writable(path: Path) -> None:
-    """Refuse a file that cannot be written, before the work that it is for. A pipe is not opened, because that would end its reader.
+    """Refuse a file that cannot be written, before the work that it is for.
+
+    A pipe is not opened, because that would end its reader.
 
     Raises:
         UsageError: the file cannot be written.
@@ -145,7 +150,9 @@ def _name_other_file(error: OSError, path: Path) -> str:
 
 
 def is_stream(path: Path) -> bool:
-    """Return whether a path is written through and not replaced: a pipe, a device, or an open descriptor such as `/dev/stdout`."""
+    """Return whether a path is written through and not replaced:
+    a pipe, a device, or an open descriptor such as `/dev/stdout`.
+    """
     if find_descriptor(path) is not None:
         return True
     try:
@@ -210,7 +217,10 @@ def make_os_error(number: int, path: Path) -> OSError:
 
 
 def _check_target(path: Path) -> None:
-    """Raise the error that opening a path for writing would. A rename ignores a file's permissions, and a loop of links."""
+    """Raise the error that opening a path for writing would.
+
+    A rename ignores a file's permissions, and a loop of links.
+    """
     try:
         mode = path.stat().st_mode
     except FileNotFoundError:
@@ -261,7 +271,10 @@ def _rename_if_free(staged: Path, target: Path) -> None:
 
 
 def _overwrite(staged: Path, target: Path, mode: int | None) -> None:
-    """Write into a file that cannot be replaced, and restore its content after an error. That is not possible after `kill -9`."""
+    """Write into a file that cannot be replaced, and restore its content after an error.
+
+    That is not possible after `kill -9`.
+    """
     if mode is not None:
         target.chmod(mode)
     old = target.read_bytes()
@@ -283,7 +296,8 @@ def _write_in_place(target: Path, body: bytes) -> None:
 def create_folder(folder: Path, *, scratch: Path | None = None) -> Iterator[Path]:
     """Yield an empty folder to fill, which becomes `folder` if the block ends without an error.
 
-    This is for caches, in which a name determines the content: if another process has created `folder` meanwhile, that one is kept.
+    This is for caches, in which a name determines the content: if another process has created `folder` meanwhile,
+    that one is kept.
     The unfinished folder has the same name, in a hidden folder below `scratch`, or else next to `folder`.
 
     Raises:
@@ -303,7 +317,9 @@ def create_folder(folder: Path, *, scratch: Path | None = None) -> Iterator[Path
 
 
 def write_files(folder: Path, files: Mapping[str, bytes]) -> None:
-    """Write files by their relative paths into a folder that is staged or temporary, and create the folders that they need."""
+    """Write files by their relative paths into a folder that is staged or temporary,
+    and create the folders that they need.
+    """
     for name, body in files.items():
         path = folder / name
         path.parent.mkdir(parents=True, exist_ok=True)

@@ -1,8 +1,9 @@
 """Write several files into a user's folder: all of them, or none.
 
-A new folder appears by one rename. An existing one is not replaced, because it may be a mount point or a shell's current folder, or
-have other files. Its old files move out before the new ones move in, so that it never has files of two results. A journal undoes an
-unfinished exchange: at once after an error, and after `kill -9` when the folder is written next.
+A new folder appears by one rename.
+An existing one is not replaced, because it may be a mount point or a shell's current folder, or have other files.
+Its old files move out before the new ones move in, so that it never has files of two results.
+A journal undoes an unfinished exchange: at once after an error, and after `kill -9` when the folder is written next.
 """
 
 import errno
@@ -37,7 +38,9 @@ OLD: Final = "old"
 
 @dataclass(frozen=True)
 class FolderUpdate:
-    """The changes to a folder: the files in `staged` are added or replace others, and the relative paths in `obsolete` are deleted."""
+    """The changes to a folder: the files in `staged` are added or replace others,
+    and the relative paths in `obsolete` are deleted.
+    """
 
     staged: Path
     obsolete: list[str] = field(default_factory=list)
@@ -49,7 +52,8 @@ def update_folder(
 ) -> Iterator[FolderUpdate]:
     """Yield an update to fill, which is applied to `folder` if the block ends without an error. Its other files stay.
 
-    Each file is treated as by `stage_file`. `is_placeholder`: the caller has created the empty folder, so it may be replaced.
+    Each file is treated as by `stage_file`. `is_placeholder`: the caller has created the empty folder,
+    so it may be replaced.
     `prepare` may change or refuse the filled update of an existing folder, while no other update can change that.
 
     Raises:
@@ -134,7 +138,10 @@ def _begin_update(scratch: Path) -> FolderUpdate:
 
 @contextmanager
 def _open_update(folder: Path) -> Iterator[Path]:
-    """Yield the locked scratch folder for an update, once earlier ones have ended. An unfinished exchange is undone afterwards."""
+    """Yield the locked scratch folder for an update, once earlier ones have ended.
+
+    An unfinished exchange is undone afterwards.
+    """
     scratch = folder / UPDATE
     while True:
         recover_folder(folder)
@@ -149,7 +156,10 @@ def _open_update(folder: Path) -> Iterator[Path]:
 
 
 def _close_update(folder: Path, handle: int) -> None:
-    """Undo an unfinished exchange, remove the update's scratch folder, and unlock it. If undoing fails, the old files stay in it."""
+    """Undo an unfinished exchange, remove the update's scratch folder, and unlock it.
+
+    If undoing fails, the old files stay in it.
+    """
     try:
         _undo_exchange(folder, folder / UPDATE)
         shutil.rmtree(folder / UPDATE)
@@ -179,7 +189,10 @@ def _rename_folder(update: FolderUpdate, folder: Path, prepare: Callable[[Folder
 
 
 def _exchange(update: FolderUpdate, folder: Path, scratch: Path) -> None:
-    """Move the old files into `scratch`, and the staged ones into `folder`. The removal of the journal makes that final."""
+    """Move the old files into `scratch`, and the staged ones into `folder`.
+
+    The removal of the journal makes that final.
+    """
     # Readers take a manifest as the sign that a folder is complete, so it is the first to go and the last to come.
     names = sorted(list_files(update.staged), key=_is_manifest)
     elsewhere = {name for name in names if _leads_elsewhere(folder, name)}
@@ -206,7 +219,10 @@ def _exchange(update: FolderUpdate, folder: Path, scratch: Path) -> None:
 
 
 def _undo_exchange(folder: Path, scratch: Path) -> None:
-    """If there is a journal, remove the new files and move the old ones back. A file that was changed since then stays."""
+    """If there is a journal, remove the new files and move the old ones back.
+
+    A file that was changed since then stays.
+    """
     journal = scratch / JOURNAL
     if not journal.exists():
         return
@@ -232,7 +248,9 @@ def _inherit_permissions(old: Path, staged: Path) -> None:
 
 
 def _leads_elsewhere(folder: Path, name: str) -> bool:
-    """Return whether a rename cannot write a path in a folder: it passes a link or a mount point, or is a pipe or a device."""
+    """Return whether a rename cannot write a path in a folder: it passes a link or a mount point,
+    or is a pipe or a device.
+    """
     steps = (folder / step for step in (Path(name), *Path(name).parents) if step.name)
     return any(path.is_symlink() or path.is_mount() for path in steps) or is_stream(folder / name)
 

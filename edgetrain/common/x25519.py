@@ -26,5 +26,8 @@ def flaw_of(public: str) -> str | None:
 
 
 def shared_secret(key: X25519PrivateKey, public: str) -> bytes:
-    """Return the secret that only the owners of the two keys can compute. Raises `ValueError` for a point of low order."""
+    """Return the secret that only the owners of the two keys can compute.
+
+    Raises `ValueError` for a point of low order.
+    """
     return key.exchange(X25519PublicKey.from_public_bytes(base64.b64decode(public)))

@@ -11,12 +11,14 @@ from edgetrain.contracts.omissions import Omissions
 from edgetrain.contracts.probabilities import PROBABILITIES, THRESHOLDS, Miscalibration, Trade
 from edgetrain.contracts.single_examples import SINGLE_EXAMPLES, drop_examples
 
-#: The key in a manifest's lineage that holds an `Assessment`. Devices of earlier releases would refuse a field of the manifest.
+#: The key in a manifest's lineage that holds an `Assessment`.
+#: Devices of earlier releases would refuse a field of the manifest.
 ASSESSMENT: Final = "assessment"
 #: Who holds the test examples.
 TestedBy = Literal["cloud", "devices", "sites", "files"]
 TimelineUnit = Literal["milliseconds", "seconds", "minutes", "hours", "days"]
-#: The most classes of a confusion matrix; and the most classes or numbers in a version's lineage, which every device downloads.
+#: The most classes of a confusion matrix; and the most classes or numbers in a version's lineage,
+#: which every device downloads.
 MAX_CONFUSED_CLASSES: Final = 20
 MAX_PUBLISHED_ROWS: Final = 30
 #: The most clients whose results are kept.
@@ -27,7 +29,8 @@ MAX_TIMELINE_ANSWERS: Final = 168
 LAST_VALUE: Final = "the last value"
 LAST_CHANGE: Final = "the last change"
 
-#: Whole sentences that say why a figure may differ from what the served model does on new examples, each with its remedy.
+#: Whole sentences that say why a figure may differ from what the served model does on new examples,
+#: each with its remedy.
 Caveats = Annotated[
     tuple[str, ...],
     Field(exclude_if=lambda caveats: not caveats, description="Why the figures may not hold for new examples."),
@@ -53,7 +56,9 @@ class ClassCounts(Contract):
 
 
 class NumberErrors(Contract):
-    """The errors of one predicted number. The constant answer is the `mean` of the true values, and its RMSE is their `deviation`."""
+    """The errors of one predicted number. The constant answer is the `mean` of the true values,
+    and its RMSE is their `deviation`.
+    """
 
     mean: float
     deviation: float
@@ -117,7 +122,9 @@ class Timeline(PlottedAnswers):
 
 
 class AnswerResults(Contract):
-    """A model's results on test examples, beside those of the constant answer. What sites or devices do not share is empty."""
+    """A model's results on test examples, beside those of the constant answer.
+    What sites or devices do not share is empty.
+    """
 
     metric: str = Field(description="The score by which the task's models are compared.")
     examples: int = Field(ge=0)
@@ -130,7 +137,9 @@ class AnswerResults(Contract):
     naive: dict[str, dict[str, float]] = Field(
         default={},
         exclude_if=lambda naive: not naive,
-        description="The errors of answers that need no model: a forecast's earlier readings, or a regression's best input.",
+        description=(
+            "The errors of answers that need no model: a forecast's earlier readings, or a regression's best input."
+        ),
     )
     has_dates: bool = Field(
         default=False,
@@ -183,7 +192,8 @@ class Assessment(AnswerResults):
         "For a forecast. In the API, only administrators get it."
     )
     new_clients: AnswerResults | None = optional(
-        "The results of folds of clients, each tested by a model without it. The other fields are then those of known clients."
+        "The results of folds of clients, each tested by a model without it. "
+        "The other fields are then those of known clients."
     )
     thresholds: dict[str, float] = Field(
         default={},
@@ -204,7 +214,9 @@ class Assessment(AnswerResults):
 
     @property
     def rare_class(self) -> str | None:
-        """Return the class that has the first table of thresholds, or else the fewest test examples; None if that is unknown."""
+        """Return the class that has the first table of thresholds, or else the fewest test examples;
+        None if that is unknown.
+        """
         if self.trades:
             return self.trades[0].label
         sizes = {name: counts.examples for name, counts in self.classes.items()}
@@ -219,7 +231,9 @@ class Assessment(AnswerResults):
         return self.model_copy(update={"by_client": self.by_client or by_client})
 
     def to_lineage(self) -> dict[str, Any]:
-        """Return the entries of a version's lineage, except for its thresholds, which versions without an assessment also have."""
+        """Return the entries of a version's lineage, except for its thresholds,
+        which versions without an assessment also have.
+        """
         fields = self.shortened().model_dump(mode="json", exclude_defaults=True, exclude={"thresholds"})
         later = {name: fields.pop(name) for name in ("trades", "miscalibration") if name in fields}
         further = {PROBABILITIES: later, HEAD_RESULTS: fields.pop("heads", None)}

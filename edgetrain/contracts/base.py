@@ -8,7 +8,8 @@ from pydantic import BaseModel, ConfigDict, Field, PlainSerializer, PlainValidat
 from edgetrain import limits
 from edgetrain.ids import ID_PATTERN
 
-#: Context of a validation: the input belongs to a new run. Stored runs may have values that are no longer valid for new ones.
+#: Context of a validation: the input belongs to a new run.
+#: Stored runs may have values that are no longer valid for new ones.
 NEW_INPUT: Final = {"input": "new"}
 Sha256 = Annotated[str, Field(pattern=r"^[0-9a-f]{64}$")]
 Identifier = Annotated[str, Field(pattern=ID_PATTERN)]
@@ -40,7 +41,9 @@ def optional(description: str | None = None, **bounds: Any) -> Any:
 
 
 class _SignatureOnDemand:
-    """Builds a contract when `help` or `inspect` asks for its signature. Pydantic then replaces this attribute with the signature."""
+    """Builds a contract when `help` or `inspect` asks for its signature.
+    Pydantic then replaces this attribute with the signature.
+    """
 
     def __get__(self, instance: object, owner: type[BaseModel]) -> inspect.Signature:
         if instance is not None:

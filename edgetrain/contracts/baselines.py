@@ -37,7 +37,9 @@ class Baseline(Document):
 
 
 class PersonalBaseline(Baseline):
-    """The models of the local step. Each test example is answered by the model that its client would choose without it."""
+    """The models of the local step.
+    Each test example is answered by the model that its client would choose without it.
+    """
 
     choices: dict[Choice, int] = Field(
         default_factory=dict, description="How many of these clients keep each kind of model."

@@ -1,4 +1,6 @@
-"""Messages of central training: the user's input, the messages between the steps of `CentralTraining`, and the output of a job."""
+"""Messages of central training: the user's input, the messages between the steps of `CentralTraining`,
+and the output of a job.
+"""
 
 from typing import Annotated, Any, Final, Literal
 
@@ -15,7 +17,8 @@ from edgetrain.contracts.verdicts import InterfaceChange
 from edgetrain.contracts.versions import GoldenTest
 from edgetrain.contracts.yardsticks import ReleaseTerms
 
-#: Metrics that a training job prints -> the pattern by which SageMaker finds them (`MetricDefinitions` of CreateTrainingJob).
+#: Metrics that a training job prints -> the pattern by which SageMaker finds them (`MetricDefinitions` of
+#: CreateTrainingJob).
 JOB_METRICS: Final = {
     name: rf"\b{name}=([0-9.eE+-]+)"
     for name in (
@@ -54,8 +57,8 @@ class TrainedFile(Contract):
 class TrainedModel(Contract):
     """`manifest.json` of `model.tar.gz`.
 
-    `metrics` are those of the selected epoch: those of the test set by their own names, and those of training and validation by their names
-    in `history`, which has the metrics of every epoch.
+    `metrics` are those of the selected epoch: those of the test set by their own names,
+    and those of training and validation by their names in `history`, which has the metrics of every epoch.
     """
 
     format: Literal[1] = 1
@@ -73,7 +76,9 @@ class TrainedModel(Contract):
 
 
 class TrainingInput(Contract):
-    """The input of a central training. Only `task` is required. A task may have its own defaults (`TrainingDefaults`)."""
+    """The input of a central training. Only `task` is required.
+    A task may have its own defaults (`TrainingDefaults`).
+    """
 
     task: Identifier
     model: Identifier | None = Field(default=None, description="The task's model to train (default: the first).")
@@ -89,13 +94,17 @@ class TrainingInput(Contract):
         default=8,
         ge=0,
         le=10_000,
-        description="Stop after this many epochs without a better validation loss. 0: train all epochs, and keep the last.",
+        description=(
+            "Stop after this many epochs without a better validation loss. 0: train all epochs, and keep the last."
+        ),
     )
     mirror: bool = Field(default=False, description="Also train on horizontally flipped images.")
     views: bool | None = Field(
         default=None,
         exclude_if=lambda wanted: wanted is None,
-        description="For detectors: train on a new random view of each image in each epoch (default: as the model says).",
+        description=(
+            "For detectors: train on a new random view of each image in each epoch (default: as the model says)."
+        ),
     )
     tune_backbone: bool = Field(
         default=False,
@@ -123,7 +132,8 @@ class TrainingInput(Contract):
         default=0.01, ge=0, le=1, description="How much worse than the live version the new one may be to replace it."
     )
     accept_interface_change: bool | None = optional(
-        "Whether the result may go live with another interface. Default: unless it would refuse input that the live version answers."
+        "Whether the result may go live with another interface. "
+        "Default: unless it would refuse input that the live version answers."
     )
     release_terms: ReleaseTerms | None = optional("Set by a schedule: what else the result needs to go live.")
     training_id: Identifier | None = None
@@ -161,12 +171,15 @@ class TrainingRecord(Contract):
     archive_key: str | None = Field(default=None, exclude_if=lambda key: key is None)
     #: The model for which a detector's images were imported.
     model: str | None = Field(default=None, exclude_if=lambda model: model is None)
-    #: The live version at the start. ScoreModel needs it if it was only rolled out, because that step may not read roll-outs.
+    #: The live version at the start.
+    #: ScoreModel needs it if it was only rolled out, because that step may not read roll-outs.
     live_version: int | None = Field(default=None, exclude_if=lambda version: version is None)
 
 
 class StartedTraining(Contract):
-    """StartTraining's reply. `job` is the request of SageMaker's CreateTrainingJob, or None if there are no new data to train on."""
+    """StartTraining's reply. `job` is the request of SageMaker's CreateTrainingJob,
+    or None if there are no new data to train on.
+    """
 
     training_id: Identifier
     is_due: bool
@@ -261,7 +274,9 @@ class FailTrainingRequest(Contract):
 
 
 class TrainingOutcome(Contract):
-    """`outcome.json`: the result of a training. `why` explains it, and `error` is the error's name if the training failed."""
+    """`outcome.json`: the result of a training.
+    `why` explains it, and `error` is the error's name if the training failed.
+    """
 
     training_id: Identifier
     status: Literal["PROMOTED", "REJECTED", "FAILED"]

@@ -44,6 +44,8 @@ class CountedUpdate(Contract):
 
 
 class CountedUpdates(Contract):
-    """`counted.json`: the last counted update of each client that has trained so far. Devices have theirs in the state table."""
+    """`counted.json`: the last counted update of each client that has trained so far.
+    Devices have theirs in the state table.
+    """
 
     clients: dict[Identifier, CountedUpdate] = Field(default_factory=dict)

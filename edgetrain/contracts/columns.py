@@ -1,6 +1,7 @@
 """The form of a task's columns in its `task.json`.
 
-How the training data were written is kept apart, under `notations`: earlier devices and sites refuse further fields of a column.
+How the training data were written is kept apart, under `notations`:
+earlier devices and sites refuse further fields of a column.
 """
 
 from collections.abc import Mapping, Sequence

@@ -13,7 +13,8 @@ from edgetrain.contracts.tasks import Kind, TensorSpec
 AT_SITES: Final = "at-sites"
 #: The key in an index's `source` that asks runs to measure new clients by folds of clients.
 CLIENT_FOLDS: Final = "client_folds"
-#: The keys there which say that the examples are a forecast's, and that many rows of a table have the inputs of other readings.
+#: The keys there which say that the examples are a forecast's,
+#: and that many rows of a table have the inputs of other readings.
 FORECASTS: Final = "forecasts"
 RECURRING_INPUTS: Final = "recurring_inputs"
 #: The caveat of every result on such data that has no folds.
@@ -53,11 +54,12 @@ class PictureData(Contract):
 
 
 class Encoding(Contract):
-    """The format of stored examples. A program that trains on them must have the same labels, in this order, and the same shapes.
+    """The format of stored examples. A program that trains on them must have the same labels, in this order,
+    and the same shapes.
 
-    `version` is that of the readers (`edgetrain.sdk.data.encoding`). `kind` is set if several labels or numbers are learned, and
-    `weighted` if training examples have weights. `columns` is the checksum of a task's encoding of table columns, and
-    `input_settings` are those of its `input_kind`, if that has any.
+    `version` is that of the readers (`edgetrain.sdk.data.encoding`). `kind` is set if several labels or numbers are
+    learned, and `weighted` if training examples have weights. `columns` is the checksum of a task's encoding of table
+    columns, and `input_settings` are those of its `input_kind`, if that has any.
     """
 
     version: int = Field(ge=1)
@@ -73,12 +75,13 @@ class Encoding(Contract):
 class DataIndex(Contract):
     """The result of a data import: one object per client and a test set.
 
-    If the data came with their owners, `client_tests` are the test sets of the single clients, and `test` is a sample of them. `labels` are
-    the data's own, if they define any. `examples_per_label` counts the training examples in the order of `encoding.labels`; for a detector
-    it counts objects, not images. `notes` describe what the reader left out, and `columns` are the names of an example's numbers in
-    tables. Data sets of earlier versions have none of the four. `validation` are a detector's images for choosing its score threshold,
-    on which no client trains. Every verdict on this test set repeats its `caveats`. The `earlier_caveats` concern only
-    models that were trained on an earlier data set, or continue such a model.
+    If the data came with their owners, `client_tests` are the test sets of the single clients,
+    and `test` is a sample of them. `labels` are the data's own, if they define any. `examples_per_label`
+    counts the training examples in the order of `encoding.labels`; for a detector it counts objects, not images.
+    `notes` describe what the reader left out, and `columns` are the names of an example's numbers in tables.
+    Data sets of earlier versions have none of the four. `validation` are a detector's images
+    for choosing its score threshold, on which no client trains. Every verdict on this test set repeats its `caveats`.
+    The `earlier_caveats` concern only models that were trained on an earlier data set, or continue such a model.
 
     A data set from which clients were `erased`, or that was deleted, is retired: objects that it names are missing.
     """
@@ -116,7 +119,8 @@ class DataIndex(Contract):
         common = (self.test, self.validation, *(file for _, file in self.pictures or ()))
         return {one.key for one in (*self.clients, *self.client_tests)} | {file.key for file in common if file}
 
-    #: The client of each row of `test`. Empty if the test set belongs to no client, and in data sets of earlier versions.
+    #: The client of each row of `test`.
+    #: Empty if the test set belongs to no client, and in data sets of earlier versions.
     test_row_owners: Annotated[tuple[str, ...], SINGLE_EXAMPLES] = Field(default=(), exclude_if=lambda names: not names)
     #: Each client's part of `examples_per_label`. Of very many clients, only the largest have an entry.
     labels_by_client: Annotated[dict[str, tuple[int, ...]], SINGLE_EXAMPLES] = Field(

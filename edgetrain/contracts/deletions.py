@@ -7,7 +7,9 @@ from edgetrain.contracts.base import Contract, Identifier, RoundNumber
 
 
 class Deletion(Contract):
-    """The record of deleted updates of a round: that of an erased `client`, or without one all of them, which expired."""
+    """The record of deleted updates of a round: that of an erased `client`, or without one all of them,
+    which expired.
+    """
 
     round: RoundNumber
     client: Identifier | None = None

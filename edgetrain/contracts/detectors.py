@@ -7,8 +7,8 @@ from pydantic import Field
 from edgetrain import limits
 from edgetrain.contracts.base import Contract, Identifier, optional
 
-#: The key in a manifest's lineage that holds the least memory, in MB, of a device that may run the version. It is not a field of the
-#: manifest, because devices of earlier releases refuse fields that they do not know.
+#: The key in a manifest's lineage that holds the least memory, in MB, of a device that may run the version.
+#: It is not a field of the manifest, because devices of earlier releases refuse fields that they do not know.
 DEVICE_MEMORY: Final = "device_memory_mb"
 #: The key in a manifest's lineage that holds the score below which a detection is doubtful, for the same reason.
 DOUBT_SCORE: Final = "doubt_score"
@@ -35,7 +35,8 @@ class DetectorInput(Contract):
 class SsdAnchors(Contract):
     """The parameters from which an SSD's anchors are made (`detection.anchors.ssd_anchors`).
 
-    There is one feature map for each of `strides` (in pixels of the input). `offset` is the position of an anchor's centre in its cell.
+    There is one feature map for each of `strides` (in pixels of the input).
+    `offset` is the position of an anchor's centre in its cell.
     """
 
     strides: tuple[Annotated[int, Field(ge=1)], ...] = Field(min_length=1)
@@ -50,8 +51,8 @@ class SsdAnchors(Contract):
 class SsdDecoder(Contract):
     """The conversion of raw box encodings (y, x, height, width) and logits into boxes: `detection.boxes`.
 
-    `boxes` and `logits` name the model's outputs, [1, anchors, 4] and [1, anchors, classes]. If `background` is true, the first
-    logit belongs to the background and is ignored.
+    `boxes` and `logits` name the model's outputs, [1, anchors, 4] and [1, anchors, classes].
+    If `background` is true, the first logit belongs to the background and is ignored.
     """
 
     kind: Literal["ssd"] = "ssd"
@@ -66,11 +67,12 @@ class SsdDecoder(Contract):
 class DetectorSpec(Contract):
     """`detector.json`: everything that a host needs to detect objects with `model.tflite`.
 
-    `labels[i]` names class i of a detection. `min_score` and the next three are the defaults of every request: the minimum score, the
-    overlap (intersection over union) above which the weaker of two boxes is dropped, whether this also applies to boxes of different
-    classes, and the maximum number of detections.
+    `labels[i]` names class i of a detection. `min_score` and the next three are the defaults of every request:
+    the minimum score, the overlap (intersection over union) above which the weaker of two boxes is dropped,
+    whether this also applies to boxes of different classes, and the maximum number of detections.
 
-    With `average_iou`, each kept box becomes an average of those that overlap it by more than this (`detection.suppression`).
+    With `average_iou`, each kept box becomes an average of those that overlap it by more than this
+    (`detection.suppression`).
     """
 
     format: Literal[1] = 1

@@ -45,7 +45,9 @@ class InvitedSite(Contract):
 
 
 class EnrolmentRow(Contract):
-    """The state table's row of a code with which one device may enrol, under the code's SHA-256. `device` has used it."""
+    """The state table's row of a code with which one device may enrol, under the code's SHA-256.
+    `device` has used it.
+    """
 
     name: Identifier
     expires_at: float
@@ -114,8 +116,9 @@ class Signed(Contract):
 class RolloutOrder(Contract):
     """The signed part of a roll-out: the two versions between which the API may choose for a device.
 
-    `sequence` increases with every order of a task. A device that has seen an order ignores earlier ones, so that nobody can restore
-    an old version by replaying its signed order. It is at least the time in seconds since 1970, so it also increases after a restore.
+    `sequence` increases with every order of a task. A device that has seen an order ignores earlier ones,
+    so that nobody can restore an old version by replaying its signed order.
+    It is at least the time in seconds since 1970, so it also increases after a restore.
     """
 
     kind: Literal["rollout"] = "rollout"
@@ -245,7 +248,9 @@ class DeviceModel(Contract):
 
 
 class VersionFailure(Contract):
-    """A version that a device rejected: its self-test or its predictions failed, or it refused what its predecessor answers."""
+    """A version that a device rejected: its self-test or its predictions failed,
+    or it refused what its predecessor answers.
+    """
 
     version: Version
     sequence: int = Field(ge=1, description="Sequence number of the order to run this version.")
@@ -278,7 +283,9 @@ class DeviceHealth(Contract):
     drift_summary: str | None = None
 
     def of_device(self, device: DeviceRow) -> Self:
-        """Return this health, unless the device is revoked: it then gets no version, and its last report is not judged."""
+        """Return this health, unless the device is revoked: it then gets no version,
+        and its last report is not judged.
+        """
         if device.revoked_at is None:
             return self
         return self.model_copy(update=dict(DeviceHealth(health="revoked")))
@@ -309,7 +316,8 @@ class ReportRow(Contract):
     device: Identifier
     report: DeviceReport
     reported_at: str
-    #: The version that it should run, if it has to be upgraded for that, and what it lacks. Earlier releases left that out.
+    #: The version that it should run, if it has to be upgraded for that, and what it lacks.
+    #: Earlier releases left that out.
     upgrade_for: Version | None = optional()
     lacks: Lack | None = optional()
 
@@ -352,10 +360,12 @@ class RolloutDocument(Document):
         "After a rollback, and in commands after a halt: set if the API serves the rejected version, with the remedy."
     )
     notice: str | None = optional(
-        "For a model from sites or from a private run: what the devices' owners get. After a rollback: that a schedule pauses."
+        "For a model from sites or from a private run: what the devices' owners get. "
+        "After a rollback: that a schedule pauses."
     )
     warning: str | None = optional(
-        "In the answer to a roll-out or a rollback: set if the version is poor, or a roll-out replaces a better one or another interface."
+        "In the answer to a roll-out or a rollback: set if the version is poor, "
+        "or a roll-out replaces a better one or another interface."
     )
     comparison: Comparison | None = optional("In the answer to a roll-out: with the version that it replaces.")
 

@@ -8,10 +8,12 @@ from edgetrain import limits
 from edgetrain.contracts.assessment import TestedBy
 from edgetrain.contracts.base import Contract, Document, Identifier, optional
 
-#: `gaps`: whether a column's cell is empty. `input`: a summary of an image, a window or an array, such as its brightness.
+#: `gaps`: whether a column's cell is empty. `input`: a summary of an image, a window or an array,
+#: such as its brightness.
 #: `previous`: the previous version's answer for the same input, during a roll-out's stages.
 Subject = Literal["answer", "confidence", "column", "gaps", "input", "previous"]
-#: `outside`: the training data. `stuck`: at one value. `rescaled`: its steps have another size, as after a change of unit.
+#: `outside`: the training data. `stuck`: at one value.
+#: `rescaled`: its steps have another size, as after a change of unit.
 FaultKind = Literal["outside", "stuck", "rescaled"]
 #: `differs`: from the reference, since its start. `changed`: from its own first days. Neither is a fault.
 DriftState = Literal["learning", "steady", "differs", "changed", FaultKind]
@@ -40,7 +42,9 @@ ENDPOINT: Final = "/endpoint"
 
 
 class Steps(Contract):
-    """How a number of the input has gone from each example to the next. In a part, each count is 0 or that of all values."""
+    """How a number of the input has gone from each example to the next.
+    In a part, each count is 0 or that of all values.
+    """
 
     repeats: int = Field(default=0, ge=0, lt=2**53, description="How often it has stayed exactly the same.")
     moves: int = Field(default=0, ge=0, lt=2**53, description="How often it has changed.")
@@ -86,9 +90,11 @@ class Counts(Contract):
 
 
 class Reference(Contract):
-    """`reference.json`: a version's counts on test examples, or else on the rows that devices and sites have trained on.
+    """`reference.json`: a version's counts on test examples,
+    or else on the rows that devices and sites have trained on.
 
-    `ranges` follow from them, for browsers and earlier devices. Nothing is known of the training data in a column that it lacks.
+    `ranges` follow from them, for browsers and earlier devices.
+    Nothing is known of the training data in a column that it lacks.
     """
 
     format: Literal[1] = 1
@@ -96,7 +102,8 @@ class Reference(Contract):
     ranges: dict[str, tuple[float, float]] = Field(default={})
 
 
-#: The reference of a version whose training data nobody has described. It says that the task's scales may not be theirs.
+#: The reference of a version whose training data nobody has described.
+#: It says that the task's scales may not be theirs.
 EMPTY_REFERENCE: Final = Reference(counts=Counts(answers=1, histograms=())).model_dump_json().encode()
 
 
@@ -147,7 +154,9 @@ class Fault(Contract):
 
 
 class StepHistory(Contract):
-    """The sizes of one number's steps on a source's latest days, oldest first. 0 is a day on which it has hardly moved."""
+    """The sizes of one number's steps on a source's latest days, oldest first.
+    0 is a day on which it has hardly moved.
+    """
 
     usual: tuple[float, ...] = ()
     #: The days since then, which were all far from the usual ones.
@@ -267,7 +276,9 @@ class Attention(Contract):
 
 
 class KnownFindings(Contract):
-    """The state table's row of the findings that WatchFleet has announced: for one device, or for all of `Attention`."""
+    """The state table's row of the findings that WatchFleet has announced:
+    for one device, or for all of `Attention`.
+    """
 
     causes: tuple[str, ...]
 

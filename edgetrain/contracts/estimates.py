@@ -28,7 +28,10 @@ class PrivacyPlan(Document):
     delta: float
     metric_deviation: float | None = Field(
         default=None,
-        description="Largest standard deviation of the noise on the last round's metric, as a share of its range; null without one.",
+        description=(
+            "Largest standard deviation of the noise on the last round's metric, as a share of its range; "
+            "null without one."
+        ),
     )
 
 
@@ -63,7 +66,9 @@ class PlanDocument(Document):
         description="Finished runs in this cloud that the estimates are based on, newest first."
     )
     is_measured: bool = Field(
-        description="True if the training time was measured on this machine, because no run of the task's program is available."
+        description=(
+            "True if the training time was measured on this machine, because no run of the task's program is available."
+        )
     )
     sent: int = Field(default=0, description="Number of parameters in a client's update.")
     frozen: int = Field(default=0, description="Number of parameters in frozen layers, which are not sent.")
@@ -78,5 +83,7 @@ class PlanDocument(Document):
     concurrency_quota: int | None = Field(default=None, description=CONCURRENCY_QUOTA)
     warnings: tuple[str, ...] = Field(
         default=(),
-        description="What the estimate leaves out, a deadline that rounds may miss, and quotas of AWS that the run may exceed.",
+        description=(
+            "What the estimate leaves out, a deadline that rounds may miss, and quotas of AWS that the run may exceed."
+        ),
     )

@@ -19,8 +19,10 @@ FeedbackStatus = Literal["PENDING", Decision]
 class Feedback(Contract):
     """The state table's row of one image with its corrected boxes. It is used for training once it is ACCEPTED.
 
-    If `objects` is empty, the image shows no object with a label. `width` and `height` are those of the upright image, in pixels.
-    `labels` are all labels of the version that was shown, so that classes can be read (and corrected) without that version.
+    If `objects` is empty, the image shows no object with a label.
+    `width` and `height` are those of the upright image, in pixels.
+    `labels` are all labels of the version that was shown,
+    so that classes can be read (and corrected) without that version.
     """
 
     id: Identifier

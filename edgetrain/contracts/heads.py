@@ -1,4 +1,7 @@
-"""The heads of a model with several outputs. Its program has one row of outputs and one of labels, of which each head has a part."""
+"""The heads of a model with several outputs.
+
+Its program has one row of outputs and one of labels, of which each head has a part.
+"""
 
 from collections.abc import Iterator, Sequence
 from math import prod
@@ -48,7 +51,9 @@ class Head(Contract):
 
 
 def are_alike(kind: str, heads: Sequence[Head]) -> bool:
-    """Return whether the heads of a task of this kind can also be measured together: all are learned, and all are numbers or all binary."""
+    """Return whether the heads of a task of this kind can also be measured together:
+    all are learned, and all are numbers or all binary.
+    """
     return all(head.has_loss and (kind == "multilabel" or head.kind == "regression") for head in heads)
 
 

@@ -1,4 +1,6 @@
-"""Learners, which compute a model from sums over the examples (docs/adr/0074): their settings, and their entry in `task.json`."""
+"""Learners, which compute a model from sums over the examples (docs/adr/0074):
+their settings, and their entry in `task.json`.
+"""
 
 from typing import ClassVar, Final, Literal
 
@@ -9,7 +11,8 @@ from edgetrain.contracts.base import Contract, Identifier, optional
 
 #: The name of the only tensor in a learner's update.
 SUMS: Final = "sums"
-#: The entry of a version's lineage with the `LearnerSpec` of its solved layer, which its `task.json` lacks for earlier devices' sake.
+#: The entry of a version's lineage with the `LearnerSpec` of its solved layer,
+#: which its `task.json` lacks for earlier devices' sake.
 SOLVED_LAYER: Final = "solved_layer"
 #: Some of the rounds up to this one add no tree: they find scales and thresholds, or learn the linear part.
 LAST_ROUND_WITHOUT_TREE: Final = 8
@@ -70,12 +73,15 @@ class Linear(LearnerSettings):
         le=1e6,
     )
     is_series: bool | None = optional(
-        "Whether examples come from long recordings, so that even separate ones resemble each other. By default for logs and sound."
+        "Whether examples come from long recordings, so that even separate ones resemble each other. "
+        "By default for logs and sound."
     )
 
 
 class RescaledLinear(Linear):
-    """`Linear` for a model in which a build has found a `Rescaling` behind the layer, or the end of `backbones.forecast`."""
+    """`Linear` for a model in which a build has found a `Rescaling` behind the layer,
+    or the end of `backbones.forecast`.
+    """
 
     scale: float = 1.0
     offset: float = 0.0
@@ -112,6 +118,6 @@ class LearnerSpec(Contract):
 def describe_missing_network(task: str) -> str:
     """Return the sentence for a request that needs a Keras model, or a file that is made of one."""
     return (
-        f"task {task} has trees, which have no form for Keras, PyTorch or int8: use `predict`, or save them in the format onnx, "
-        "which adds a model.onnx to their model.tflite"
+        f"task {task} has trees, which have no form for Keras, PyTorch or int8: "
+        "use `predict`, or save them in the format onnx, which adds a model.onnx to their model.tflite"
     )

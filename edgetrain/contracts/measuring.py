@@ -17,7 +17,9 @@ class Measuring(Contract):
     run_id: Identifier
     round: RoundNumber
     wants_metrics: bool = Field(
-        description="Whether to measure the ticket's weights. Test examples are held out of the training in either case."
+        description=(
+            "Whether to measure the ticket's weights. Test examples are held out of the training in either case."
+        )
     )
     least_examples: int = Field(ge=1, description="Hold out nothing if it would be fewer examples than this.")
     masks: Masks | None = optional("How to mask the tally. Its nonce differs from that of updates.")

@@ -72,16 +72,19 @@ MAE: Final = "mean_absolute_error"
 RMSE: Final = "root_mean_squared_error"
 #: The names of the share of examples that get the right class.
 ACCURACIES: Final = frozenset({"accuracy", "sparse_categorical_accuracy", "categorical_accuracy"})
-#: The entry of a version's lineage that has the standard deviation of the noise in its metrics, if sites have added some.
+#: The entry of a version's lineage that has the standard deviation of the noise in its metrics,
+#: if sites have added some.
 METRICS_DEVIATION: Final = "metrics_deviation"
-#: The entry of the lineage of a trainer's version that names its metrics that are means over clients (`RunRecord.client_means`).
+#: The entry of the lineage of a trainer's version that names its metrics that are means over clients
+#: (`RunRecord.client_means`).
 CLIENT_MEANS: Final = "client_means"
 #: The description of the fields of this name in documents.
 ABOUT_MEANS: Final = (
-    "Those of a trainer's `metrics` that are means of the clients' own values. For an F1 score or an AUC, such a mean differs from "
-    "the value for all test examples together."
+    "Those of a trainer's `metrics` that are means of the clients' own values. "
+    "For an F1 score or an AUC, such a mean differs from the value for all test examples together."
 )
-#: The entry of a version's lineage that is set if its metrics are of half the test set, because the other half chose its round.
+#: The entry of a version's lineage that is set if its metrics are of half the test set,
+#: because the other half chose its round.
 TEST_PART: Final = "test_part"
 CONSTANT_AP50: Final = "constant_ap50"
 #: Scores that a model is compared with. They are stored among its metrics.
@@ -127,7 +130,10 @@ def find_metric(name: str) -> Metric | None:
 
 
 def _title_own_metric(name: str) -> str:
-    """Return the title of a metric that a task defines. After one of Keras's names, the ending is left out: `acc_share` is "Accuracy"."""
+    """Return the title of a metric that a task defines.
+
+    After one of Keras's names, the ending is left out: `acc_share` is "Accuracy".
+    """
     words = name.split("_")[:-1]
     for begin in range(len(words)):
         last = "_".join(words[begin:])
@@ -139,7 +145,8 @@ def _title_own_metric(name: str) -> str:
 def is_score(name: str, *, value: float | None = None, classes: int | None = None) -> bool:
     """Return whether a metric may decide between models, which it may not if a constant answer can make it perfect.
 
-    That holds for a top-k accuracy if the task has at most k `classes`. If either number is unknown, a perfect `value` counts as the sign.
+    That holds for a top-k accuracy if the task has at most k `classes`.
+    If either number is unknown, a perfect `value` counts as the sign.
     """
     if (top := TOP_K.search(name)) is None:
         return ONE_SIDED.search(name) is None or TWO_SIDED.search(name) is not None
@@ -151,7 +158,8 @@ def is_score(name: str, *, value: float | None = None, classes: int | None = Non
 
 
 def choose_score(metrics: Iterable[str], classes: int | None = None) -> str:
-    """Return the metric that decides which model is better: the first that `is_score`, or else the loss (docs/adr/0053).
+    """Return the metric that decides which model is better: the first that `is_score`,
+    or else the loss (docs/adr/0053).
 
     `metrics` are names in the task's order, or a mapping with their values. They may lack the loss.
     """
@@ -184,7 +192,9 @@ def noise_words(deviation: float | None) -> str:
 
 
 def means_words(shown: Iterable[str], means: Collection[str], form: str = " ({})") -> str:
-    """Return what follows the values of the `shown` metrics, in this `form`, if some are `means` over clients; otherwise nothing."""
+    """Return what follows the values of the `shown` metrics, in this `form`, if some are `means` over clients;
+    otherwise nothing.
+    """
     names = list(shown)
     among = [name for name in names if name in means]
     if not among:

@@ -11,7 +11,9 @@ OmissionUnit = Literal["examples", "rows", "recordings", "objects"]
 
 
 class Omissions(Contract):
-    """The sums over the owners that have told their counts. A count of too few examples is 0 (the rule of small groups)."""
+    """The sums over the owners that have told their counts.
+    A count of too few examples is 0 (the rule of small groups).
+    """
 
     owners: int = Field(ge=1, description="The sites or devices that have told their counts.")
     unknown_owners: int = Field(default=0, ge=0, description="Further ones, whose counts are unknown.")

@@ -1,8 +1,9 @@
 """The plan of a model: the steps that the engine in C computes (`edgetrain.models.runtime.native`).
 
-Earlier clients refuse a `task.json` whose `plan` has an operator, an activation or a field that they do not know, although they could
-train it in LiteRT. Such a plan is written into `preprocessing`, where they accept any key. A client that does not know all of its parts
-leaves it there, and has no plan. So whatever is added to plans needs a new operator, activation or field.
+Earlier clients refuse a `task.json` whose `plan` has an operator, an activation or a field that they do not know,
+although they could train it in LiteRT. Such a plan is written into `preprocessing`, where they accept any key.
+A client that does not know all of its parts leaves it there, and has no plan.
+So whatever is added to plans needs a new operator, activation or field.
 """
 
 from collections.abc import Mapping, Sequence
@@ -84,7 +85,8 @@ def _usually(default: Any, description: str | None = None, **bounds: Any) -> Any
 
 
 class PlannedCell(Contract):
-    """A recurrent step's cell. The step's sources are a series, its mask, and dropout's factors for the inputs and for the state.
+    """A recurrent step's cell.
+    The step's sources are a series, its mask, and dropout's factors for the inputs and for the state.
 
     The factors have one row for all gates, or one for each. Where the mask is 0, the state stays as it is.
     """
@@ -101,8 +103,8 @@ class PlannedCell(Contract):
 class PlanStep(Contract):
     """One operator, with its inputs among the earlier results. Each result is an image: height, width and channels.
 
-    `sources` are the numbers of results: 0 is the input, and the first step gives 1. `weights` are positions in the task's weights, in
-    Keras's order and shapes, which define the rest. `relu` or `activation` is applied last.
+    `sources` are the numbers of results: 0 is the input, and the first step gives 1. `weights` are positions in the
+    task's weights, in Keras's order and shapes, which define the rest. `relu` or `activation` is applied last.
     """
 
     operator: PlannedOperator

@@ -9,7 +9,8 @@ from edgetrain.contracts.base import Contract, FileEntry, Identifier, optional
 from edgetrain.contracts.heads import Head
 from edgetrain.contracts.tasks import Kind, Thresholds
 
-#: The key of `preprocessing` that is set if examples have the shape of images, but were arrays: their pixels' scale is unknown.
+#: The key of `preprocessing` that is set if examples have the shape of images, but were arrays:
+#: their pixels' scale is unknown.
 FROM_ARRAYS: Final = "from_arrays"
 
 #: `InputKind.takes`.
@@ -29,7 +30,9 @@ class ImageFit(Contract):
 
 
 class ImageInput(ImageFit):
-    """A trainer's `image_input`: its graph takes an image of `size` (height, width), with each pixel p as (p / 255 - mean) / std."""
+    """A trainer's `image_input`: its graph takes an image of `size` (height, width),
+    with each pixel p as (p / 255 - mean) / std.
+    """
 
     size: tuple[Side, Side]
     mean: tuple[float, ...] = Field(default=(0.0,), min_length=1)
@@ -88,9 +91,11 @@ class ModelInterface(Contract):
 class OnnxSpec(Contract):
     """`onnx.json`: how to run the `model.onnx` that a trainer's `export` has written.
 
-    The answer is the graph's `output`: logits, unless they `are_probabilities` or predicted numbers. With `classes_first` the classes are
-    before the steps. `largest_tensor` is an estimate, in bytes. `files` are the model and its self-test, once they are attached.
-    With an `image`, the interface takes pixels, which are scaled for the graph. A detector has its score threshold in `min_score`.
+    The answer is the graph's `output`: logits, unless they `are_probabilities` or predicted numbers.
+    With `classes_first` the classes are before the steps. `largest_tensor` is an estimate, in bytes.
+    `files` are the model and its self-test, once they are attached.
+    With an `image`, the interface takes pixels, which are scaled for the graph.
+    A detector has its score threshold in `min_score`.
     """
 
     format: Literal[1] = 1
@@ -113,7 +118,9 @@ class FoundObject(Contract):
 
 
 class HeadPrediction(Contract):
-    """The answer of one of a model's several outputs. Its fields depend on the kind of the head, and are those of an instance's."""
+    """The answer of one of a model's several outputs.
+    Its fields depend on the kind of the head, and are those of an instance's.
+    """
 
     label: str | None = optional()
     labels: tuple[str, ...] | None = optional()
@@ -158,9 +165,11 @@ class PredictionsReply(Contract):
 
 
 class SelfTest(Contract):
-    """`self_test.json`: a made-up input of a version's model, and the answer that it gave when the version was published.
+    """`self_test.json`: a made-up input of a version's model,
+    and the answer that it gave when the version was published.
 
-    `input` is repeated until it fills the model's input. `answer` has every `every`-th number of the model's `output`, from the first.
+    `input` is repeated until it fills the model's input. `answer` has every `every`-th number of the model's `output`,
+    from the first.
     Machines round differently, so each may be off by `tolerance`.
     """
 

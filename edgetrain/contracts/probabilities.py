@@ -1,4 +1,6 @@
-"""The records of a classifier's thresholds, of what other ones would find, and of probabilities that are clearly off (ADR 53)."""
+"""The records of a classifier's thresholds, of what other ones would find,
+and of probabilities that are clearly off (ADR 53).
+"""
 
 import math
 from collections.abc import Sequence
@@ -12,12 +14,14 @@ from edgetrain.contracts.base import Contract, optional
 THRESHOLDS: Final = "thresholds"
 #: The entry that a version has only if an operator has chosen its thresholds: those that the task had then.
 TASK_THRESHOLDS: Final = "task_thresholds"
-#: The entry with the version from which only the thresholds differ, and that with the run which has measured the new ones.
+#: The entry with the version from which only the thresholds differ,
+#: and that with the run which has measured the new ones.
 WEIGHTS_OF: Final = "weights_of"
 MEASURED_IN: Final = "measured_in"
 #: The entry with the data set whose test set has given the metrics, if that is not the one that was trained on.
 TEST_DATASET: Final = "test_dataset_id"
-#: The entry with the `trades` and the `miscalibration` of a version's assessment. Earlier releases would refuse them in that.
+#: The entry with the `trades` and the `miscalibration` of a version's assessment.
+#: Earlier releases would refuse them in that.
 PROBABILITIES: Final = "probabilities"
 #: A class is rare with fewer than this share of the commonest class's examples.
 RARE: Final = 0.25
@@ -65,7 +69,10 @@ def normalize_thresholds(thresholds: Sequence[float] | None, classes: int) -> tu
 
 
 def name_thresholds(labels: Sequence[str], thresholds: Sequence[float] | None) -> dict[str, float]:
-    """Return the lowest thresholds by class, from the lowest on, as parts of 1. Empty if the most likely class is predicted."""
+    """Return the lowest thresholds by class, from the lowest on, as parts of 1.
+
+    Empty if the most likely class is predicted.
+    """
     if thresholds is None or len(set(thresholds)) == 1:
         return {}
     named = zip(labels, normalize_thresholds(thresholds, len(labels)), strict=True)

@@ -6,7 +6,9 @@ from edgetrain.contracts.base import Contract, Identifier
 
 
 class VersionPromotion(Contract):
-    """A promotion that the API has started. `before` is the content of `served.json` at that time. Only earlier releases set `config`."""
+    """A promotion that the API has started. `before` is the content of `served.json` at that time.
+    Only earlier releases set `config`.
+    """
 
     id: Identifier
     task: Identifier
@@ -15,5 +17,6 @@ class VersionPromotion(Contract):
     before: str | None
     config: str | None = None
     is_live: bool = False
-    #: Set if the version is poor, or worse than the live one. The state machine passes every field on, so none may be left out.
+    #: Set if the version is poor, or worse than the live one.
+    #: The state machine passes every field on, so none may be left out.
     warning: str | None = None

@@ -1,7 +1,8 @@
 """The record of how well a detector finds objects at its score threshold.
 
-`BoxCounts` count its boxes. `Findings` are those counts and the AP50 for one set of images. `Quality` is the whole record: the
-threshold, and the findings on the test and the training images. `SeenPicture` is one image of a report, with its boxes.
+`BoxCounts` count its boxes. `Findings` are those counts and the AP50 for one set of images.
+`Quality` is the whole record: the threshold, and the findings on the test and the training images.
+`SeenPicture` is one image of a report, with its boxes.
 The JSON schemas promise these names, and `pictures` for images.
 """
 
@@ -14,17 +15,20 @@ from edgetrain.contracts.base import Contract, optional
 from edgetrain.contracts.omissions import Omissions
 from edgetrain.contracts.single_examples import drop_examples
 
-#: The key in a manifest's lineage that holds a detector's `Quality`. It is not a field of the manifest, because devices of earlier
-#: releases refuse fields that they do not know.
+#: The key in a manifest's lineage that holds a detector's `Quality`.
+#: It is not a field of the manifest, because devices of earlier releases refuse fields that they do not know.
 QUALITY: Final = "quality"
-#: Where a score threshold comes from: these images, the base version, the default (`nothing`), or the evaluated `version` itself.
+#: Where a score threshold comes from: these images, the base version, the default (`nothing`),
+#: or the evaluated `version` itself.
 ChosenOn = Literal["validation", "test", "base", "nothing", "version"]
 #: Why a model was not measured on its training images.
 Unmeasured = Literal["remote", "private", "earlier"]
 
 
 class BoxCounts(Contract):
-    """Objects, and the `right` and `wrong` boxes at a threshold. A right box has its object's class and overlaps it by one half."""
+    """Objects, and the `right` and `wrong` boxes at a threshold.
+    A right box has its object's class and overlaps it by one half.
+    """
 
     objects: int = Field(ge=0)
     right: int = Field(ge=0)
@@ -71,13 +75,17 @@ class Quality(Contract):
     model: str
     min_score: float = Field(description="The score threshold.")
     chosen_on: ChosenOn = Field(
-        description="The images on which the threshold was chosen; `base`: it is the base version's; `nothing`: it is the default."
+        description=(
+            "The images on which the threshold was chosen; `base`: it is the base version's; `nothing`: "
+            "it is the default."
+        )
     )
     test: Findings
     tested_by: TestedBy = "cloud"
     training: Findings | None = optional("The results on a sample of the training images, as they are.")
     unmeasured: Unmeasured | None = optional(
-        "Why there is no `training`: the images are on devices or at sites, the run is private, or an earlier release has trained it."
+        "Why there is no `training`: the images are on devices or at sites, the run is private, "
+        "or an earlier release has trained it."
     )
     caveats: Caveats = ()
     omissions: Omissions | None = optional("What sites or devices have left out. Missing if that is unknown.")
@@ -102,13 +110,17 @@ class Quality(Contract):
         return self.model_copy(update={"test": test})
 
     def to_lineage(self) -> dict[str, Any]:
-        """Return the entry of a version's lineage. It leaves out the classes, of which there may be too many for a manifest."""
+        """Return the entry of a version's lineage.
+
+        It leaves out the classes, of which there may be too many for a manifest.
+        """
         classes = {"test": {"classes"}, "training": {"classes"}}
         return {QUALITY: drop_examples(self).model_dump(mode="json", exclude=classes)}
 
 
 class SeenPicture(Contract):
-    """An image with its true and its detected objects: rows [class, score, xmin, ymin, xmax, ymax]. True objects have the score 1.
+    """An image with its true and its detected objects: rows [class, score, xmin, ymin, xmax, ymax].
+    True objects have the score 1.
 
     `missed` objects and `wrong` boxes were not counted by earlier releases.
     """

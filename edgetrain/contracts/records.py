@@ -46,7 +46,9 @@ class RunPromotion(Contract):
 
 
 class RowResult(Contract):
-    """The main metric of a round, as every caller of the API may see it. `value` is None if the round has no metrics."""
+    """The main metric of a round, as every caller of the API may see it.
+    `value` is None if the round has no metrics.
+    """
 
     round: RoundNumber
     metric: str
@@ -66,7 +68,8 @@ class RunRow(Contract):
     model_version: int | None = None
     error: str | None = None
     cause: str | None = None
-    #: The executions that owned the run before `execution_arn`. None of them can take it back, however late its StartRun is repeated.
+    #: The executions that owned the run before `execution_arn`.
+    #: None of them can take it back, however late its StartRun is repeated.
     earlier_executions: tuple[str, ...] = ()
     #: True if sites or devices report the metrics of each round's model, which they do in the next round.
     is_reported: bool = Field(default=False, exclude_if=lambda is_reported: not is_reported)
@@ -106,7 +109,8 @@ class RunRecord(Contract):
     parameters: int | None = Field(default=None, exclude_if=lambda parameters: parameters is None)
     #: The task's defaults for runs, with which the input was filled in.
     defaults: RunDefaults | None = Field(default=None, exclude_if=lambda defaults: defaults is None)
-    #: In a private run: whether its task and metrics come from public data or have noise. Earlier versions did not write it.
+    #: In a private run: whether its task and metrics come from public data or have noise.
+    #: Earlier versions did not write it.
     origins: RunOrigins | None = optional()
     trainer: Sha256 | None = optional("The hash of the task's code, if it has its own trainer.")
     trainer_settings: TrainerSettings = None
@@ -135,7 +139,8 @@ class RunRecord(Contract):
     )
     measured_as: MeasuredAs | None = optional()
     thresholds: Thresholds | None = optional(
-        "The thresholds of the version that is measured or trained, if the program has others. Equal ones mean that it has none."
+        "The thresholds of the version that is measured or trained, if the program has others. "
+        "Equal ones mean that it has none."
     )
     #: Empty if the run begins with the bytes of its base version, or has none.
     carried: Carried = ()
@@ -172,7 +177,9 @@ class RunRecord(Contract):
 
     @property
     def exposes_values(self) -> bool:
-        """Return whether the models of its rounds can list single examples' values, as trees did before they had a `min_group`."""
+        """Return whether the models of its rounds can list single examples' values,
+        as trees did before they had a `min_group`.
+        """
         return self.method == Trees.name and self.min_group is None and not self.input.is_evaluation
 
     @property
@@ -188,12 +195,15 @@ class RunRecord(Contract):
     def means_among(self, metrics: Iterable[str]) -> tuple[str, ...]:
         """Return those of `metrics` that are means of the clients' values.
 
-        Records of earlier versions do not list them. There, every metric that the clients of a trainer reported is such a mean.
+        Records of earlier versions do not list them.
+        There, every metric that the clients of a trainer reported is such a mean.
         """
         if self.client_means is None:
             return tuple(metrics) if self.trainer is not None and self.is_reported else ()
         return tuple(name for name in metrics if name in self.client_means)
 
     def quorum_of(self, drawn: int, refusals: Iterable[str] = ()) -> int:
-        """Return how many updates a round with `drawn` clients needs: the input's quorum, or more if secure aggregation requires it."""
+        """Return how many updates a round with `drawn` clients needs:
+        the input's quorum, or more if secure aggregation requires it.
+        """
         return max(self.input.quorum_of(drawn, refusals), 0 if self.masks is None else self.masks.fewest)

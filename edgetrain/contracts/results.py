@@ -11,7 +11,8 @@ from edgetrain.contracts.base import Contract
 from edgetrain.contracts.quality import Quality, SeenPicture
 from edgetrain.contracts.single_examples import SINGLE_EXAMPLES
 
-#: The results of a model of any kind. Both classes have `tested_by`, `caveats`, `classes`, `by_client`, and the same methods.
+#: The results of a model of any kind. Both classes have `tested_by`, `caveats`, `classes`, `by_client`,
+#: and the same methods.
 ModelResults = Quality | Assessment
 #: Either of them, for a function that returns the same class as it gets.
 ResultsT = TypeVar("ResultsT", bound=ModelResults)
@@ -27,7 +28,9 @@ ShownPart = Literal["validation", "test"]
 
 
 class RunQuality(Contract):
-    """`quality.json`: the results of a run's published model, and a detector's worst images, if the run may show any."""
+    """`quality.json`: the results of a run's published model, and a detector's worst images,
+    if the run may show any.
+    """
 
     quality: ModelResults
     pictures: Annotated[tuple[SeenPicture, ...], SINGLE_EXAMPLES] = ()

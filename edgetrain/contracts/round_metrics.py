@@ -13,13 +13,16 @@ from edgetrain.contracts.rounds import ClosedRound, ModelPointer, PricedFunction
 
 #: The most clients, and the most reasons, that a remark lists.
 MAX_LISTED: Final = 5
-#: The entries of a version's lineage with the score that has chosen its round, and with the patience that has stopped its run.
+#: The entries of a version's lineage with the score that has chosen its round,
+#: and with the patience that has stopped its run.
 CHOSEN_BY: Final = "chosen_by"
 STOPPED_BY_PATIENCE: Final = "stopped_by_patience"
 
 
 class ClientEvaluation(Contract):
-    """The metrics of the round's model on one client's own test data, and in a personalised run those of the client's own model."""
+    """The metrics of the round's model on one client's own test data,
+    and in a personalised run those of the client's own model.
+    """
 
     client: Identifier
     examples: int = Field(ge=1)
@@ -42,7 +45,9 @@ class MetricSpread(Contract):
         default=0,
         ge=0,
         exclude_if=lambda count: not count,
-        description="Further clients, for which the metric is undefined, such as the recall without a positive example.",
+        description=(
+            "Further clients, for which the metric is undefined, such as the recall without a positive example."
+        ),
     )
 
 
@@ -71,7 +76,9 @@ class BestRound(Contract):
 
 
 class RoundChoice(NamedTuple):
-    """The `round` that a run has published after `rounds` rounds, as the best by `metric`. Earlier versions do not name that."""
+    """The `round` that a run has published after `rounds` rounds, as the best by `metric`.
+    Earlier versions do not name that.
+    """
 
     round: int
     rounds: int
@@ -81,7 +88,10 @@ class RoundChoice(NamedTuple):
 
     @classmethod
     def from_lineage(cls, lineage: Mapping[str, Any], rounds: int) -> Self | None:
-        """Return the choice that has made a version, whose run has finished `rounds` rounds. None: it has published the last one."""
+        """Return the choice that has made a version, whose run has finished `rounds` rounds.
+
+        None: it has published the last one.
+        """
         if lineage.get("keep") != "best":
             return None
         return cls(lineage["round"], rounds, lineage.get(CHOSEN_BY), lineage.get(STOPPED_BY_PATIENCE))
@@ -95,9 +105,9 @@ class RoundChoice(NamedTuple):
 class EvaluatedRound(Contract):
     """`evaluated.json`: the closed round with its metrics on the test set, and on clients' own test data.
 
-    `cost` is set if the run has a budget, and `statistics` if clients keep theirs: those of the test set, with which the
-    model was measured and is published. `min_score` and `doubt_score` are a detector's thresholds, chosen on the validation images
-    if the round may be the run's last.
+    `cost` is set if the run has a budget, and `statistics` if clients keep theirs: those of the test set,
+    with which the model was measured and is published. `min_score` and `doubt_score` are a detector's thresholds,
+    chosen on the validation images if the round may be the run's last.
     """
 
     closed: ClosedRound
@@ -117,13 +127,16 @@ class EvaluatedRound(Contract):
 
 
 class ReportedRound(Contract):
-    """`reported.json`: the metrics of a round's model on the test sets of sites or devices, as reported. Nobody can recompute them.
+    """`reported.json`: the metrics of a round's model on the test sets of sites or devices, as reported.
+    Nobody can recompute them.
 
-    `metrics` are those of all `examples` of these `sites` or `devices` together. If there are none, `why` has the reason. `left_out` says
-    by client why its tally is not in the sum. `clients` are the sites that also share their own metrics.
+    `metrics` are those of all `examples` of these `sites` or `devices` together.
+    If there are none, `why` has the reason. `left_out` says by client why its tally is not in the sum.
+    `clients` are the sites that also share their own metrics.
     `min_score` and `doubt_score` are a detector's thresholds, chosen on the same examples.
 
-    A run without rounds has its results in this record, also those on the imported test set; `min_score` is then the version's.
+    A run without rounds has its results in this record, also those on the imported test set;
+    `min_score` is then the version's.
     """
 
     round: RoundNumber
@@ -149,7 +162,9 @@ class ReportedRound(Contract):
     omissions: Omissions | None = optional("What sites or devices have left out. Missing if that is unknown.")
 
     def remarks(self) -> list[str]:
-        """Return a line for each reason why clients were left out of the metrics, and one that explains missing metrics."""
+        """Return a line for each reason why clients were left out of the metrics,
+        and one that explains missing metrics.
+        """
         clients: dict[str, list[str]] = {}
         for client, reason in self.left_out.items():
             clients.setdefault(reason, []).append(client)

@@ -1,6 +1,7 @@
 """The records of a round's training.
 
-It writes `cohort.json` (the clients that train), `sealed.json` (the updates that count) and `closed.json` (the new model).
+It writes `cohort.json` (the clients that train), `sealed.json` (the updates that count) and `closed.json`
+(the new model).
 """
 
 from typing import Final, Literal, Self
@@ -28,7 +29,9 @@ def is_remote(kind: ClientKind) -> bool:
 
 
 class NumberFormat(Contract):
-    """The fixed-point format of a round's sums, set before the training. `masked_bytes` is only present if updates are masked."""
+    """The fixed-point format of a round's sums, set before the training.
+    `masked_bytes` is only present if updates are masked.
+    """
 
     cohort_size: int = Field(ge=1, le=limits.MAX_COHORT)
     max_abs_delta: float
@@ -42,7 +45,10 @@ class NumberFormat(Contract):
     masked_noise: int | None = Field(
         default=None,
         exclude_if=lambda noise: noise is None,
-        description="With secure aggregation and privacy: standard deviation of the noise that the mask keeper adds, in steps of the sum.",
+        description=(
+            "With secure aggregation and privacy: standard deviation of the noise that the mask keeper adds, "
+            "in steps of the sum."
+        ),
     )
 
 
@@ -71,7 +77,8 @@ class ClientBatch(Contract):
 class Cohort(Contract):
     """`cohort.json`: the clients that train in this round, their data and the number format.
 
-    `clients` are those that functions train. Devices join while the round is open, as many as `number_format` has room for.
+    `clients` are those that functions train.
+    Devices join while the round is open, as many as `number_format` has room for.
 
     It is written once, and read again by an execution that resumes the run. The deadline differs then, so it is passed
     with the execution (`SelectedCohort.deadline`).
@@ -83,7 +90,8 @@ class Cohort(Contract):
     base: ModelPointer
     number_format: NumberFormat
     started_at: float
-    #: The rates of this round, if the run has schedules for them. Otherwise those of the run apply (`edgetrain.federated.schedules`).
+    #: The rates of this round, if the run has schedules for them.
+    #: Otherwise those of the run apply (`edgetrain.federated.schedules`).
     client_learning_rate: float | None = None
     server_learning_rate: float | None = None
     privacy: RoundPrivacy | None = Field(default=None, exclude_if=lambda privacy: privacy is None)
@@ -92,7 +100,9 @@ class Cohort(Contract):
 
     @property
     def seeded_privacy(self) -> RoundPrivacy | None:
-        """Return the privacy settings if the round needs the run's secret: not if clients or the mask keeper add the noise."""
+        """Return the privacy settings if the round needs the run's secret:
+        not if clients or the mask keeper add the noise.
+        """
         if self.privacy is None or self.privacy.where == "client" or self.number_format.masked_noise is not None:
             return None
         return self.privacy
@@ -106,7 +116,9 @@ class Cohort(Contract):
 
 
 class Receipt(Contract):
-    """The state table's row that confirms a client's stored update, or its evaluation counts in the final evaluation."""
+    """The state table's row that confirms a client's stored update,
+    or its evaluation counts in the final evaluation.
+    """
 
     run_id: Identifier
     round: RoundNumber
@@ -136,7 +148,10 @@ class Refusal(Contract):
 
     @classmethod
     def of(cls, run_id: str, round_number: int, error: UpdateRefused, kind: ClientKind = "lambda") -> Self:
-        """Return the row for a refused update. The message is truncated, because it may quote long text from the uploaded file."""
+        """Return the row for a refused update.
+
+        The message is truncated, because it may quote long text from the uploaded file.
+        """
         return cls(
             run_id=run_id,
             round=round_number,
@@ -148,9 +163,11 @@ class Refusal(Contract):
 
 
 class Tile(Contract):
-    """The part of a round's aggregation that one function computes: the accepted updates from `start` up to, but excluding, `stop`.
+    """The part of a round's aggregation that one function computes: the accepted updates from `start` up to,
+    but excluding, `stop`.
 
-    A robust rule, such as the median, needs all updates at once, so its tile covers the corresponding fraction of the parameters.
+    A robust rule, such as the median, needs all updates at once,
+    so its tile covers the corresponding fraction of the parameters.
     """
 
     index: int = Field(ge=0)
@@ -159,7 +176,9 @@ class Tile(Contract):
 
 
 class PricedFunctions(Contract):
-    """The architecture and memory of a round's Lambda functions, which determine their price. Defaults are not stored."""
+    """The architecture and memory of a round's Lambda functions, which determine their price.
+    Defaults are not stored.
+    """
 
     architecture: Literal["x86_64", "arm64"] = Field(
         default="x86_64", exclude_if=lambda architecture: architecture == "x86_64"
@@ -170,7 +189,9 @@ class PricedFunctions(Contract):
 
 
 class SealedRound(PricedFunctions):
-    """`sealed.json`: the final list of the updates that count in a round. It is written once, so later updates are ignored."""
+    """`sealed.json`: the final list of the updates that count in a round.
+    It is written once, so later updates are ignored.
+    """
 
     run_id: Identifier
     round: RoundNumber
@@ -180,7 +201,8 @@ class SealedRound(PricedFunctions):
     sealed_at: float
     #: Number of devices and browsers that had a ticket. Those that sent nothing are neither accepted nor refused.
     tickets: int = Field(default=0, ge=0)
-    #: Unless the round is private: the number of tickets that were returned or abandoned, and the clients that were still working.
+    #: Unless the round is private: the number of tickets that were returned or abandoned,
+    #: and the clients that were still working.
     lost: int = Field(default=0, ge=0, exclude_if=lambda lost: not lost)
     late: tuple[Identifier, ...] = Field(default=(), exclude_if=lambda late: not late)
     #: Unless the round is private: the names of some devices that have not come, if it has too few updates.
@@ -191,11 +213,11 @@ class SealedRound(PricedFunctions):
 
 
 class TileResult(Contract):
-    """One tile's partial sum: raw little-endian int64, tensors in the global model's order, then the wholes of statistics
-    (`edgetrain.federated.sums.large_numbers`). Earlier versions wrote no wholes, and no `size`.
+    """One tile's partial sum: raw little-endian int64, tensors in the global model's order, then the wholes of
+    statistics (`edgetrain.federated.sums.large_numbers`). Earlier versions wrote no wholes, and no `size`.
 
-    For a robust rule it is the combination of all updates for the tile's parameters, as raw little-endian float64. The other
-    fields describe the tile's own updates in either case.
+    For a robust rule it is the combination of all updates for the tile's parameters, as raw little-endian float64.
+    The other fields describe the tile's own updates in either case.
     """
 
     tile: Tile
@@ -225,9 +247,11 @@ class UpdateEntry(Contract):
 class ClosedRound(Contract):
     """`closed.json`: the result of a round, and the objects from which it was made.
 
-    Three checksums chain a run's records. `previous_sha256` is that of the previous round's `closed.json`, or of `run.json` in the first
-    round. `cohort_sha256` and `sealed_sha256` are those of this round's `cohort.json` and `sealed.json`. Earlier versions wrote none.
-    With secure aggregation, `masks` points to the mask keeper's answer, which is needed to unmask the sum of the updates.
+    Three checksums chain a run's records. `previous_sha256` is that of the previous round's `closed.json`,
+    or of `run.json` in the first round. `cohort_sha256` and `sealed_sha256` are those of this round's `cohort.json` and
+    `sealed.json`. Earlier versions wrote none.
+    With secure aggregation, `masks` points to the mask keeper's answer,
+    which is needed to unmask the sum of the updates.
     """
 
     round: RoundNumber

@@ -72,7 +72,10 @@ class ClientOverrides(OptimizerSettings):
         return self
 
     def over(self, defaults: ClientSettings) -> ClientSettings:
-        """Merge the user's settings into the task's. They override these, including task settings that would contradict them."""
+        """Merge the user's settings into the task's.
+
+        They override these, including task settings that would contradict them.
+        """
         return defaults.changed({field: getattr(self, field) for field in self._given()})
 
     def _given(self) -> set[str]:
@@ -80,7 +83,9 @@ class ClientOverrides(OptimizerSettings):
 
 
 class Target(Contract):
-    """Stop the run when `metric` reaches `value`: an accuracy has to rise to it, the loss or an error has to fall to it."""
+    """Stop the run when `metric` reaches `value`: an accuracy has to rise to it,
+    the loss or an error has to fall to it.
+    """
 
     metric: str = Field(min_length=1, description="`loss`, or one of the task's metrics.")
     value: float = Field(description="From 0 to 1 for shares such as accuracy; 0 or more for the loss and for errors.")
@@ -140,7 +145,8 @@ class RunInput(Contract):
     over_select: float = Field(default=1.3, ge=1, le=10)
     device_wait_seconds: int = Field(default=300, ge=2, le=limits.MAX_DEVICE_WAIT_SECONDS)
     device_metrics: bool | None = optional(
-        "Whether devices hold out test examples and report metrics. By default they do if the cloud cannot measure the model."
+        "Whether devices hold out test examples and report metrics. "
+        "By default they do if the cloud cannot measure the model."
     )
     cohorts: tuple[tuple[Identifier, ...], ...] | None = Field(
         default=None, description="The clients of each round, instead of a random selection."
@@ -156,23 +162,28 @@ class RunInput(Contract):
     personal: bool = Field(
         default=False,
         exclude_if=lambda wanted: not wanted,
-        description="After the run, each client keeps the best of the shared model, that model trained further on its own "
-        "examples, and one trained alone (docs/strategies.md#each-clients-own-model).",
+        description="After the run, each client keeps the best of the shared model, that model trained further "
+        "on its own examples, and one trained alone (docs/strategies.md#each-clients-own-model).",
     )
     norm_statistics: NormStatistics = Field(
         default="average",
-        description="Statistics of layers such as BatchNormalization: `average` over the clients, or `local` to each client.",
+        description=(
+            "Statistics of layers such as BatchNormalization: `average` over the clients, or `local` to each client."
+        ),
     )
     secure_aggregation: bool = Field(
         default=False,
         exclude_if=lambda wanted: not wanted,
-        description="Clients mask their updates, so that only their sum can be read (docs/secure_aggregation.md). For a "
-        "task with a learner, that is the default wherever a deployment can.",
+        description="Clients mask their updates, so that only their sum can be read (docs/secure_aggregation.md). "
+        "For a task with a learner, that is the default wherever a deployment can.",
     )
     update_format: UpdateFormatName = Field(
         default="float32",
         exclude_if=lambda name: name == "float32",
-        description="`int8`: clients round their updates stochastically to one byte for each weight (docs/reference/protocol.md).",
+        description=(
+            "`int8`: clients round their updates stochastically to one byte for each weight "
+            "(docs/reference/protocol.md)."
+        ),
     )
     privacy: PrivacySettings | None = Field(
         default=None,
@@ -189,7 +200,10 @@ class RunInput(Contract):
         default=limits.BATCH_SECONDS,
         ge=1,
         le=limits.MAX_ROUND_TIMEOUT_SECONDS,
-        description=f"The default is {limits.BATCH_SECONDS} for every {limits.BATCH_CLIENTS} clients that one function trains in a round.",
+        description=(
+            f"The default is {limits.BATCH_SECONDS} for every {limits.BATCH_CLIENTS} clients that one function "
+            "trains in a round."
+        ),
     )
     target: Target | None = None
     budget_dollars: float | None = Field(default=None, gt=0, le=limits.MAX_BUDGET_DOLLARS)
@@ -210,7 +224,9 @@ class RunInput(Contract):
     keep: Literal["last", "best"] = Field(
         default="last",
         exclude_if=lambda keep: keep == "last",
-        description="The round to publish: the `last`, or the `best` on validation examples (docs/runs.md#keep-the-best-round).",
+        description=(
+            "The round to publish: the `last`, or the `best` on validation examples (docs/runs.md#keep-the-best-round)."
+        ),
     )
     patience: int | None = optional(
         "Stop after this many rounds without a better score on validation examples. `keep` is then `best`.",
@@ -223,7 +239,8 @@ class RunInput(Contract):
         description="Serve the result if it is no worse than the live version (docs/predictions.md#endpoints).",
     )
     accept_interface_change: bool | None = optional(
-        "Whether the result may go live with another interface. Default: unless it would refuse input that the live version answers."
+        "Whether the result may go live with another interface. "
+        "Default: unless it would refuse input that the live version answers."
     )
     seed: int = Field(default=0, ge=0, lt=2**63)
     initial_seed: int | None = Field(
@@ -300,7 +317,9 @@ class RunInput(Contract):
         return self.strategy.name == "scaffold" and is_unknown
 
     def fitted_to(self, clients: int | None, defaults: RunDefaults | None = None) -> Self:
-        """Return the input with at most this many clients in a round and the task's own defaults, in the fields that were not given."""
+        """Return the input with at most this many clients in a round and the task's own defaults,
+        in the fields that were not given.
+        """
         given = self.model_fields_set
         fitted = dict[str, Any]()
         if defaults and defaults.max_device_examples and self.devices and "max_device_examples" not in given:
@@ -348,7 +367,9 @@ class RunInput(Contract):
         return self._fill(clients, dp_sgd, fitted)
 
     def _fill(self, clients: int | None, defaults: FedSgd | DpSgd, replaced: dict[str, Any]) -> Self:
-        """Return the input with the rounds and clients of the `defaults`, unless it has its own, and with the `replaced` fields."""
+        """Return the input with the rounds and clients of the `defaults`, unless it has its own,
+        and with the `replaced` fields.
+        """
         fitted: dict[str, Any] = {}
         if self.cohorts is None:
             fitted["rounds"] = defaults.rounds
@@ -359,7 +380,10 @@ class RunInput(Contract):
         return self.model_validate(fitted | self.model_dump(include={"base_version"}, exclude_unset=True))
 
     def defaults_for(self, spec: TaskSpec, index: DataIndex) -> RunDefaults | None:
-        """Return the task's own defaults for this run on these data, if it has any. They lack `dp_sgd`, which `check_run` chooses."""
+        """Return the task's own defaults for this run on these data, if it has any.
+
+        They lack `dp_sgd`, which `check_run` chooses.
+        """
         own = spec.run_defaults and spec.run_defaults.model_copy(update={"dp_sgd": None})
         if spec.learner is not None and not self.is_evaluation:  # all clients, with all examples that have room
             room = spec.learner.max_examples - sum(client.num_examples for client in index.clients if self.functions)
@@ -398,7 +422,10 @@ class RunInput(Contract):
 
     @property
     def sites_report(self) -> bool:
-        """Return whether sites are asked for metrics. No noise would hide a site in them, so a run with `privacy` does not ask."""
+        """Return whether sites are asked for metrics.
+
+        No noise would hide a site in them, so a run with `privacy` does not ask.
+        """
         return bool(self.sites) and self.privacy is None
 
     def asks_devices(self, *, cloud_measures: bool) -> bool:
@@ -436,8 +463,9 @@ class RunInput(Contract):
 
     @property
     def quorum(self) -> int:
-        """Return the minimum number of accepted updates in a round: `min_clients`, or 80 % of the functions' clients, rounded up, and all
-        but one of three or four clients. Missing devices do not count against a round, but masks need two updates. Sites are all needed.
+        """Return the minimum number of accepted updates in a round:
+        `min_clients`, or 80 % of the functions' clients, rounded up, and all but one of three or four clients.
+        Missing devices do not count against a round, but masks need two updates. Sites are all needed.
         """
         least = min(MIN_MASKED, self.clients_per_round) if self.secure_aggregation and self.devices else 1
         return self.min_clients or len(self.sites) or max(least, _most_of(self.functions))
@@ -448,10 +476,11 @@ class RunInput(Contract):
         return self.quorum if self.privacy is None or self.sites else self.min_clients or MIN_MASKED
 
     def quorum_of(self, drawn: int, refusals: Iterable[str] = ()) -> int:
-        """Return the minimum number of accepted updates in a round for which this many of the functions' clients were drawn.
+        """Return the minimum number of accepted updates in a round for which this many of the functions'
+        clients were drawn.
 
-        In a private run this number is random, and may be 0. Clients whose data caused one of the `refusals`, which are names of errors,
-        count as not drawn: otherwise the end of the run would show them.
+        In a private run this number is random, and may be 0. Clients whose data caused one of the `refusals`,
+        which are names of errors, count as not drawn: otherwise the end of the run would show them.
         """
         if self.privacy is None or self.sites:
             return self.quorum

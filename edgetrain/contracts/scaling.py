@@ -1,4 +1,6 @@
-"""The scale of a regression's labels, and the scaling that a private run measures in its first rounds (docs/adr/0096)."""
+"""The scale of a regression's labels, and the scaling that a private run measures in its first rounds
+(docs/adr/0096).
+"""
 
 from typing import Final
 
@@ -18,8 +20,9 @@ SCALING_ROWS: Final = 3
 class LabelScale(Contract):
     """The rough mean and standard deviation of a regression's labels.
 
-    A task with a `label_scale` learns as if its labels were standardised: the gradients of its squared error are divided by the
-    variance. Losses, metrics and predictions keep the labels' unit. End the model with `Rescaling(deviation, mean)`.
+    A task with a `label_scale` learns as if its labels were standardised:
+    the gradients of its squared error are divided by the variance.
+    Losses, metrics and predictions keep the labels' unit. End the model with `Rescaling(deviation, mean)`.
     """
 
     mean: float = 0.0
@@ -27,7 +30,9 @@ class LabelScale(Contract):
 
 
 class Scaling(Contract):
-    """Clients train on centred and scaled numbers. In the first `rounds` they send noisy moments of those, and do not train."""
+    """Clients train on centred and scaled numbers. In the first `rounds` they send noisy moments of those,
+    and do not train.
+    """
 
     rounds: int = Field(ge=1, le=limits.MAX_ROUNDS)
     size: int = Field(ge=1, description="The inputs and labels that are scaled.")

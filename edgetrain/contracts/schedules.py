@@ -35,7 +35,9 @@ def format_time(moment: datetime) -> str:
 
 
 class Attempt(Contract):
-    """The state table's row of one due time of a schedule. `id` follows from the task and that time, and is that of its run."""
+    """The state table's row of one due time of a schedule.
+    `id` follows from the task and that time, and is that of its run.
+    """
 
     id: Identifier
     task: Identifier
@@ -93,7 +95,9 @@ class TaskSchedule(Contract):
     counts_devices: bool = Field(
         default=False,
         exclude_if=lambda counts: not counts,
-        description="True if its task had no imported data, so that each attempt asks the devices that the task has by then.",
+        description=(
+            "True if its task had no imported data, so that each attempt asks the devices that the task has by then."
+        ),
     )
     set_at: str
     asked_at: str | None = Field(

@@ -1,10 +1,13 @@
-"""Mark the fields of records that describe single examples, so that one function can remove them all (docs/adr/0069)."""
+"""Mark the fields of records that describe single examples,
+so that one function can remove them all (docs/adr/0069).
+"""
 
 from typing import Any, Final, TypeVar
 
 from edgetrain.contracts.base import Contract
 
-#: `Annotated[..., SINGLE_EXAMPLES]` marks a field with inputs, labels or answers of single examples. It needs an empty default.
+#: `Annotated[..., SINGLE_EXAMPLES]` marks a field with inputs, labels or answers of single examples.
+#: It needs an empty default.
 SINGLE_EXAMPLES: Final = "single examples"
 
 Record = TypeVar("Record", bound=Contract)

@@ -47,7 +47,9 @@ class RunPosition(Contract):
 
 
 class RoundRequest(Contract):
-    """The request of SelectClients, SealRound, CloseRound and EvaluateModel. `is_last`: it is about the last evaluation."""
+    """The request of SelectClients, SealRound, CloseRound and EvaluateModel.
+    `is_last`: it is about the last evaluation.
+    """
 
     run_id: Identifier
     round: RoundNumber
@@ -64,8 +66,8 @@ class SelectedCohort(Contract):
 
     `devices`: the number of device updates that the round waits for, and `device_wait_seconds` the maximum wait.
     `device_silence_seconds` is the maximum wait without any sign of a device; it applies only if it is shorter.
-    `deadline_at` is the deadline as a timestamp, which a state machine can compare. A throttled batch pauses for a random
-    time below `pause_seconds`.
+    `deadline_at` is the deadline as a timestamp, which a state machine can compare.
+    A throttled batch pauses for a random time below `pause_seconds`.
     """
 
     run_id: Identifier
@@ -84,7 +86,9 @@ class SelectedCohort(Contract):
 
 
 class InviteDevicesRequest(RoundRequest):
-    """Opens the round to devices or sites. The task's token allows its holder to report that there are enough updates."""
+    """Opens the round to devices or sites.
+    The task's token allows its holder to report that there are enough updates.
+    """
 
     task_token: str
 
@@ -114,7 +118,9 @@ class SealRoundRequest(RoundRequest):
     @field_validator("batches", mode="before")
     @classmethod
     def _outcomes(cls, outputs: Any) -> Any:
-        """Keep only the fields of outcomes: Step Functions describes an item in its own way if that failed or was stopped."""
+        """Keep only the fields of outcomes:
+        Step Functions describes an item in its own way if that failed or was stopped.
+        """
         if not isinstance(outputs, list):
             return outputs
         described = (output for output in outputs if isinstance(output, dict))

@@ -7,8 +7,8 @@ from pydantic import Field, ValidationInfo, model_validator
 from edgetrain.contracts.base import NEW_INPUT, Contract, Sha256, optional
 from edgetrain.contracts.training_settings import Schedule
 
-#: Strategy -> its settings and their defaults: those of the papers, except for the adaptive strategies' server learning rate,
-#: which the paper tunes for each task.
+#: Strategy -> its settings and their defaults:
+#: those of the papers, except for the adaptive strategies' server learning rate, which the paper tunes for each task.
 STRATEGY_DEFAULTS: Final[dict[str, dict[str, float]]] = {
     "fedavg": {"server_learning_rate": 1.0},
     "fedprox": {"server_learning_rate": 1.0},
@@ -135,7 +135,8 @@ class StrategySettings(Contract):
                 raise ValueError(f"{field} is for {', '.join(having)}, not for {self.name}")
         if self.is_robust and self.weighting != "uniform":
             raise ValueError(
-                f"weighting is {self.weighting}: expected uniform with {self.name}, where a liar could claim many examples"
+                f"weighting is {self.weighting}: expected uniform with {self.name}, "
+                "where a liar could claim many examples"
             )
         return self
 
@@ -148,7 +149,9 @@ class StrategySettings(Contract):
 
     @property
     def has_server_optimizer(self) -> bool:
-        """Return True if the server decides the size of each step, so that the clients' settings alone may train nothing."""
+        """Return True if the server decides the size of each step,
+        so that the clients' settings alone may train nothing.
+        """
         return self.name in ("fedadagrad", "fedadam", "fedyogi", "fedmuon")
 
     @property

@@ -36,12 +36,15 @@ MetricName = Annotated[str, AfterValidator(_known)]
 
 #: Name of the weights of examples, in stored data and as a program's argument.
 SAMPLE_WEIGHT: Final = "sample_weight"
-#: Keys of `preprocessing` for a task that reads tables: the encoding of the inputs (`edgetrain.tables.Columns`), and the labels' column.
+#: Keys of `preprocessing` for a task that reads tables: the encoding of the inputs (`edgetrain.tables.Columns`),
+#: and the labels' column.
 TABLE_COLUMNS: Final = "table_columns"
 LABEL_COLUMN: Final = "table_label_column"
-#: The key of `preprocessing` with the names of a model's inputs, by which sites order the columns of a task that describes none.
+#: The key of `preprocessing` with the names of a model's inputs,
+#: by which sites order the columns of a task that describes none.
 INPUT_NAMES: Final = "input_names"
-#: The key of `preprocessing` with the smallest and the largest input that a task accepts, for sites, which have only its `task.json`.
+#: The key of `preprocessing` with the smallest and the largest input that a task accepts, for sites,
+#: which have only its `task.json`.
 X_RANGE: Final = "x_range"
 #: The key of `preprocessing` with a task's `input_kind` (`edgetrain.inputs`).
 INPUT_KIND: Final = "edgetrain_input"
@@ -50,7 +53,8 @@ ROUNDED_FEATURES: Final = "rounded_features"
 FEATURE_STEP: Final = 1 / 16
 #: The key of `preprocessing` that is true if a detector averages overlapping boxes, and does not search for peaks.
 AVERAGE_BOXES: Final = "average_boxes"
-#: Earlier devices and sites refuse unknown fields, so `task.json` has these in `preprocessing`, under their names with a prefix.
+#: Earlier devices and sites refuse unknown fields, so `task.json` has these in `preprocessing`,
+#: under their names with a prefix.
 STOWED: Final = "edgetrain_"
 STOWED_FIELDS: Final = ("label_scale", "heads", "thresholds")
 STOWED_RUN_DEFAULTS: Final = ("fedsgd", "dp_sgd")
@@ -63,7 +67,9 @@ Carried = Annotated[
     tuple[str, ...],
     Field(
         exclude_if=lambda notes: not notes,
-        description="If the task has changed since the base version: what is carried over from that, and what starts fresh.",
+        description=(
+            "If the task has changed since the base version: what is carried over from that, and what starts fresh."
+        ),
     ),
 ]
 
@@ -85,7 +91,10 @@ class TensorSpec(Contract):
 
 
 def find_steps(kind: Kind, label_shape: tuple[int, ...]) -> tuple[int, ...]:
-    """Return the axes of an example's labels that are its steps or pixels. The last axis of numbers has their channels."""
+    """Return the axes of an example's labels that are its steps or pixels.
+
+    The last axis of numbers has their channels.
+    """
     if kind == "regression":
         return label_shape[:-1]
     return label_shape if kind == "classification" else ()
@@ -108,27 +117,30 @@ NO_INPUT: Final = TensorSpec(name="x", shape=(0,))
 class TaskSpec(Contract):
     """`task.json`: everything that a host needs to run a training program without TensorFlow.
 
-    `statistics` names the weights that a model changes itself during training, such as moving means: hosts subtract their "gradient"
-    without a learning rate, and a round averages them whatever its strategy. `constrained` names the weights with constraints, such as a
-    maximum norm, which are applied after each step. `noise` is how many random numbers a step needs
-    (`edgetrain.models.runtime.signatures`). One of `metrics` is the task's `score`. `frozen` is empty if the build made no
-    template of a frozen model
-    (`edgetrain.federated.templates`).
+    `statistics` names the weights that a model changes itself during training, such as moving means:
+    hosts subtract their "gradient" without a learning rate, and a round averages them whatever its strategy.
+    `constrained` names the weights with constraints, such as a maximum norm, which are applied after each step.
+    `noise` is how many random numbers a step needs (`edgetrain.models.runtime.signatures`). One of `metrics` is the
+    task's `score`. `frozen` is empty if the build made no template of a frozen model (`edgetrain.federated.templates`).
 
-    `features` is set if the model begins with frozen layers. It describes their output for an example, which the program's steps take
-    instead of `x`. `constants` is the number of parameters in such layers: they are part of the program, but of no update.
+    `features` is set if the model begins with frozen layers.
+    It describes their output for an example, which the program's steps take instead of `x`.
+    `constants` is the number of parameters in such layers: they are part of the program, but of no update.
 
-    The steps of a `weighted` program take a weight for each label (`edgetrain.models.runtime.weighting`). `masked` is set if the model
-    masks some of its outputs as padding.
+    The steps of a `weighted` program take a weight for each label (`edgetrain.models.runtime.weighting`).
+    `masked` is set if the model masks some of its outputs as padding.
 
-    `plan` describes the same program for the engine in C (`edgetrain.models.runtime.native`). Without it the program runs in LiteRT
-    everywhere. A plan that earlier versions cannot read is written into `preprocessing` (`edgetrain.contracts.plans`).
+    `plan` describes the same program for the engine in C (`edgetrain.models.runtime.native`).
+    Without it the program runs in LiteRT everywhere.
+    A plan that earlier versions cannot read is written into `preprocessing` (`edgetrain.contracts.plans`).
 
-    `heads` describe the parts of the output and of the labels, if the model has several outputs (`edgetrain.contracts.heads`).
+    `heads` describe the parts of the output and of the labels,
+    if the model has several outputs (`edgetrain.contracts.heads`).
 
-    `thresholds` decide a classifier's class, and have no effect on training. A version's thresholds are those in its own `task.json`, and
-    nowhere else. So the same model with other thresholds is a new version whose `task.json` is `with_thresholds`, and whose lineage keeps
-    the `program_id`. Only what was counted by class differs too: its metrics, its assessment, and the answers in its `reference.json`.
+    `thresholds` decide a classifier's class, and have no effect on training.
+    A version's thresholds are those in its own `task.json`, and nowhere else. So the same model with
+    other thresholds is a new version whose `task.json` is `with_thresholds`, and whose lineage keeps the `program_id`.
+    Only what was counted by class differs too: its metrics, its assessment, and the answers in its `reference.json`.
     """
 
     format: Literal[1] = 1
@@ -205,7 +217,9 @@ class TaskSpec(Contract):
 
     @model_serializer(mode="wrap")
     def _as_earlier_versions(self, write: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """Omit fields with their defaults that earlier versions did not write, so that the same program keeps its id."""
+        """Omit fields with their defaults that earlier versions did not write,
+        so that the same program keeps its id.
+        """
         written: dict[str, Any] = write(self)
         if self.kind == "classification" or self.loss == "centres":
             written.pop("kind", None)
@@ -219,7 +233,9 @@ class TaskSpec(Contract):
 
     @property
     def has_table_defaults(self) -> bool:
-        """Return whether the task is like a generated network for tables, whose `client` settings train well without a server."""
+        """Return whether the task is like a generated network for tables,
+        whose `client` settings train well without a server.
+        """
         is_network = TABLE_COLUMNS in self.preprocessing and self.trainer is None and self.learner is None
         return is_network and self.run_defaults is not None and self.run_defaults.strategy is None
 
@@ -240,7 +256,9 @@ class TaskSpec(Contract):
 
     @property
     def has_dp_sgd(self) -> bool:
-        """Return whether the task has defaults for runs that protect single examples: its own, or those for `Linear`."""
+        """Return whether the task has defaults for runs that protect single examples:
+        its own, or those for `Linear`.
+        """
         return self.is_solved or (self.run_defaults is not None and self.run_defaults.dp_sgd is not None)
 
     @property
@@ -260,12 +278,18 @@ class TaskSpec(Contract):
 
     @property
     def reads_own_data(self) -> bool:
-        """Return whether the task's trainer has a `read`. Then `x` is `NO_INPUT`, `y` is empty, and `labels` and `metrics` may be."""
+        """Return whether the task's trainer has a `read`.
+
+        Then `x` is `NO_INPUT`, `y` is empty, and `labels` and `metrics` may be.
+        """
         return self.trainer is not None and self.trainer.reads
 
     @property
     def is_standalone(self) -> bool:
-        """Return whether the model is a learner's own, such as a forest. Then `weights` has only the first shapes of its tensors."""
+        """Return whether the model is a learner's own, such as a forest.
+
+        Then `weights` has only the first shapes of its tensors.
+        """
         return self.learner is not None and self.learner.is_standalone
 
     @property
@@ -279,7 +303,8 @@ class TaskSpec(Contract):
         return keys.PROGRAM_FILE if self.trainer is None else keys.TRAINER_FILE
 
     def select_trainer_settings(self, client: ClientSettings) -> dict[str, Any] | None:
-        """Return the client settings that have an effect on the task's trainer, its own first; None if it has no trainer.
+        """Return the client settings that have an effect on the task's trainer, its own first;
+        None if it has no trainer.
 
         None has an effect on a learner: the result is its name and its own settings.
         """
@@ -303,7 +328,9 @@ class TaskSpec(Contract):
 
     @property
     def rate_advice(self) -> str:
-        """Return the end of a message about numbers that have grown too large; empty for a task without a learning rate."""
+        """Return the end of a message about numbers that have grown too large;
+        empty for a task without a learning rate.
+        """
         return RATE_ADVICE if self.has_learning_rate else ""
 
     @property
@@ -319,7 +346,10 @@ class TaskSpec(Contract):
 
     @property
     def evaluated(self) -> tuple[str, ...]:
-        """Return the metrics, with the loss, whose values a trainer's `evaluate` returns. Over several clients they are means."""
+        """Return the metrics, with the loss, whose values a trainer's `evaluate` returns.
+
+        Over several clients they are means.
+        """
         if self.trainer is None or self.loss != "own":
             return ()
         return ("loss", *(self.own_metrics if self.trainer.predicts else self.metrics))
@@ -336,7 +366,9 @@ class TaskSpec(Contract):
 
     @property
     def model_bytes(self) -> int:
-        """Return the size of a model's or an update's numbers, without the header, which has at most a few kilobytes."""
+        """Return the size of a model's or an update's numbers, without the header,
+        which has at most a few kilobytes.
+        """
         return 4 * self.parameters
 
     @property
@@ -369,7 +401,9 @@ class TaskSpec(Contract):
 
     @property
     def steps(self) -> tuple[int, ...]:
-        """Return the shape of an example's steps or pixels if each has its own class or its own numbers, otherwise ()."""
+        """Return the shape of an example's steps or pixels if each has its own class or its own
+        numbers, otherwise ().
+        """
         return find_steps(self.kind, self.y[0].shape) if self.y else ()
 
     @property
@@ -383,15 +417,20 @@ class TaskSpec(Contract):
         return tuple(tensor for tensor in self.weights if tensor.name not in self.statistics)
 
     def with_thresholds(self, thresholds: Thresholds | None) -> Self:
-        """Return the spec with other thresholds, such as those from `edgetrain.common.text.class_settings.parse_thresholds`."""
+        """Return the spec with other thresholds,
+        such as those from `edgetrain.common.text.class_settings.parse_thresholds`.
+        """
         return self.model_copy(update={"thresholds": thresholds})
 
     def as_trained(self, settings: ClientSettings) -> Self:
-        """Return the spec for a run with these settings: without its learner, if the run trains that layer by DP-SGD."""
+        """Return the spec for a run with these settings:
+        without its learner, if the run trains that layer by DP-SGD.
+        """
         return self.model_copy(update={"learner": None}) if self.is_solved and settings.scaling is not None else self
 
     def exchanged(self, settings: ClientSettings) -> Self:
-        """Return the spec of the global models and updates of a run with these settings: auxiliary tensors are summed as statistics are.
+        """Return the spec of the global models and updates of a run with these settings:
+        auxiliary tensors are summed as statistics are.
 
         With a learner, it describes only the updates.
         """
@@ -426,9 +465,9 @@ class FrozenCost(Contract):
 class ProgramPointer(Contract):
     """The current build of a task's program (`programs/<task>/current.json`).
 
-    `task_sha256` is the checksum of the files that defined the task, and `previous` the build that was current before. Data that do not fit
-    a new program use the previous one until the data that were imported with the new program are current. Earlier versions wrote neither,
-    nor the `origin` of the values in the program.
+    `task_sha256` is the checksum of the files that defined the task, and `previous` the build that was current before.
+    Data that do not fit a new program use the previous one until the data that were imported with the new program are
+    current. Earlier versions wrote neither, nor the `origin` of the values in the program.
     """
 
     task: Identifier

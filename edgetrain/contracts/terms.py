@@ -1,4 +1,6 @@
-"""The terms of a round: everything that a client must know to make its update, and that the update is checked against."""
+"""The terms of a round: everything that a client must know to make its update,
+and that the update is checked against.
+"""
 
 from typing import Any
 
@@ -37,12 +39,18 @@ class RoundTerms(Contract):
     privacy: ClientPrivacy | None = Field(
         default=None,
         exclude_if=lambda privacy: privacy is None,
-        description="Scale the update down to `clip_norm` if its norm is larger, add noise if `noise_multiplier` is set, and send no loss.",
+        description=(
+            "Scale the update down to `clip_norm` if its norm is larger, add noise if `noise_multiplier` is set, "
+            "and send no loss."
+        ),
     )
     masks: Masks | PeerMasks | None = Field(
         default=None,
         exclude_if=lambda masks: masks is None,
-        description="With secure aggregation: the settings for masking the update (docs/secure_aggregation.md). Never send it unmasked.",
+        description=(
+            "With secure aggregation: the settings for masking the update (docs/secure_aggregation.md). "
+            "Never send it unmasked."
+        ),
     )
     update_format: UpdateFormatName = Field(
         default="float32",
@@ -53,7 +61,8 @@ class RoundTerms(Contract):
     trainer: Sha256 | None = optional("If the program is the task's own Python code: its hash (docs/own_trainer.md).")
     learner: LearnerSpec | None = optional("If set, send this learner's sums, and ignore `settings`.")
     thresholds: Thresholds | None = optional(
-        "When a version is measured: its thresholds, in place of those in `task.json`. Equal ones mean that it has none."
+        "When a version is measured: its thresholds, in place of those in `task.json`. "
+        "Equal ones mean that it has none."
     )
 
     def terms(self) -> dict[str, Any]:

@@ -91,7 +91,9 @@ class CheckIn(Contract):
         return {run_id: taken.count for run_id, taken in self.private_rounds.items()}
 
     def may_join(self, run_id: str, round_number: int, most: int | None) -> bool:
-        """Return whether the client has a ticket for this round already, or has fewer than the `most` rounds of this run."""
+        """Return whether the client has a ticket for this round already,
+        or has fewer than the `most` rounds of this run.
+        """
         taken = self.private_rounds.get(run_id)
         return most is None or taken is None or taken.last == round_number or taken.count < most
 
@@ -175,7 +177,10 @@ class Ticket(RoundTerms):
     requires: tuple[str, ...] = Field(
         default=(),
         exclude_if=lambda names: not names,
-        description="Features that this work requires, for a client that has named its own. Decline the ticket if one is unknown.",
+        description=(
+            "Features that this work requires, for a client that has named its own. "
+            "Decline the ticket if one is unknown."
+        ),
     )
     deadline: str = Field(description="Deadline for the update, in UTC (ISO 8601).")
     seconds: float = Field(description="Seconds until the deadline, for clients without an accurate clock.")
@@ -223,7 +228,8 @@ class UpdateOffer(Contract):
         description="For a ticket with `measuring`: the device has test examples whose tally it shares.",
     )
     tally: Tally | None = optional(
-        "With `can_measure`, if the ticket wants metrics: those of its weights. The request after the upload need not repeat it."
+        "With `can_measure`, if the ticket wants metrics: those of its weights. "
+        "The request after the upload need not repeat it."
     )
 
 
@@ -252,7 +258,10 @@ class Upload(Contract):
     parts: tuple[UploadPart, ...] = Field(
         default=(),
         exclude_if=lambda parts: not parts,
-        description="With `X-Part-Bytes`, instead of `url`: the next parts that are missing. Upload them in order, and offer again.",
+        description=(
+            "With `X-Part-Bytes`, instead of `url`: the next parts that are missing. "
+            "Upload them in order, and offer again."
+        ),
     )
 
 
@@ -280,7 +289,8 @@ class JoinableTasks(Contract):
     tasks: tuple[JoinableTask, ...]
 
 
-# --- rows of a round in the state table -----------------------------------------------------------------------------------
+# --- rows of a round in the state table
+# -----------------------------------------------------------------------------------
 
 
 class StoredFile(Contract):
@@ -292,10 +302,11 @@ class StoredFile(Contract):
 
 
 class OpenRound(RoundTerms):
-    """The state table's row of a round that devices may join. It has everything that a ticket contains, so it needs no other row.
+    """The state table's row of a round that devices may join.
+    It has everything that a ticket contains, so it needs no other row.
 
-    The item also has counters: the tickets `given`, at most `seats` more than those that have `freed` theirs, and the updates
-    `received`, at most `goal`.
+    The item also has counters: the tickets `given`, at most `seats` more than those that have `freed` theirs,
+    and the updates `received`, at most `goal`.
     """
 
     #: The secret from which ticket ids are derived (`edgetrain.federated.invitations`).
@@ -335,7 +346,10 @@ class OpenRound(RoundTerms):
 
 
 def place_of(round_number: int, *, is_evaluation: bool) -> float:
-    """Return a round's number. The evaluation of its model comes between it and the round with which the run may be resumed."""
+    """Return a round's number.
+
+    The evaluation of its model comes between it and the round with which the run may be resumed.
+    """
     return round_number + 0.5 if is_evaluation else round_number
 
 
@@ -353,5 +367,6 @@ class TicketRow(Contract):
     refusal: Refusal | None = None
     #: True if the work is to measure the round's model, after the round.
     is_evaluation: bool = Field(default=False, exclude_if=lambda is_evaluation: not is_evaluation)
-    #: The time of its last heartbeat, or 0 if it was handed back. It is stored beside the row, and only read with all of a round.
+    #: The time of its last heartbeat, or 0 if it was handed back.
+    #: It is stored beside the row, and only read with all of a round.
     seen_at: float | None = Field(default=None, exclude=True)

@@ -1,4 +1,6 @@
-"""The entry of `task.json` for a trainer: a task's own Python code, which replaces a Keras model (docs/own_trainer.md)."""
+"""The entry of `task.json` for a trainer: a task's own Python code,
+which replaces a Keras model (docs/own_trainer.md).
+"""
 
 from typing import Annotated, Any, Final
 
@@ -17,7 +19,8 @@ PLAIN_SETTINGS: Final = (
     "clip_norm",
     "proximal_mu",
 )
-#: The parameter by which `train` announces that it can do DP-SGD itself, and the entry of its report that declares the steps.
+#: The parameter by which `train` announces that it can do DP-SGD itself,
+#: and the entry of its report that declares the steps.
 DP_SGD: Final = "dp_sgd"
 #: A parameter of `train` -> the client settings that reach the code through it.
 PARAMETERS: Final[dict[str, tuple[str, ...]]] = {
@@ -53,7 +56,9 @@ class TrainerFile(Contract):
 
 
 class FrozenPart(Contract):
-    """A trainer's frozen weights: their safetensors `file`, and their `positions` among all that `initial_weights` returns."""
+    """A trainer's frozen weights: their safetensors `file`,
+    and their `positions` among all that `initial_weights` returns.
+    """
 
     file: TrainerFile
     positions: dict[str, int]
@@ -62,9 +67,10 @@ class FrozenPart(Contract):
 class TrainerSpec(Contract):
     """A trainer's code, by the name of its main `file` and the hash that owners allow.
 
-    `takes` are the parameters of its `train` after the weights and the examples. `dtypes` has the types of weights that the code has
-    in another type than float32. `uses_sgd` is the file's statement that its steps are SGD's, at the round's learning rate. If it `reads`,
-    its own `read` makes a client's data from a folder, and the task has no `x` and no `y` (docs/own_trainer.md#read-your-own-files).
+    `takes` are the parameters of its `train` after the weights and the examples. `dtypes` has the types of
+    weights that the code has in another type than float32. `uses_sgd` is the file's statement that its steps are SGD's,
+    at the round's learning rate. If it `reads`, its own `read` makes a client's data from a folder,
+    and the task has no `x` and no `y` (docs/own_trainer.md#read-your-own-files).
     """
 
     file: str
@@ -87,7 +93,9 @@ class TrainerSpec(Contract):
 
     @property
     def has_own_order(self) -> bool:
-        """Return whether only the code decides the order of the examples and the steps: it reads them, and takes no `batches`."""
+        """Return whether only the code decides the order of the examples and the steps:
+        it reads them, and takes no `batches`.
+        """
         return self.reads and "batches" not in self.takes
 
 
@@ -106,38 +114,49 @@ def is_inside(path: str) -> bool:
 
 def without_keras(task: str) -> str:
     """Return the sentence for a request that needs a Keras model, or a file that is made of one."""
-    return f"task {task} has its own trainer, and no Keras model: load state_dict.safetensors, or `result.state_dict()`, in your own code"
+    return (
+        f"task {task} has its own trainer, and no Keras model: load state_dict.safetensors, or `result.state_dict()`, "
+        "in your own code"
+    )
 
 
 def without_onnx(what: str, then: str) -> str:
-    """Return the sentence for a request to run `what`, a trainer's result that has no `model.onnx`. `then` is the next step."""
+    """Return the sentence for a request to run `what`, a trainer's result that has no `model.onnx`.
+
+    `then` is the next step.
+    """
     return (
-        f"{what} has its own trainer, and no model.onnx to run: give the trainer an export(weights, folder) that writes model.onnx, "
-        f"and {then} (docs/own_trainer.md)"
+        f"{what} has its own trainer, and no model.onnx to run: give the trainer an export(weights, "
+        f"folder) that writes model.onnx, and {then} (docs/own_trainer.md)"
     )
 
 
 def without_central(task: str) -> str:
     """Return the sentence for a request to train centrally."""
-    return f"task {task} has its own trainer, which central training does not run: simulate it with one client, or call its train yourself"
+    return (
+        f"task {task} has its own trainer, which central training does not run: simulate it with one client, "
+        "or call its train yourself"
+    )
 
 
 def without_arrays(task: str, what: str) -> str:
     """Return the sentence for a request, `what`, that needs examples in arrays."""
     return (
-        f"task {task} reads its data with its own `read`, so {what}: give each client a folder, by `edgetrain simulate --data`, "
-        "`edgetrain device train` or a site's policy (docs/own_trainer.md#read-your-own-files)"
+        f"task {task} reads its data with its own `read`, so {what}: give each client a folder, by `edgetrain simulate "
+        "--data`, `edgetrain device train` or a site's policy (docs/own_trainer.md#read-your-own-files)"
     )
 
 
 def remark_on_statistics(statistics: tuple[str, ...]) -> str:
-    """Return a sentence if weights that have only numbers as names are taken for statistics, and else an empty string."""
+    """Return a sentence if weights that have only numbers as names are taken for statistics,
+    and else an empty string.
+    """
     if not statistics or not all(map(str.isdecimal, statistics)):
         return ""
     shown = ", ".join(statistics[:SHOWN]) + (", ..." if len(statistics) > SHOWN else "")
     return (
-        f"The weights have no names, and those at the positions {shown} are taken for statistics, such as BatchNorm's. If that is "
-        "wrong, list the right positions as `statistics = [...]` in the trainer's file."
+        f"The weights have no names, and those at the positions {shown} are taken for statistics, such as BatchNorm's. "
+        "If that is wrong, list the right positions as `statistics = [...]` in the trainer's file."
     )
 
 

@@ -18,17 +18,20 @@ Settings = TypeVar("Settings", bound=BaseModel)
 CentralOptimizer = Literal["adam", "muon"]
 #: The optimiser of a client. It starts anew in each round, except for `shared_moments`.
 OptimizerName = Literal["sgd", "adam", "adamw", "rmsprop"]
-#: Optimiser -> its settings with their defaults. They are Keras's, except for the epsilon of `adam`, which is the paper's.
+#: Optimiser -> its settings with their defaults. They are Keras's, except for the epsilon of `adam`,
+#: which is the paper's.
 OPTIMIZERS: Final[dict[OptimizerName, dict[str, float]]] = {
     "sgd": {"momentum": 0.0, "nesterov": False, "weight_decay": 0.0},
     "adam": {"beta_1": 0.9, "beta_2": 0.999, "optimizer_epsilon": 1e-8, "weight_decay": 0.0},
     "adamw": {"beta_1": 0.9, "beta_2": 0.999, "optimizer_epsilon": 1e-7, "weight_decay": 0.004},
     "rmsprop": {"beta_2": 0.9, "momentum": 0.0, "optimizer_epsilon": 1e-7, "weight_decay": 0.0},
 }
-#: The group of auxiliary tensors with Adam's second moments (`edgetrain.federated.strategies.shared_moments`), and their prefix.
+#: The group of auxiliary tensors with Adam's second moments (`edgetrain.federated.strategies.shared_moments`),
+#: and their prefix.
 ADAM: Final = "adam"
 MOMENTS: Final = ADAM + AUXILIARY
-#: Either a round averages the clients' moving means and variances, or clients keep them (`edgetrain.models.runtime.norm_statistics`).
+#: Either a round averages the clients' moving means and variances,
+#: or clients keep them (`edgetrain.models.runtime.norm_statistics`).
 NormStatistics = Literal["average", "local"]
 
 
@@ -57,7 +60,9 @@ SCHEDULE_FIELDS: Final = {"final": ("cosine",), "gamma": ("exponential", "step")
 
 
 class OptimizerSettings(Contract):
-    """Settings of some optimisers (`edgetrain.models.runtime.optimizers`). Without a value, the optimiser's default applies."""
+    """Settings of some optimisers (`edgetrain.models.runtime.optimizers`).
+    Without a value, the optimiser's default applies.
+    """
 
     momentum: float | None = optional("For sgd and rmsprop.", ge=0, lt=1)
     nesterov: bool | None = optional("For sgd with momentum.")
@@ -155,7 +160,10 @@ class ClientSettings(OptimizerSettings):
         return "example_privacy is set: expected a number of steps, and no full_batch"
 
     def changed(self, given: Mapping[str, Any]) -> Self:
-        """Return the settings with these values. Earlier settings that contradict them, or are for another optimiser, are removed."""
+        """Return the settings with these values.
+
+        Earlier settings that contradict them, or are for another optimiser, are removed.
+        """
         own = OPTIMIZERS[given.get("optimizer", self.optimizer)]
         removed: dict[str, Any] = dict.fromkeys(OptimizerSettings.model_fields.keys() - own.keys())
         if given.get("momentum") == 0:
@@ -186,7 +194,9 @@ class ClientSettings(OptimizerSettings):
 
 
 class FedSgd(Contract):
-    """Defaults for clients that differ: each takes one step on all its examples, and the server applies Muon to their mean."""
+    """Defaults for clients that differ: each takes one step on all its examples,
+    and the server applies Muon to their mean.
+    """
 
     rounds: int = Field(default=100, ge=1, le=limits.MAX_ROUNDS)
     clients_per_round: int = Field(default=100, ge=1, le=limits.MAX_COHORT)
@@ -199,10 +209,12 @@ class FedSgd(Contract):
     )
 
     def make_client_settings(self) -> dict[str, Any]:
-        """Return settings with which an update is -0.04 (g + weight_decay w), for the gradient g on labels with a deviation of 1.
+        """Return settings with which an update is -0.04 (g + weight_decay w),
+        for the gradient g on labels with a deviation of 1.
 
-        Adam's first step is g / (|g| + epsilon / sqrt(1 - beta_2)), here g / (|g| + 100). That is nearly linear, so the clients' mean is
-        the gradient of all examples. Unlike with SGD, the labels' unit stays out of the weight decay, and outliers cannot exceed a bound.
+        Adam's first step is g / (|g| + epsilon / sqrt(1 - beta_2)), here g / (|g| + 100).
+        That is nearly linear, so the clients' mean is the gradient of all examples.
+        Unlike with SGD, the labels' unit stays out of the weight decay, and outliers cannot exceed a bound.
         """
         unit = 1 if self.label_deviation is None else 2 * self.label_deviation**2
         return {
@@ -217,7 +229,9 @@ class FedSgd(Contract):
 
 
 class DpSgd(Contract):
-    """Defaults for runs that protect single examples: rounds that centre and scale, then DP-SGD on all examples with FedAdam."""
+    """Defaults for runs that protect single examples: rounds that centre and scale,
+    then DP-SGD on all examples with FedAdam.
+    """
 
     rounds: int = Field(default=60, ge=1, le=limits.MAX_ROUNDS)
     scaling_rounds: int = Field(
@@ -232,7 +246,10 @@ class DpSgd(Contract):
 
     @classmethod
     def for_features(cls, *, has_numbers: bool) -> Self:
-        """Return the defaults for one layer on frozen features. Noise disturbs numbers more than classes, so they get shorter steps."""
+        """Return the defaults for one layer on frozen features.
+
+        Noise disturbs numbers more than classes, so they get shorter steps.
+        """
         if has_numbers:
             return cls(rounds=50, scaling_rounds=5, clip_norm=1.0, server_learning_rate=0.007, final=0.5)
         return cls(rounds=50, scaling_rounds=5, clip_norm=1.0, server_learning_rate=0.02, final=1.0)
@@ -243,7 +260,8 @@ class DpSgd(Contract):
         return given.model_copy(update=own | given.model_dump(exclude_unset=True, exclude_none=True))
 
     def make_client_settings(self) -> dict[str, Any]:
-        """Return settings with which an update is nearly proportional to the noisy gradient, whichever examples a client has.
+        """Return settings with which an update is nearly proportional to the noisy gradient,
+        whichever examples a client has.
 
         Two steps are the fewest that a site accepts by default. They have as much noise as one at the same epsilon.
         """
@@ -256,7 +274,9 @@ class DpSgd(Contract):
         }
 
     def make_strategy(self) -> dict[str, Any]:
-        """Return the settings of FedAdam, whose steps adapt to the noise, so that one rate suits any epsilon and number of examples."""
+        """Return the settings of FedAdam, whose steps adapt to the noise,
+        so that one rate suits any epsilon and number of examples.
+        """
         return {
             "name": "fedadam",
             "server_learning_rate": self.server_learning_rate,
@@ -268,7 +288,9 @@ class DpSgd(Contract):
 
 
 class RunDefaults(Contract):
-    """A task's own defaults for a run: its rounds, and instead of FedAvg a `strategy`, or FedAvgM with at most this `momentum`."""
+    """A task's own defaults for a run: its rounds, and instead of FedAvg a `strategy`,
+    or FedAvgM with at most this `momentum`.
+    """
 
     rounds: int = Field(ge=1, le=limits.MAX_ROUNDS)
     momentum: float | None = Field(default=None, ge=0, lt=1)
@@ -288,8 +310,9 @@ class RunDefaults(Contract):
     def for_cohorts(self, sizes: Sequence[int], per_round: int) -> Self:
         """Return the defaults for rounds with `per_round` of the clients that have these numbers of examples.
 
-        Momentum m makes steps 1 / (1 - m) times as long. That is safe only as far as the mean of k clients has less noise than a single
-        client, by a factor of sqrt(k). Unequal clients count as fewer: k is Kish's effective sample size.
+        Momentum m makes steps 1 / (1 - m) times as long.
+        That is safe only as far as the mean of k clients has less noise than a single client, by a factor of sqrt(k).
+        Unequal clients count as fewer: k is Kish's effective sample size.
         """
         if self.momentum is None:
             return self

@@ -39,7 +39,10 @@ class Tunable(Contract):
         return isinstance(self.low, int) and isinstance(self.high, int)
 
     def convert(self, value: Any) -> OwnValue | None:
-        """Return a value in the setting's own type, or None if it is not allowed. Text is read as it is typed after `--set`."""
+        """Return a value in the setting's own type, or None if it is not allowed.
+
+        Text is read as it is typed after `--set`.
+        """
         number = _parse_number(value)
         for choice in self.choices or ():
             if isinstance(choice, bool):

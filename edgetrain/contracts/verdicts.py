@@ -70,14 +70,19 @@ class Verdict(Document):
         return None if self.assessment is None else self.assessment.new_clients
 
     def sentences(self, *, is_promoted: bool = False) -> list[str]:
-        """Return what is said at the end of a training or a run. A detector's summary calls it poor, so a warning needs a promotion."""
+        """Return what is said at the end of a training or a run.
+
+        A detector's summary calls it poor, so a warning needs a promotion.
+        """
         warning = self.warning if is_promoted or self.assessment is not None else None
         heads = [head.summary for head in self.heads.values()]
         return [*filter(None, (self.summary, *heads, self.training, warning, self.advice)), *self.remarks]
 
 
 class InterfaceChange(Document):
-    """The differences in input and answers between a version and the one in use (docs/predictions.md#a-change-of-interface)."""
+    """The differences in input and answers between a version and the one in use
+    (docs/predictions.md#a-change-of-interface).
+    """
 
     other_version: int
     added_columns: tuple[str, ...] = ()
@@ -97,7 +102,9 @@ class MeasuredPair(Contract):
 
 
 class Comparison(Document):
-    """A version's result beside that of another one, such as the one in use (docs/predictions.md#before-a-version-goes-live)."""
+    """A version's result beside that of another one,
+    such as the one in use (docs/predictions.md#before-a-version-goes-live).
+    """
 
     version: int
     other_version: int

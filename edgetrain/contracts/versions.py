@@ -9,16 +9,18 @@ from edgetrain.contracts.base import Contract, FileEntry, Identifier, Sha256
 from edgetrain.contracts.detectors import TRAINER_MIN_SCORE
 from edgetrain.contracts.metrics import CLIENT_MEANS
 
-#: The entry of an imported simulation's lineage with its id, and the one with the epsilons that the simulation has stated.
+#: The entry of an imported simulation's lineage with its id,
+#: and the one with the epsilons that the simulation has stated.
 SIMULATION: Final = "simulation"
 SIMULATED_PRIVACY: Final = "simulated_privacy"
 
 
 class GoldenTest(Contract):
-    """The expected detections in a test image among a version's files. Devices test a version with it before they use it.
+    """The expected detections in a test image among a version's files.
+    Devices test a version with it before they use it.
 
-    Rows [class, score, xmin, ymin, xmax, ymax]. A score may be off by `score_tolerance`, an edge by `box_tolerance`: machines round
-    differently.
+    Rows [class, score, xmin, ymin, xmax, ymax]. A score may be off by `score_tolerance`, an edge by `box_tolerance`:
+    machines round differently.
     """
 
     picture: str
@@ -37,7 +39,8 @@ class Manifest(Contract):
     files: tuple[FileEntry, ...]
     metrics: dict[str, float]
     lineage: dict[str, Any]
-    #: The self-test for devices. Only pretrained detectors have one, and those that earlier releases have trained centrally.
+    #: The self-test for devices.
+    #: Only pretrained detectors have one, and those that earlier releases have trained centrally.
     golden: GoldenTest | None = None
 
     @property
@@ -53,7 +56,10 @@ class Manifest(Contract):
 
     @property
     def client_means(self) -> tuple[str, ...]:
-        """Return the metrics that are means of the clients' values. If an earlier manifest lists none, all of a trainer's are."""
+        """Return the metrics that are means of the clients' values.
+
+        If an earlier manifest lists none, all of a trainer's are.
+        """
         return tuple(self.lineage.get(CLIENT_MEANS, self.metrics if self.has_trainer else ()))
 
 

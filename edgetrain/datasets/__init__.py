@@ -1,4 +1,7 @@
-"""Data that is divided by owner. `load` returns a public data set; the modules are the readers of `edgetrain data import`."""
+"""Data that is divided by owner.
+
+`load` returns a public data set; the modules are the readers of `edgetrain data import`.
+"""
 
 from importlib import import_module
 from typing import TYPE_CHECKING

@@ -9,7 +9,9 @@ from edgetrain.tasks.partition import ALPHA, CLIENTS, Split
 
 
 def own_data(task: Task, clients: int | None = None, alpha: float | None = None, seed: int = 0) -> Split | ClientSource:
-    """Return the default split of a task's own data: one role per client for `shakespeare` without `alpha`, else a Dirichlet split."""
+    """Return the default split of a task's own data: one role per client for `shakespeare` without `alpha`,
+    else a Dirichlet split.
+    """
     count = CLIENTS if clients is None else clients
     if isinstance(task, Shakespeare) and alpha is None:
         return GeneratedRoles(task, count, seed, HoldOut(seed=seed))

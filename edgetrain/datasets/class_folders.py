@@ -74,7 +74,10 @@ class ClassFolders(RecordingSource):
         self._hold_out = replace(options.hold_out, clients=len(self._by_client))
 
     def encode_file(self, path: Path, remarks: Remarks, *, is_training: bool) -> Array:  # noqa: ARG002 (for subclasses)
-        """Return a file's examples [n, ...], as a prediction encodes them. If it `is_training`, a subclass may add altered copies."""
+        """Return a file's examples [n, ...], as a prediction encodes them.
+
+        If it `is_training`, a subclass may add altered copies.
+        """
         batches = [*self._cut_file(path, find_settings(self._task))]
         for note in (note for batch in batches for note in (*batch.notes, *batch.faults)):
             remarks.add(note, path.name)
@@ -182,8 +185,8 @@ class ClassFolders(RecordingSource):
             examples.append(self.encode_file(one.path, seen, is_training=is_training))
             if (size := size + examples[-1].nbytes) > room:
                 raise DataFileInvalid(
-                    f"{where} give more than {room // 10**6:,} MB of examples, which is all that fits into this machine's "
-                    "memory: move some to another folder"
+                    f"{where} give more than {room // 10**6:,} MB of examples, "
+                    "which is all that fits into this machine's memory: move some to another folder"
                 )
         counts = [*map(len, examples)]
         persons = None

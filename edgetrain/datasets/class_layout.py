@@ -57,7 +57,9 @@ class ClassFiles:
 
 @dataclass(frozen=True)
 class Sorted:
-    """A file with its client's id, which is empty if it has no owner, its class, and its split if the data have their own."""
+    """A file with its client's id, which is empty if it has no owner, its class,
+    and its split if the data have their own.
+    """
 
     path: Path
     client: str
@@ -110,11 +112,12 @@ def sort_files(
 ) -> Layout:
     """Sort files by their folders, their names, or a table among the `other_files`. They may be in splits.
 
-    Files without real clients are divided among `clients`. With an `owner`, all are this client's, however many there are. The task's
-    `classes` show which layout it is. Files that cannot be read are skipped.
+    Files without real clients are divided among `clients`. With an `owner`, all are this client's,
+    however many there are. The task's `classes` show which layout it is. Files that cannot be read are skipped.
 
     Raises:
-        UsageError: there are no such files, their classes or splits are unclear, they are a detector's, or a client has too many.
+        UsageError: there are no such files, their classes or splits are unclear, they are a detector's,
+            or a client has too many.
     """
     remarks = Remarks()
     found = find_splits(folder, paths, remarks)
@@ -224,7 +227,10 @@ def _check_counts(folder: Path, files: Sequence[Sorted], wanted: ClassFiles) -> 
 
 
 def _check_owners(folder: Path, owners: Sequence[str], remarks: Remarks, *, are_one: bool) -> None:
-    """Refuse a client's folder that may be a test set, and note one that resembles it. `are_one`: all have the same owner."""
+    """Refuse a client's folder that may be a test set, and note one that resembles it.
+
+    `are_one`: all have the same owner.
+    """
     splits = splits_among_classes(owners)
     for name in owners:
         if splits.get(name, Split.TRAINING) is not Split.TRAINING:
@@ -254,7 +260,10 @@ def _explain_no_files(wanted: ClassFiles, remarks: Remarks, owner: str | None) -
         return ". ".join([f"no {wanted.noun} are left", *skipped])
     expected = f"CLASS/{wanted.example}: expected one folder per class"
     if owner is None:
-        return f"no {wanted.noun} in CLIENT/{expected}, or one folder per client with one subfolder per class; or {advise_label_places()}"
+        return (
+            f"no {wanted.noun} in CLIENT/{expected}, or one folder per client with one subfolder per class; "
+            f"or {advise_label_places()}"
+        )
     return f"no {wanted.noun} in {expected}{wanted.other_layout}; or {advise_label_places()}"
 
 
@@ -276,7 +285,10 @@ def _are_classes(found: Sequence[Found]) -> bool:
 
 
 def _in_two_splits(files: list[Sorted], folder: Path, remarks: Remarks) -> list[Sorted]:
-    """Return the files for training and for testing. Use the validation split as the test set if there is no test split."""
+    """Return the files for training and for testing.
+
+    Use the validation split as the test set if there is no test split.
+    """
     has_test = any(file.split is Split.TEST for file in files)
     kept = []
     for file in files:

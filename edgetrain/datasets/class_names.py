@@ -15,7 +15,10 @@ KEPT_APART: Final = "Classes that differ only in spelling, and stay apart becaus
 
 
 def note_spellings(labels: Iterable[str], classes: Classes, remarks: Remarks, noun: str) -> None:
-    """Add remarks about the files' labels that differ from each other only by `plain`. `noun` is what the files are called."""
+    """Add remarks about the files' labels that differ from each other only by `plain`.
+
+    `noun` is what the files are called.
+    """
     counts = Counter(labels)
     spellings = Counter(map(plain, counts))
     in_task = Counter(map(plain, classes.names))
@@ -52,7 +55,7 @@ def are_classes_second(folder: Path, places: Collection[Sequence[str]], classes:
     unclear = [place[:2] for place in places if len({*map(classes.number_of, place[:2])}) > 1]
     if unclear and with_files != first:
         raise DataFileInvalid(
-            f"{folder}: {min(map('/'.join, unclear))} may be CLIENT/CLASS, or a class with a subfolder: rename the folders that are "
-            "not classes, as in client-0 or batch-0"
+            f"{folder}: {min(map('/'.join, unclear))} may be CLIENT/CLASS, or a class with a subfolder: "
+            "rename the folders that are not classes, as in client-0 or batch-0"
         )
     return False

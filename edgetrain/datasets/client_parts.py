@@ -27,7 +27,9 @@ def make_parts(
     persons: npt.NDArray[np.int64] | None = None,
     files: Array | None = None,
 ) -> Iterator[ClientPart]:
-    """Check `x`, `y` and the weights, if there are any, and yield the client's parts. For `persons` and `files` see `ClientPart`.
+    """Check `x`, `y` and the weights, if there are any, and yield the client's parts.
+
+    For `persons` and `files` see `ClientPart`.
 
     Raises:
         DataFileInvalid: they do not fit the task.

@@ -1,6 +1,8 @@
-"""Find the columns that say when a table's rows were recorded: for the test set of a table, for windows and for forecasts.
+"""Find the columns that say when a table's rows were recorded: for the test set of a table,
+for windows and for forecasts.
 
-All three have the same candidates. A table takes the first that is certain, and a log the finest, because that shows its rate.
+All three have the same candidates. A table takes the first that is certain, and a log the finest,
+because that shows its rate.
 """
 
 import re
@@ -47,7 +49,8 @@ DATE_NAME: Final = re.compile(
 #: Under these names, `18` and `18.00.00` are times of day, too.
 HOUR_NAMES: Final = ("time", "hour", "hr", "hh")
 SHORT_TIME: Final = re.compile(r"([01]?\d|2[0-4])(\.\d\d\.\d\d)?")
-#: The years that digits can stand for, and the first in a column that is named `year`. Other numbers count something else.
+#: The years that digits can stand for, and the first in a column that is named `year`.
+#: Other numbers count something else.
 MIN_YEAR: Final = 1600
 MAX_YEAR: Final = 2100
 MIN_NAMED_YEAR: Final = 1000
@@ -69,7 +72,8 @@ class ClockColumns:
     Attributes:
         places: their positions, from the coarsest to the finest.
         names: their names, or the number of one that has none.
-        has_short_dates: whether they have periods without a day, or dates in digits (`edgetrain.inputs.logs.short_dates`).
+        has_short_dates: whether they have periods without a day,
+            or dates in digits (`edgetrain.inputs.logs.short_dates`).
     """
 
     places: tuple[int, ...]
@@ -82,7 +86,9 @@ class ClockColumns:
         return PLUS.join(self.names)
 
     def join(self, table: Table) -> tuple[Table, int]:
-        """Return the table with the times in one column, in which short dates are in ISO 8601, and that column's position."""
+        """Return the table with the times in one column, in which short dates are in ISO 8601,
+        and that column's position.
+        """
         place = self.places[0]
         if len(self.places) > 1:
             place = len(table.names)
@@ -91,7 +97,9 @@ class ClockColumns:
 
 
 def find_log_clock(log: Table, taken: Collection[str] = (), given: str | None = None) -> ClockColumns | None:
-    """Return the clock of a log, if it has one. `taken` are the columns with other roles, and `given` is the user's choice.
+    """Return the clock of a log, if it has one.
+
+    `taken` are the columns with other roles, and `given` is the user's choice.
 
     Raises:
         DataFileInvalid: the log lacks the `given` column.
@@ -111,7 +119,10 @@ def find_log_clock(log: Table, taken: Collection[str] = (), given: str | None = 
 
 
 def find_table_clock(table: Table, taken: Collection[str], clients: Array | None = None) -> ClockColumns | None:
-    """Return the clock of a table of examples, if it has one. `clients` has a number for each row, if it is that of several."""
+    """Return the clock of a table of examples, if it has one.
+
+    `clients` has a number for each row, if it is that of several.
+    """
     return next(_Search(table, taken, is_log=False, clients=clients).list_candidates(), None)
 
 
@@ -127,14 +138,18 @@ class _Search:
         self._has_months = "month" in map(plain, table.names)
         others = {*map(plain, taken)}
         self._unnamed = [at for at, name in enumerate(table.names) if not name and str(at + 1) not in others]
-        #: The plain names of the columns without another role. Those of a log without a name are left to `find_unnamed`.
+        #: The plain names of the columns without another role.
+        #: Those of a log without a name are left to `find_unnamed`.
         self._names = {
             at: name for at, name in enumerate(map(plain, table.names)) if name not in others and (name or not is_log)
         }
         self._forms = {at: found.form for at in self._names if (found := Notation.detect(self.top, at))}
 
     def list_candidates(self) -> Iterator[ClockColumns]:
-        """Yield the possible clocks, the most certain one first. A change of this order would move examples of tables into the test set."""
+        """Yield the possible clocks, the most certain one first.
+
+        A change of this order would move examples of tables into the test set.
+        """
         dates = self._sort_dates([at for at, form in self._forms.items() if form == "date"])
         yield from self._add_times_of_day(dates)
         yield from self._join_parts(takes_names=False)
@@ -198,7 +213,10 @@ class _Search:
         return any(":" in drop_midnight(expand_short_date(text) or text) for text in texts)
 
     def _join_parts(self, *, takes_names: bool) -> Iterator[ClockColumns]:
-        """Yield the clock of the year, the month and so on, up to the first that is missing. If it `takes_names`, months have these."""
+        """Yield the clock of the year, the month and so on, up to the first that is missing.
+
+        If it `takes_names`, months have these.
+        """
         places = {name: at for at, name in self._names.items()}
 
         def has_values(name: str) -> bool:
@@ -219,7 +237,9 @@ class _Search:
                 yield clock
 
     def _has_short_dates(self, place: int) -> bool:
-        """Return whether a column has periods, or digits that are dates by their values and their name or their order."""
+        """Return whether a column has periods, or digits that are dates by their values and their name
+        or their order.
+        """
         if place not in self._forms:
             return starts_with_short_date(self.top, place, reads_digits=False)
         name = self._names[place]
@@ -289,7 +309,10 @@ def _are_times_of_log(name: str, values: Array, *, is_named: bool) -> bool:
 
 
 def _are_times_of_table(name: str, values: Array, clients: Array | None) -> bool:
-    """Return whether a table's numbers with a clock's name are times. The name is not enough, because `time` may be a duration."""
+    """Return whether a table's numbers with a clock's name are times.
+
+    The name is not enough, because `time` may be a duration.
+    """
     if np.isnan(values).all():
         return False
     if is_clock(name, values, clients) or are_compact_dates(values[~np.isnan(values)]):

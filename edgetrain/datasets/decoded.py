@@ -27,7 +27,10 @@ class Decoded:
         decode: Callable[[], Pixels],
         place: Callable[[Pixels], Pixels] = lambda image: image,
     ) -> Pixels:
-        """Return an image, which is decoded if its file is new or has changed. `place` returns the copy of it that is kept."""
+        """Return an image, which is decoded if its file is new or has changed.
+
+        `place` returns the copy of it that is kept.
+        """
         key = path, read_version(path), shape
         known = self._current.get(key, self._earlier.get(key))
         self._current[key] = place(decode() if known is None else known)

@@ -22,7 +22,9 @@ def find_format(options: "DataOptions") -> "FileFormat | None":
 
 
 def check_kind_options(options: "DataOptions", kind: "InputKind", format_name: str, task: "Task | None" = None) -> None:
-    """Raise `UsageError` for an option that has no effect when this kind of input reads a format, for a task or a new one."""
+    """Raise `UsageError` for an option that has no effect when this kind of input reads a format,
+    for a task or a new one.
+    """
     from edgetrain.inputs.registry import list_readers
     from edgetrain.tasks.base import advise_generating
 

@@ -45,7 +45,8 @@ def choose_source(
     classes = parse_classes(options)
     if classes and not task.takes_labels() and {*classes} != {*task.labels}:
         raise UsageError(
-            f"--classes is {listed(classes)}, but task {task.name} has {listed(task.labels)}: expected the same, or none. "
+            f"--classes is {listed(classes)}, but task {task.name} has {listed(task.labels)}: "
+            "expected the same, or none. "
             f"{advise_generating(task)}"
         )
     if classes and not task.takes_labels():  # an update appends classes, wherever the user lists them
@@ -61,7 +62,10 @@ def choose_source(
 
 
 def open_source(folder: "Folder", options: "DataOptions", task: Task) -> ClientSource:
-    """Return the examples of a folder that was opened with these options. Raises `UsageError` if they do not fit the task."""
+    """Return the examples of a folder that was opened with these options.
+
+    Raises `UsageError` if they do not fit the task.
+    """
     check_kind_options(options, folder.choose_kind(task), folder.format(task), task)
     return folder.source(task)
 
@@ -73,7 +77,9 @@ def open_named_data(
     task: Task | None = None,
     frames: Mapping[str, Any] | None = None,
 ) -> "Folder":
-    """Open the folder or file that the options name, or these DataFrames. With an `owner`, all examples are this client's.
+    """Open the folder or file that the options name, or these DataFrames.
+
+    With an `owner`, all examples are this client's.
 
     Raises:
         UsageError: it does not exist, or needs a further option.

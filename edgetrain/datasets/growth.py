@@ -79,7 +79,10 @@ def _compare_labels(task: Task, counts: Mapping[str, int]) -> Growth:
 
 
 def merge_counts(counts: Mapping[str, int]) -> dict[str, int]:
-    """Add up the spellings of each name. Numbers come first, in their order, because they may be positions of classes."""
+    """Add up the spellings of each name.
+
+    Numbers come first, in their order, because they may be positions of classes.
+    """
     totals = Counter[str]()
     for name, count in counts.items():
         totals[plain(name)] += count
@@ -88,7 +91,10 @@ def merge_counts(counts: Mapping[str, int]) -> dict[str, int]:
 
 
 def find_table_growth(task: Task, tables: Tables, known_columns: Collection[str] = ()) -> Growth:
-    """Return what is new in tables; for a task without `columns`, only classes. `known_columns` are new only if the options keep them."""
+    """Return what is new in tables; for a task without `columns`, only classes.
+
+    `known_columns` are new only if the options keep them.
+    """
     options = tables.options
     own = columns_of(task)
     has_classes = task.kind == "classification"

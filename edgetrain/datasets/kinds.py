@@ -1,4 +1,6 @@
-"""Find the `source.py` and the `propose.py` that each kind of input has in its folder here, and say what they provide."""
+"""Find the `source.py` and the `propose.py` that each kind of input has in its folder here,
+and say what they provide.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
@@ -19,8 +21,8 @@ if TYPE_CHECKING:
 class SourceModule(Protocol):
     """A kind's `source.py`. Sites and devices run it, so it imports neither TensorFlow nor `sdk`.
 
-    If its first format is folders of classes, `FILES` are their `ClassFiles`. It may have `count_examples(folder, tell)`, with which a
-    device checks its data before it knows the task.
+    If its first format is folders of classes, `FILES` are their `ClassFiles`.
+    It may have `count_examples(folder, tell)`, with which a device checks its data before it knows the task.
     """
 
     def open_source(self, task: "Task", folder: "Folder", /) -> "ClientSource":
@@ -42,7 +44,8 @@ class TaskRequest:
         file: the file that the task will have.
         folder: its data; None if it is made from options alone.
         options: the data options.
-        classes: those of `--classes`. With them nothing in the task may come from imported data, so that private runs can use it.
+        classes: those of `--classes`. With them nothing in the task may come from imported data,
+            so that private runs can use it.
         sample: set if `folder` is only a sample of the owners' data; its origin, which the task gets.
         model: the value of `--model`.
         seed: that of the import.
@@ -62,7 +65,9 @@ class TaskRequest:
 
     @property
     def origin(self) -> "TaskOrigin":
-        """The origin of a task for files with classes: its sample's, or else public if the user has named the classes."""
+        """The origin of a task for files with classes:
+        its sample's, or else public if the user has named the classes.
+        """
         from edgetrain.contracts import TaskOrigin
 
         return self.sample or TaskOrigin(kind="public" if self.classes else "clients")
@@ -72,8 +77,8 @@ class TaskRequest:
 class Proposal:
     """The `source` of a task's file, and sentences with the `reasons` for its settings.
 
-    `refine` gets that task, and returns the final proposal, if that needs the examples as the task encodes them. `basis` says what it
-    was made from, unless that is the data.
+    `refine` gets that task, and returns the final proposal, if that needs the examples as the task encodes them.
+    `basis` says what it was made from, unless that is the data.
     """
 
     source: str

@@ -1,4 +1,7 @@
-"""Map named data to a model's inputs: the columns of tables and DataFrames, and dicts of arrays. `choose_columns` decides for all."""
+"""Map named data to a model's inputs: the columns of tables and DataFrames, and dicts of arrays.
+
+`choose_columns` decides for all.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -39,8 +42,8 @@ def input_names(task: Task) -> tuple[str, ...]:
 def choose_columns(task: Task, where: str, names: Sequence[str], earlier: Sequence[str] = ()) -> Columns:
     """Return the columns that a task's model gets from data with these names, in the order that holds for all clients.
 
-    They are the task's `columns`. Without them, the order is that of the model's named inputs, else of the task's `earlier` data, which
-    its published models expect, else of `names`.
+    They are the task's `columns`. Without them, the order is that of the model's named inputs,
+    else of the task's `earlier` data, which its published models expect, else of `names`.
 
     Raises:
         DataFileInvalid: only some names are those of the model's inputs, and one of them would go to another input.
@@ -62,7 +65,9 @@ def choose_columns(task: Task, where: str, names: Sequence[str], earlier: Sequen
 
 @dataclass
 class Inputs:
-    """Converts data in memory to a task's examples. The first data with names fix the `columns`; arrays are taken as they are."""
+    """Converts data in memory to a task's examples. The first data with names fix the `columns`;
+    arrays are taken as they are.
+    """
 
     task: Task
     earlier: Sequence[str] = ()
@@ -103,7 +108,10 @@ class Inputs:
         return np.concatenate(parts, -1)
 
     def example(self, where: str, x: Any, y: Any, *weights: Any) -> Arrays:
-        """Return `x`, `y` and perhaps weights as arrays. Raises as `convert` does, and if the label or a clock is an input."""
+        """Return `x`, `y` and perhaps weights as arrays.
+
+        Raises as `convert` does, and if the label or a clock is an input.
+        """
         examples = self.convert(where, x)
         heads = self.task.output_heads
         labels = convert_given_labels(where, y, heads, len(examples) if examples.ndim else 0, convert_labels)
@@ -118,13 +126,16 @@ class Inputs:
             for name, cells in inputs.items() if columns_of(self.task) is None else ():
                 if cells.dtype.kind in "fiu" and is_clock(str(name), cells.to_numpy(np.float64), is_strict=True):
                     raise DataFileInvalid(
-                        f"{where}: column {name!r} would be an input, but {IS_CLOCK}: drop it, or pass arrays to keep it"
+                        f"{where}: column {name!r} would be an input, but {IS_CLOCK}: "
+                        "drop it, or pass arrays to keep it"
                     )
         return examples, labels, *map(np.asarray, weights)
 
 
 class MemorySource(ArraySource):
-    """Clients' `(x, y)` or `(x, y, sample_weight)` in memory. They `are_owners` unless Edgetrain has divided the data."""
+    """Clients' `(x, y)` or `(x, y, sample_weight)` in memory.
+    They `are_owners` unless Edgetrain has divided the data.
+    """
 
     def __init__(
         self, inputs: Inputs, clients: Mapping[str, Sequence[Any]], hold_out: HoldOut, *, are_owners: bool
@@ -166,15 +177,15 @@ def _part(where: str, x: Any, place: int) -> Array:
     column = x.iloc[:, place]
     if column.isna().any():
         raise DataFileInvalid(
-            f"{where}: column {name!r} has no value in row {column.isna().idxmax()}: fill or drop it, or pass a new task's name in "
-            "place of the model"
+            f"{where}: column {name!r} has no value in row {column.isna().idxmax()}: "
+            "fill or drop it, or pass a new task's name in place of the model"
         )
     if not len(column) or column.dtype.kind in "fiub":
         return np.asarray(column.to_numpy(np.float32))[:, None]
     flags = table_of_frame(where, column.to_frame()).flags(0)
     if flags is None or flags.gaps.any():
         raise DataFileInvalid(
-            f"{where}: column {name!r} has the type {column.dtype}: expected numbers for this model. Drop it, name it as "
-            "client_column=, or pass a new task's name in place of the model, which encodes it"
+            f"{where}: column {name!r} has the type {column.dtype}: expected numbers for this model. "
+            "Drop it, name it as client_column=, or pass a new task's name in place of the model, which encodes it"
         )
     return flags.values.astype(np.float32)[:, None]

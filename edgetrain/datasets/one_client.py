@@ -1,4 +1,7 @@
-"""Read the examples of a site or a device, as an import would for a client of its name. Only the task's `task.json` is needed."""
+"""Read the examples of a site or a device, as an import would for a client of its name.
+
+Only the task's `task.json` is needed.
+"""
 
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
@@ -25,12 +28,14 @@ from edgetrain.tasks.base import Examples, Task
 
 @dataclass(frozen=True)
 class ClientExamples:
-    """A client's training examples and its test set, which may have no rows. Labels are by name, and `y` may have `sample_weight`.
+    """A client's training examples and its test set, which may have no rows.
+    Labels are by name, and `y` may have `sample_weight`.
     If a trainer has read them, both inputs are `OwnData`, and there are no labels.
 
-    `notes` say what was left out. They name files, lines and cells, so they are only for the owner. `columns` are the names of an
-    example's numbers, if they are from tables and the task does not describe them. `persons` and `test_persons` have a number for each
-    example that those of one person share, if the owner names a `person_column`; or those of one file, if it can give several.
+    `notes` say what was left out. They name files, lines and cells, so they are only for the owner.
+    `columns` are the names of an example's numbers, if they are from tables and the task does not describe them.
+    `persons` and `test_persons` have a number for each example that those of one person share,
+    if the owner names a `person_column`; or those of one file, if it can give several.
     `files` and `test_files` have the path of each example's file. `counts` are unknown after a trainer's `read`.
     """
 
@@ -86,8 +91,8 @@ class ClientExamples:
             return self
         if (files := self.test_files) is None:
             raise DataFileInvalid(
-                "the task's own reader does not name an example's file, so its age is unknown: leave out --test-recent or "
-                "test_recent, and keep only recent files in a folder `test` next to `train`"
+                "the task's own reader does not name an example's file, so its age is unknown: leave out "
+                "--test-recent or test_recent, and keep only recent files in a folder `test` next to `train`"
             )
         ages = {file: (file.stat().st_mtime_ns, file.name) for file in set(files)}
         newest = np.array(sorted(range(len(files)), key=lambda row: ages[files[row]]), np.int64)[::-1]
@@ -120,8 +125,8 @@ def read_client(folder: Folder, spec: TaskSpec, words: Words) -> ClientExamples:
         source = folder.source(make_reader_task(spec))
         if source.weighted and not spec.weighted:
             raise DataFileInvalid(
-                f"the data in {folder.path} have a {SAMPLE_WEIGHT}, and task {spec.task} takes none: remove it, or ask the operator for "
-                "`weighted = True` in the task"
+                f"the data in {folder.path} have a {SAMPLE_WEIGHT}, and task {spec.task} takes none: "
+                "remove it, or ask the operator for `weighted = True` in the task"
             )
         parts = {part.split: part for part in source}
         notes = [*source.notes, *(caveat.removesuffix(".") for caveat in source.caveats)]

@@ -1,6 +1,7 @@
 """Open a folder or file of data: for imports, simulations, sites, devices and evaluations alike.
 
-Readers are imported when their format is found, so arrays and images need only what a device has, and tables need no Pillow.
+Readers are imported when their format is found, so arrays and images need only what a device has,
+and tables need no Pillow.
 """
 
 import re
@@ -49,9 +50,10 @@ CELL: Final = re.compile(r'[^,;|"\t\r\n]+')
 class FolderOptions:
     """What a user says about the data. Without a `format`, the files and the task show it.
 
-    With an `owner`, all examples are this client's. Otherwise the files name the clients, or the examples are divided among `clients`.
-    `has_share`: the user chose the share of `hold_out`. The encoding of `tables` also applies to annotations. `classes` are a
-    detector's, if the user names them, and `images` is the folder of COCO's images, if they are elsewhere.
+    With an `owner`, all examples are this client's.
+    Otherwise the files name the clients, or the examples are divided among `clients`.
+    `has_share`: the user chose the share of `hold_out`. The encoding of `tables` also applies to annotations. `classes`
+    are a detector's, if the user names them, and `images` is the folder of COCO's images, if they are elsewhere.
     """
 
     format: str | None = None
@@ -93,7 +95,9 @@ def open_folder(path: Path, options: FolderOptions | None = None) -> "Folder":
 
 
 class Folder:
-    """The result of `open_folder`, or DataFrames in place of its tables. Messages name options in the words of `option_words`."""
+    """The result of `open_folder`, or DataFrames in place of its tables.
+    Messages name options in the words of `option_words`.
+    """
 
     def __init__(self, path: Path, options: FolderOptions, frames: Mapping[str, Any] | None = None) -> None:
         if not frames:
@@ -110,7 +114,9 @@ class Folder:
         return [*files_below(self.path)] if self.path.is_dir() else [self.path]
 
     def formats(self, task: Task | None = None) -> list[str]:
-        """Return the formats of which there are files, the most likely first; with a task, only those that it can learn from."""
+        """Return the formats of which there are files, the most likely first;
+        with a task, only those that it can learn from.
+        """
         if self.options.format is not None:
             return [self.options.format]
         if task is not None and task.kind == "detection":
@@ -184,7 +190,8 @@ class Folder:
             return DataFileInvalid(f"{self.path} has no data for task {task.name}: expected {expected}")
         return DataFileInvalid(
             f"{self.path} has no data{f' for task {task.name}' if task else ''}: expected tables, .npz files, "
-            f"{'' if task else 'images with boxes, '}or for a classifier of images one folder per class{f' ({other})' if other else ''}"
+            f"{'' if task else 'images with boxes, '}or for a classifier of images one folder per "
+            f"class{f' ({other})' if other else ''}"
         )
 
     # --- reading
@@ -223,7 +230,10 @@ class Folder:
         return load_source_module(self.choose_kind(task)).open_source(task, self)
 
     def open_tables(self, task: Task) -> Tables:
-        """Return the tables for a task. An owner's labels are by default in the same column as those of the operator's data."""
+        """Return the tables for a task.
+
+        An owner's labels are by default in the same column as those of the operator's data.
+        """
         tables = copy(self.tables)
         if self.options.owner is not None and tables.options.label_column is None:
             tables.options = replace(tables.options, label_column=task.preprocessing.get(LABEL_COLUMN))
@@ -250,7 +260,9 @@ class Folder:
         return Tables(files, replace(options.tables, clients=options.clients, owner=options.owner))
 
     def open_annotated(self, name: str, classes: tuple[str, ...]) -> "AnnotatedFolder":
-        """Return the images with boxes in one of the formats of `BOXES`. Without `classes`, the annotations define them.
+        """Return the images with boxes in one of the formats of `BOXES`.
+
+        Without `classes`, the annotations define them.
 
         Raises:
             DataFileInvalid: the files have another layout.
@@ -292,7 +304,9 @@ class Folder:
         return [path for path in self.files if path.suffix.lower() in own_formats()]
 
     def _are_in_classes(self, images: list[Path], task: Task | None) -> bool:
-        """Return whether the path of an image has one of the task's classes; without a task, whether the paths show several."""
+        """Return whether the path of an image has one of the task's classes;
+        without a task, whether the paths show several.
+        """
         folders = {path.relative_to(self.path).parts[:-1] for path in images} - {()}
         prefixes = Counter(path.name.partition(".")[0] for path in images if "." in path.stem)
         if task is None:
@@ -317,7 +331,10 @@ class Folder:
 
 
 def _may_list_files(table: Path, finder: FileFinder) -> bool:
-    """Return whether a table is small, or names a file in its beginning. A large one is not read for a plot beside it."""
+    """Return whether a table is small, or names a file in its beginning.
+
+    A large one is not read for a plot beside it.
+    """
     if table.stat().st_size <= MAX_SMALL_TABLE_BYTES:
         return True
     with table.open("rb") as opened:

@@ -99,7 +99,8 @@ class DataOptions:
         int | None,
         Option(
             SPLIT,
-            "Number of clients over which the data are split (default: 20 for the task's own data and public data sets).",
+            "Number of clients over which the data are split (default: "
+            "20 for the task's own data and public data sets).",
             least=1,
         ),
     ] = None
@@ -107,15 +108,16 @@ class DataOptions:
         float | None,
         Option(
             SPLIT,
-            "Dirichlet alpha of the split: small values give each client few labels, large values make clients alike (default: "
-            "0.3; tables are split evenly).",
+            "Dirichlet alpha of the split: small values give each client few labels, "
+            "large values make clients alike (default: 0.3; tables are split evenly).",
         ),
     ] = None
     test_share: Annotated[
         float | None,
         Option(
             SPLIT,
-            "Share for the test set, of your own data without one and of generated writers (default: 0.1, up to 0.2 for few clients).",
+            "Share for the test set, of your own data without one and of generated writers (default: "
+            "0.1, up to 0.2 for few clients).",
             is_share=True,
             metavar="SHARE",
         ),
@@ -127,7 +129,8 @@ class DataOptions:
         str | float | Sequence[str] | None,
         Option(
             SPLIT,
-            "Test on whole clients, which do not train: about this share of them, such as 0.2, or those with these names.",
+            "Test on whole clients, which do not train: about this share of them, such as 0.2, "
+            "or those with these names.",
             metavar="SHARE|A,B,...",
         ),
     ] = None
@@ -135,8 +138,8 @@ class DataOptions:
         str | None,
         Option(
             DATASET,
-            "A public data set: mnist, fashion-mnist, cifar10, heart (four hospitals), shakespeare (by speaker), or for detectors bccd "
-            "(blood cells). It is downloaded once, or read from the folder in EDGETRAIN_DATASETS.",
+            "A public data set: mnist, fashion-mnist, cifar10, heart (four hospitals), shakespeare (by speaker), or "
+            "for detectors bccd (blood cells). It is downloaded once, or read from the folder in EDGETRAIN_DATASETS.",
             metavar="NAME",
         ),
     ] = None
@@ -144,8 +147,8 @@ class DataOptions:
         Path | str | None,
         Option(
             FOLDERS,
-            "A folder whose files show its format. To simulate a trainer with `read`: one subfolder per client, each of which holds "
-            "out 0.2 by default.",
+            "A folder whose files show its format. To simulate a trainer with `read`: one subfolder per client, "
+            "each of which holds out 0.2 by default.",
             flags=("--data", "--files"),
             metavar="DIR",
         ),
@@ -154,8 +157,8 @@ class DataOptions:
         str | None,
         Option(
             FOLDERS,
-            "Where the class of each image, sound or log is: `folders`, `names`, a table that lists the files, or a pattern for "
-            "their paths, such as `{class}_{client}_*` or `*{walk,run}*` (default: detected).",
+            "Where the class of each image, sound or log is: `folders`, `names`, a table that lists the files, "
+            "or a pattern for their paths, such as `{class}_{client}_*` or `*{walk,run}*` (default: detected).",
             metavar="PLACE",
         ),
     ] = None
@@ -235,7 +238,8 @@ class DataOptions:
         str | None,
         Option(
             FOLDERS,
-            "--csv, --voc, --yolo: the encoding of text that is not Unicode, such as windows-1252 (default: detected from the labels).",
+            "--csv, --voc, --yolo: the encoding of text that is not Unicode, such as windows-1252 (default: "
+            "detected from the labels).",
             metavar="NAME",
         ),
     ] = None
@@ -252,7 +256,8 @@ class DataOptions:
         Path | str | None,
         Option(
             IMAGES,
-            "For detectors: a folder with COCO files and their images, or one COCO file (`instances_*.json`) with --images.",
+            "For detectors: a folder with COCO files and their images, "
+            "or one COCO file (`instances_*.json`) with --images.",
             metavar="DIR|FILE",
         ),
     ] = None
@@ -272,8 +277,8 @@ class DataOptions:
         Path | str | None,
         Option(
             IMAGES,
-            "With --coco: the folder of its images. Without: a folder with one subfolder per client, and one per class in each; "
-            "or only those of classes, with --clients.",
+            "With --coco: the folder of its images. Without: a folder with one subfolder per client, "
+            "and one per class in each; or only those of classes, with --clients.",
             metavar="DIR",
         ),
     ] = None
@@ -294,7 +299,8 @@ class DataOptions:
         str | None,
         Option(
             RECORDINGS,
-            "For a new task: the length of an example, such as 2.56s, or 30rows of a log. With --csv, the tables are then logs.",
+            "For a new task: the length of an example, such as 2.56s, or 30rows of a log. "
+            "With --csv, the tables are then logs.",
             metavar="TIME",
         ),
     ] = None
@@ -318,7 +324,8 @@ class DataOptions:
         str | float | None,
         Option(
             RECORDINGS,
-            "The rows per second of logs without times, as 50 or 1/15min. A new task resamples other logs to it (default: their own).",
+            "The rows per second of logs without times, as 50 or 1/15min. "
+            "A new task resamples other logs to it (default: their own).",
             metavar="HZ",
         ),
     ] = None
@@ -334,7 +341,8 @@ class DataOptions:
         str | Sequence[str] | None,
         Option(
             RECORDINGS,
-            "For a new task: the sensors that make one log, as its files or a column name them; or `none` (default: detected).",
+            "For a new task: the sensors that make one log, as its files or a column name them; "
+            "or `none` (default: detected).",
             metavar="A,B,...",
         ),
     ] = None
@@ -366,8 +374,8 @@ class DataOptions:
         float | None,
         Option(
             PUBLIC,
-            "With --bounds: the epsilon for computing means and deviations with noise; 0 takes them from the bounds (default: 0.5 if "
-            "there are enough clients).",
+            "With --bounds: the epsilon for computing means and deviations with noise; "
+            "0 takes them from the bounds (default: 0.5 if there are enough clients).",
         ),
     ] = None
 
@@ -498,7 +506,9 @@ def _quote_name(name: object) -> str:
 
 
 def detect_format(options: DataOptions, task: Callable[[], "Task | None"]) -> DataOptions:
-    """Return options that name the format of their `files`, if any. `task` is called if there are several, and returns None for a new one.
+    """Return options that name the format of their `files`, if any.
+
+    `task` is called if there are several, and returns None for a new one.
 
     Raises:
         UsageError: they do not exist, or have no known format.
@@ -515,7 +525,8 @@ def detect_format(options: DataOptions, task: Callable[[], "Task | None"]) -> Da
     path = from_home(given)
     if not path.exists() or (path.is_file() and path.suffix.lower() == ".npz"):
         raise UsageError(
-            f'data is {given}, which is not a table or a folder: expected one with a file for each client, as in data="stations"'
+            f"data is {given}, which is not a table or a folder: expected one with a file for each client, "
+            'as in data="stations"'
         )
     folder = open_folder(path)
     name = folder.format(task() if len(folder.formats()) != 1 else None)

@@ -1,4 +1,6 @@
-"""Read a client's folder with its trainer's own `read`, and hold out its test set (docs/own_trainer.md#read-your-own-files)."""
+"""Read a client's folder with its trainer's own `read`,
+and hold out its test set (docs/own_trainer.md#read-your-own-files).
+"""
 
 from dataclasses import replace
 from pathlib import Path
@@ -25,14 +27,17 @@ def read_own(
     has_share: bool = False,
     may_be_empty: bool = False,
 ) -> ClientExamples:
-    """Return a client's examples as `OwnData`, with empty labels. This runs the trainer's code, and touches none of the items.
+    """Return a client's examples as `OwnData`, with empty labels.
 
-    The test set is what `read` returns for its parameter `split`, or else for a subfolder such as `test`. Otherwise `hold_out` chooses
-    items by their numbers, if the object is indexed by number. `has_share` says that a user has chosen its share or its way.
+    This runs the trainer's code, and touches none of the items.
+
+    The test set is what `read` returns for its parameter `split`, or else for a subfolder such as `test`.
+    Otherwise `hold_out` chooses items by their numbers, if the object is indexed by number.
+    `has_share` says that a user has chosen its share or its way.
 
     Raises:
-        DataFileInvalid: `read` fails, or returns no examples unless it `may_be_empty`. The message may quote the files, so it is only for
-            the owner.
+        DataFileInvalid: `read` fails, or returns no examples unless it `may_be_empty`.
+            The message may quote the files, so it is only for the owner.
         UsageError: `hold_out` was chosen, and cannot be applied.
     """
     if not folder.is_dir():
@@ -61,7 +66,9 @@ def read_own(
 
 
 def _split_folders(folder: Path) -> tuple[tuple[Path, Path] | None, list[str]]:
-    """Return the subfolders to train and to test on, if the folder has nothing but its splits, and notes for the owner."""
+    """Return the subfolders to train and to test on, if the folder has nothing but its splits,
+    and notes for the owner.
+    """
     folders = [one for one in folders_in(folder) if one.name not in METADATA]
     named = {SPLIT_NAMES[one.name.lower()]: one for one in folders if one.name.lower() in SPLIT_NAMES}
     if Split.TRAINING not in named or len(named) == 1:

@@ -25,7 +25,8 @@ RENAMED: Final = "Client ids, which reports and `data erase` use"
 def client_id(name: str) -> str:
     """Return the id of the client with this name: `Front door` becomes `Front-door`, and `Köln` becomes `Koln`.
 
-    If the id would lose letters of another script, or the end of the name, it ends with a hash of the name: `東京 2` becomes `2-HASH`.
+    If the id would lose letters of another script, or the end of the name, it ends with a hash of the name:
+    `東京 2` becomes `2-HASH`.
     """
     if is_id(name):
         return name
@@ -41,14 +42,16 @@ def client_ids(names: Iterable[str], remarks: Remarks | None = None) -> Mapping[
     """Return the id of each name, and add those that differ from their names to the remarks.
 
     Raises:
-        DataFileInvalid: two names have the same id. Numbering them would give one client's id to another when a client is added.
+        DataFileInvalid: two names have the same id.
+            Numbering them would give one client's id to another when a client is added.
     """
     ids = {name: client_id(name) for name in sorted(set(names), key=lambda name: (not is_id(name), name))}
     first: dict[str, str] = {}
     for name, id_ in ids.items():
         if first.setdefault(id_, name) != name:
             raise DataFileInvalid(
-                f"{first[id_]!r} and {name!r} would both be client {id_}: rename one, or spell them alike if they are the same client"
+                f"{first[id_]!r} and {name!r} would both be client {id_}: "
+                "rename one, or spell them alike if they are the same client"
             )
         if remarks is not None and id_ != name:
             remarks.name(RENAMED, f"{name} is {id_}")
@@ -56,7 +59,9 @@ def client_ids(names: Iterable[str], remarks: Remarks | None = None) -> Mapping[
 
 
 def _is_of_another_script(letter: str) -> bool:
-    """Return whether a character is a letter or digit that is not Latin, a pictogram, or a byte that could not be decoded."""
+    """Return whether a character is a letter or digit that is not Latin, a pictogram,
+    or a byte that could not be decoded.
+    """
     counts = unicodedata.category(letter).startswith(("Lu", "Ll", "Lo", "N", "So", "Cs"))
     return counts and not letter.isascii() and not unicodedata.name(letter, "").startswith("LATIN")
 
@@ -71,7 +76,9 @@ def spread(images: int, clients: Sequence[str]) -> list[str]:
 def divide_rows(
     labels: npt.NDArray[Any], clients: int, alpha: float | None, hold_out: HoldOut
 ) -> dict[str, npt.NDArray[np.int64]]:
-    """Return each client's rows: an even random part, or one by Dirichlet's `alpha`. A series, tested at its end, is cut into stretches.
+    """Return each client's rows: an even random part, or one by Dirichlet's `alpha`.
+
+    A series, tested at its end, is cut into stretches.
 
     Raises:
         UsageError: there are too few examples, or alpha is invalid.

@@ -39,7 +39,8 @@ class Network:
     batch: int
     learning_rate: float
     momentum: float | None = None
-    #: With so large an epsilon, Adam treats small gradients as SGD does, and clients with different data drift apart less.
+    #: With so large an epsilon, Adam treats small gradients as SGD does,
+    #: and clients with different data drift apart less.
     epsilon: float = 0.03
     #: Factors of the usual weight decay, for local training and for `fedsgd`.
     decay: float = 1.0
@@ -59,7 +60,8 @@ TEXT_NETWORKS: Final = (
 )
 #: For free text with many classes: the fewest classes -> the hidden units.
 TEXT_WIDTHS: Final = {6: 64, 32: 128}
-#: A client's steps in a round are at least about its network's, and at most about MAX_STEPS, within the limits of epochs and batches.
+#: A client's steps in a round are at least about its network's, and at most about MAX_STEPS,
+#: within the limits of epochs and batches.
 #: The weight decay is DECAY divided by the root of the number of rows.
 MAX_STEPS: Final = 200
 MAX_EPOCHS: Final = 20
@@ -105,7 +107,7 @@ ONE_STEP_ROUNDS: Final = f"""\
 run_defaults = RunDefaults(rounds=100, strategy="fedadam")
 client = ClientSettings(
     epochs=1, batch_size={limits.WHOLE_BATCH:_}, optimizer="sgd", learning_rate={{rate}}, schedule=Schedule(name="cosine", final=0)
-)"""
+)"""  # noqa: E501
 ONE_STEP_RATE: Final = 0.4
 
 
@@ -130,8 +132,8 @@ def task_source(
 ) -> str:
     """Return the source of a task for surveyed tables: their columns, and a network or trees.
 
-    `class_settings` are source lines in place of the proposed `class_thresholds` and `metrics`. `is_weighted` means that rows have sample
-    weights.
+    `class_settings` are source lines in place of the proposed `class_thresholds` and `metrics`.
+    `is_weighted` means that rows have sample weights.
     """
     learned = survey.classes or (survey.label,)
     column = ""
@@ -256,7 +258,9 @@ def _format_model(survey: TableSurvey, network: Network) -> str:
 
 
 def _choose_network(survey: TableSurvey, *, knows_rows: bool) -> Network:
-    """Return the largest network for which the tables have enough rows and classes, or the smallest for private runs."""
+    """Return the largest network for which the tables have enough rows and classes,
+    or the smallest for private runs.
+    """
     networks = TEXT_NETWORKS if survey.columns.text_inputs else NETWORKS
     network = networks[0]
     if knows_rows and not _lacks_rare_rows(survey):
@@ -273,13 +277,18 @@ def _choose_network(survey: TableSurvey, *, knows_rows: bool) -> Network:
 
 
 def format_known_columns(names: Sequence[str]) -> str:
-    """Return the source lines that list all columns seen so far, so that an update can distinguish new columns from removed ones."""
+    """Return the source lines that list all columns seen so far,
+    so that an update can distinguish new columns from removed ones.
+    """
     remark = "# `edgetrain tasks update` does not add these again if they are not among the columns above."
     return f"\n\n{remark}\n{format_assignment(KNOWN_COLUMNS, [*map(quote_text, names)], '[]')}\n"
 
 
 def explain_settings(survey: TableSurvey, *, can_learn: bool, can_keep: bool) -> list[str]:
-    """Return the reasons for the settings of a task from tables. They name `--learn` and `--keep-column` if the user can give them."""
+    """Return the reasons for the settings of a task from tables.
+
+    They name `--learn` and `--keep-column` if the user can give them.
+    """
     what = "numbers"
     other = "classes"
     if survey.classes:
@@ -297,18 +306,22 @@ def explain_settings(survey: TableSurvey, *, can_learn: bool, can_keep: bool) ->
         if len(survey.classes) > 2:
             rule = "the class with the largest probability divided by its share is predicted"
         reasons.append(
-            f"{max(survey.counts):,} of {survey.rows:,} rows have one class, so the first metric is the balanced accuracy, and "
-            f"{rule}. For fewer false alarms, raise its `class_thresholds`."
+            f"{max(survey.counts):,} of {survey.rows:,} rows have one class, so the first metric is the balanced "
+            f"accuracy, and {rule}. For fewer false alarms, raise its `class_thresholds`."
         )
     reasons.extend(
-        f"The words of {one.name} are hashed into {one.buckets:,} inputs. More `buckets` tell more words apart, and take more memory."
+        (
+            f"The words of {one.name} are hashed into {one.buckets:,} inputs. "
+            "More `buckets` tell more words apart, and take more memory."
+        )
         for one in survey.columns.columns
         if isinstance(one, Text)
     )
     for name, reason in survey.left_out.items():
         explanation = explain_left_out(name, reason) if can_keep else reason
         reasons.append(
-            f"The column {name.removeprefix('column ') if reason == HAS_NO_NAME else name} is left out, because {explanation}."
+            f"The column {name.removeprefix('column ') if reason == HAS_NO_NAME else name} is left out, "
+            f"because {explanation}."
         )
     return reasons
 
@@ -327,7 +340,7 @@ def format_class_settings(survey: TableSurvey) -> str:
 # The rare classes' shares. The class with the largest probability / threshold is predicted; the others share the rest of 1.
 {format_by_class("class_thresholds", thresholds)}
 metrics = ("balanced_accuracy", "accuracy")
-"""
+"""  # noqa: E501
 
 
 def format_by_class(name: str, values: Mapping[str, float]) -> str:
@@ -336,7 +349,9 @@ def format_by_class(name: str, values: Mapping[str, float]) -> str:
 
 
 def public_task_source(dataset: "PublicFiles") -> str:
-    """Return the source of a task for a public data set: a small network for text or images, or a logistic regression."""
+    """Return the source of a task for a public data set: a small network for text or images,
+    or a logistic regression.
+    """
     if dataset.characters:
         rate = 0.5
         remark = "the numbers of the preceding characters"
@@ -379,7 +394,7 @@ def model():
             layers.Input({dataset.shape}),  # {remark}
 {listed}        ]
     )
-'''
+'''  # noqa: E501
 
 
 def format_origin(origin: TaskOrigin) -> str:
@@ -398,14 +413,17 @@ def format_label_scale(numbers: Spread) -> str:
 
 
 def format_private_defaults(usual: Sequence[str], dp_sgd: DpSgd) -> str:
-    """Return the source lines that set the `run_defaults` of a task from public values. `usual` are the arguments for other runs."""
+    """Return the source lines that set the `run_defaults` of a task from public values.
+
+    `usual` are the arguments for other runs.
+    """
     fields = dp_sgd.model_dump(exclude={"clients_per_round"})
     listed = "".join(f"    {line},\n" for line in usual)
     return f"""run_defaults = RunDefaults(
 {listed}    # With --example-epsilon, or at sites with a privacy budget, a run gets these values in place of those above and of `client`.
     dp_sgd=DpSgd({", ".join(f"{name}={value!r}" for name, value in fields.items())}),
 )
-"""
+"""  # noqa: E501
 
 
 def _list_local_defaults(network: Network) -> list[str]:
@@ -442,7 +460,9 @@ def _format_run_defaults(survey: TableSurvey, network: Network, *, has_fedsgd: b
 
 
 def _format_client_settings(survey: TableSurvey, network: Network, *, knows_rows: bool) -> str:
-    """Return the settings of clients. Few examples get several epochs and a strong weight decay, and many get larger batches.
+    """Return the settings of clients.
+
+    Few examples get several epochs and a strong weight decay, and many get larger batches.
 
     If the number of rows is unknown or must not show, each client takes the same number of steps.
     """
@@ -505,7 +525,10 @@ def format_assignment(name: str, values: Sequence[str], brackets: str, width: in
 
 
 def quote_text(text: str) -> str:
-    """Return text as a string in Python, in one line and in double quotes. Without these it is also safe inside a docstring."""
+    """Return text as a string in Python, in one line and in double quotes.
+
+    Without these it is also safe inside a docstring.
+    """
     if text.isprintable():
         return json.dumps(text, ensure_ascii=False)
     # JSON would write a character beyond U+FFFF as a pair of surrogates, which Python does not join.

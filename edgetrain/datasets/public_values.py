@@ -40,7 +40,8 @@ def list_text_columns(options: "DataOptions") -> tuple[str, ...]:
 
 
 def parse_public_values(options: "DataOptions") -> PublicValues | None:
-    """Return what the options say about the columns of tables, or None if they have no bounds, categories, or text with classes.
+    """Return what the options say about the columns of tables, or None if they have no bounds, categories,
+    or text with classes.
 
     Raises:
         UsageError: a value is invalid, or a column is described twice.

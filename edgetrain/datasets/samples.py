@@ -41,17 +41,21 @@ def explain_classes(classes: Sequence[str], given: Sequence[str]) -> str:
 
 
 def check_whole_labels(name: str, counts: Counter[str]) -> None:
-    """Raise `UsageError` if labels that are whole numbers may as well be measurements, of which a sample shows only a few."""
+    """Raise `UsageError` if labels that are whole numbers may as well be measurements,
+    of which a sample shows only a few.
+    """
     if {*counts} <= {"0", "1"} or min(counts.values()) > 1:
         return
     raise UsageError(
-        f"{name} has whole numbers ({listed([*counts])}), and the sample is too small to show whether there are others: "
-        "expected --classes with all of them, or --learn numbers"
+        f"{name} has whole numbers ({listed([*counts])}), and the sample is too small to show whether there are "
+        "others: expected --classes with all of them, or --learn numbers"
     )
 
 
 def list_class_files(folder: Folder, wanted: ClassFiles) -> tuple[tuple[str, ...], list[Sorted], list[str]]:
-    """Return the classes for a sample of images or sounds, its files, and sentences about both. A single file has no class.
+    """Return the classes for a sample of images or sounds, its files, and sentences about both.
+
+    A single file has no class.
 
     Raises:
         UsageError: the files cannot be read, or the classes are unclear.

@@ -7,9 +7,11 @@ from dataclasses import dataclass, field
 
 @dataclass
 class SourceCounts:
-    """Counts in the reader's own unit: rows, files, or a detector's objects. `other` has those of each class that the task lacks.
+    """Counts in the reader's own unit: rows, files, or a detector's objects.
+    `other` has those of each class that the task lacks.
 
-    `used_tests` and `other_tests` are the parts of `used` and `other` that are in the data's own test set, if there is one.
+    `used_tests` and `other_tests` are the parts of `used` and `other` that are in the data's own test set,
+    if there is one.
     """
 
     used: int = 0
@@ -30,7 +32,9 @@ class SourceCounts:
             self.other_tests += sum(other.values())
 
     def estimate_other_tests(self, tested: int) -> int:
-        """Return how many examples of other classes belong to a test set that has `tested` examples of the task's classes."""
+        """Return how many examples of other classes belong to a test set that has `tested` examples of the
+        task's classes.
+        """
         if self.used_tests:
             return round(tested * self.other_tests / self.used_tests)
         return round(tested * self.other.total() / max(self.used, 1))

@@ -20,7 +20,8 @@ from edgetrain.ids import checked_id
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.examples import checked_examples as checked_examples
 
-#: Raised with every change after which a reader returns other examples for the same files: they are then stored as a new data set.
+#: Raised with every change after which a reader returns other examples for the same files:
+#: they are then stored as a new data set.
 ENCODING: Final = 11
 #: A whole client is in memory while its numbers are Python objects: some 32 bytes each.
 MAX_EXAMPLES: Final = 10_000
@@ -30,7 +31,8 @@ NO_CLIENT: Final = ""
 
 @dataclass(frozen=True)
 class SourceImage:
-    """The image from which an example was made: `entry` and `objects` are its entries in COCO's `images` and `annotations`.
+    """The image from which an example was made:
+    `entry` and `objects` are its entries in COCO's `images` and `annotations`.
 
     `read` returns its bytes; they are JPEG or PNG, as the extension of `entry["file_name"]` says.
     """
@@ -42,12 +44,14 @@ class SourceImage:
 
 @dataclass(frozen=True)
 class ClientPart:
-    """Some of one client's examples: `x` [n, ...] and `y` [n, ...], in the task's format. `held_out`: they are for testing.
+    """Some of one client's examples: `x` [n, ...] and `y` [n, ...], in the task's format.
+    `held_out`: they are for testing.
 
-    `x[:]` is always an array. `pictures` are the sources of the examples, if those are stored too. `validation`: they are a detector's
-    validation images, for neither training nor testing. `sample_weight` are the weights of training examples, if they have any.
-    `persons` has a number for each example that those of one person share, if the owner names them. `files` has the path of each
-    example's file, at least for an owner.
+    `x[:]` is always an array. `pictures` are the sources of the examples, if those are stored too.
+    `validation`: they are a detector's validation images, for neither training nor testing.
+    `sample_weight` are the weights of training examples, if they have any.
+    `persons` has a number for each example that those of one person share, if the owner names them.
+    `files` has the path of each example's file, at least for an owner.
     """
 
     client: str
@@ -107,7 +111,8 @@ class ClientSource(ABC):
     has_client_folds: bool = False
     #: What `choose_default_test` has to tell the user.
     test_reason: str = ""
-    #: If all files are read for one owner without a hold-out: split -> whom an import would give its rows, and how many in a row.
+    #: If all files are read for one owner without a hold-out: split -> whom an import would give its rows,
+    #: and how many in a row.
     origins: Mapping[str, list[tuple[str, int]]] = MappingProxyType({})
     _counts: SourceCounts | None = None
 
@@ -126,7 +131,10 @@ class ClientSource(ABC):
         self.test_clients = choice.choose(self.list_clients())
 
     def choose_default_test(self, earlier: DataIndex | None) -> None:  # noqa: B027 (most sources have no such default)
-        """Set `test_clients` or `has_client_folds`, if that is the default. The clients of the task's `earlier` data keep their sides."""
+        """Set `test_clients` or `has_client_folds`, if that is the default.
+
+        The clients of the task's `earlier` data keep their sides.
+        """
 
     def list_clients(self) -> set[str]:
         """Return the clients that have examples."""
@@ -150,14 +158,19 @@ class ClientSource(ABC):
             self.notes = [*self.notes, self.test_reason]
 
     def fit(self, task: Task, model: str | None = None) -> Task:
-        """Return the task as these data and the chosen model define it. From now on the parts have this task's format."""
+        """Return the task as these data and the chosen model define it.
+
+        From now on the parts have this task's format.
+        """
         task = task if model is None else task.with_model(model)
         task = task.changed(weighted=True) if self.weighted else task
         return task.with_labels(self.labels) if self.labels else task
 
     @abstractmethod
     def description(self) -> Mapping[str, Any]:
-        """Return everything that determines the parts, as JSON: files by hash, a generator by its settings and version."""
+        """Return everything that determines the parts, as JSON:
+        files by hash, a generator by its settings and version.
+        """
 
     @abstractmethod
     def __len__(self) -> int:

@@ -45,7 +45,10 @@ NO_TEST: Final = "The data have no test split: their validation split is the tes
 
 
 def are_splits(siblings: Iterable[str]) -> bool:
-    """Return whether the files or folders in one folder are splits. A single name proves nothing: `train` may be a class."""
+    """Return whether the files or folders in one folder are splits.
+
+    A single name proves nothing: `train` may be a class.
+    """
     return all(name.lower() in SPLIT_NAMES for name in siblings)
 
 
@@ -55,14 +58,17 @@ def is_held_out(name: str) -> bool:
 
 
 def resembles_held_out(name: str) -> bool:
-    """Return whether a name is one of a test or validation split, apart from words such as those in `test_set` and `valdata`."""
+    """Return whether a name is one of a test or validation split,
+    apart from words such as those in `test_set` and `valdata`.
+    """
     return splits_among_classes([name]).get(name, Split.TRAINING) is not Split.TRAINING
 
 
 def find_held_out(siblings: Collection[str]) -> set[str]:
     """Return those of a folder's tables or subfolders that are certainly a test or validation set.
 
-    `test_set` is one beside any other data. `test` may be a client, and `cats_test` too, unless all are named like splits.
+    `test_set` is one beside any other data.
+    `test` may be a client, and `cats_test` too, unless all are named like splits.
     """
     splits = splits_among_classes(siblings)
     held_out = {name for name, split in splits.items() if split is not Split.TRAINING}
@@ -74,7 +80,9 @@ def find_held_out(siblings: Collection[str]) -> set[str]:
 
 
 def split_name(name: str) -> list[str]:
-    """Return the words and numbers in a name, in lower case: `instances_train2017` and `TrainImages` both contain `train`."""
+    """Return the words and numbers in a name, in lower case:
+    `instances_train2017` and `TrainImages` both contain `train`.
+    """
     return re.findall(r"[^\W\d_]+|\d+", re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name).casefold())
 
 
@@ -87,8 +95,9 @@ def recognise_split(name: str) -> Split | None:
 def find_split_folders(siblings: Sequence[str]) -> dict[str, Split]:
     """Return those of the folders in one folder that are splits. A word proves nothing: `test_tube` may be a camera.
 
-    All are splits if each has a split's word. Otherwise `test` or `val_images` is one, and so are names that differ only in the split,
-    such as `cats_train` and `cats_val`. `train` is one only next to another split: it may be a class.
+    All are splits if each has a split's word. Otherwise `test` or `val_images` is one,
+    and so are names that differ only in the split, such as `cats_train` and `cats_val`.
+    `train` is one only next to another split: it may be a class.
     """
     named = {name: split for name in siblings if (split := recognise_split(name)) is not None}
     if len(named) == len(siblings):
@@ -103,10 +112,12 @@ def find_split_folders(siblings: Sequence[str]) -> dict[str, Split]:
 
 
 def splits_among_classes(siblings: Collection[str], *, have_subfolders: bool = False) -> dict[str, Split]:
-    """Return the folders that are named like splits where classes or clients may be, which takes more than `find_split_folders` does.
+    """Return the folders that are named like splits where classes or clients may be,
+    which takes more than `find_split_folders` does.
 
-    `test` and `Test set` always are. `seg_test` and `test1` need a training split with the same other words. If the folders
-    `have_subfolders`, it is enough that all have a split's word, with training among several: `train_day` and `test_night`.
+    `test` and `Test set` always are. `seg_test` and `test1` need a training split with the same other words.
+    If the folders `have_subfolders`, it is enough that all have a split's word, with training among several:
+    `train_day` and `test_night`.
     """
     named = {name: split for name in siblings if (split := recognise_split(name)) is not None}
     rests, by_rest = _group_by_rest(named)

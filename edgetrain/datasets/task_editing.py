@@ -93,7 +93,9 @@ class TaskFile(SourceFile):
         self.append(node, [*map(quote_text, texts)])
 
     def _weigh_classes(self, task: Task, growth: Growth) -> None:
-        """Give each new class the total weight of the most frequent one, or the weight 1 if examples were not counted."""
+        """Give each new class the total weight of the most frequent one,
+        or the weight 1 if examples were not counted.
+        """
         node = self.find_value("class_weight")
         weights = class_weight_of(task)
         if not (growth.classes and isinstance(weights, tuple) and isinstance(node, ast.Dict | ast.List | ast.Tuple)):
@@ -109,9 +111,11 @@ class TaskFile(SourceFile):
         self.append(node, entries)
 
     def _extend_thresholds(self, task: Task, growth: Growth) -> None:
-        """Give each new class a threshold in proportion to its examples, or that of the most frequent class if they were not counted.
+        """Give each new class a threshold in proportion to its examples,
+        or that of the most frequent class if they were not counted.
 
-        All are written anew with a sum of about 1, because only their ratios decide, and those of the earlier classes have to stay.
+        All are written anew with a sum of about 1, because only their ratios decide,
+        and those of the earlier classes have to stay.
         """
         node = self.find_value("class_thresholds")
         earlier = thresholds_of(task)

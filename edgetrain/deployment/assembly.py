@@ -44,7 +44,8 @@ def assembly(
     context: Mapping[str, str] | None = None,
     kept: int = KEPT,
 ) -> Path:
-    """Return the folder of the cloud assembly for this machine, from `cache` or newly synthesised, which takes some seconds.
+    """Return the folder of the cloud assembly for this machine, from `cache` or newly synthesised,
+    which takes some seconds.
 
     `project` is the folder of the application. If another process is synthesising it, this one waits for its result.
     `context` has settings, as `cdk synth -c` takes them. `kept` is the number of assemblies that remain in the cache.
@@ -77,7 +78,8 @@ def assembly(
 
 
 def source_hash(project: Path = CHECKOUT, context: Mapping[str, str] | None = None) -> str:
-    """Return the SHA-256 (hex) of the assembly's sources, its context, the stacks' prefix, and this machine's Python and platform.
+    """Return the SHA-256 (hex) of the assembly's sources, its context, the stacks' prefix,
+    and this machine's Python and platform.
 
     A file that a value of the context names counts as a source.
     """

@@ -7,8 +7,8 @@ from edgetrain.contracts.detectors import PRETRAINED_TASK
 
 #: The first has a model from the beginning; the other's endpoint waits until a model is trained.
 DEFAULT_TASKS: Final = (PRETRAINED_TASK, "detection")
-#: The default concurrency of the shared endpoint and of a task's own. It does not follow the number of tasks, because an update would
-#: then raise some endpoints while those that it removes still exist (docs/adr/0011).
+#: The default concurrency of the shared endpoint and of a task's own. It does not follow the number of tasks,
+#: because an update would then raise some endpoints while those that it removes still exist (docs/adr/0011).
 SHARED_CONCURRENCY: Final = 4
 OWN_CONCURRENCY: Final = 2
 #: How many tasks' endpoints fit into a new account's quota with these defaults.
@@ -23,7 +23,10 @@ class Shares(NamedTuple):
 
 
 def list_served_tasks(serve: str | None, endpoints: str | None) -> tuple[str, ...]:
-    """Return the tasks with an endpoint of their own under the settings `serve` and `endpoints`. Their names are not checked."""
+    """Return the tasks with an endpoint of their own under the settings `serve` and `endpoints`.
+
+    Their names are not checked.
+    """
     if serve:
         return tuple(dict.fromkeys(part.strip() for part in serve.split(",") if part.strip()))
     return () if endpoints == "shared" else DEFAULT_TASKS
@@ -49,5 +52,8 @@ def is_shared_updated_first(tasks: int) -> bool:
 
 
 def divide_concurrency(endpoints: int) -> int:
-    """Return an equal part of a new account's quota, and half of it for a single endpoint. Applications up to 0.7 always use this."""
+    """Return an equal part of a new account's quota, and half of it for a single endpoint.
+
+    Applications up to 0.7 always use this.
+    """
     return max(limits.SERVERLESS_NEW_ACCOUNT_CONCURRENCY // max(endpoints, 2), 1)

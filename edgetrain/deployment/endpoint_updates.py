@@ -1,6 +1,7 @@
 """Count what an update of the endpoints takes of SageMaker's serverless quotas at its worst moment (docs/adr/0011).
 
-CloudFormation deletes an endpoint only after it has created and changed all others, in an update and in its rollback alike.
+CloudFormation deletes an endpoint only after it has created and changed all others,
+in an update and in its rollback alike.
 """
 
 from collections.abc import Iterable, Mapping
@@ -26,7 +27,9 @@ class Usage(NamedTuple):
 
 @dataclass(frozen=True, kw_only=True)
 class EndpointChoice:
-    """The endpoints that some settings give: one for each of the `tasks`, and the shared one. `concurrency` is None for the defaults."""
+    """The endpoints that some settings give: one for each of the `tasks`, and the shared one.
+    `concurrency` is None for the defaults.
+    """
 
     tasks: tuple[str, ...]
     concurrency: int | None = None
@@ -46,7 +49,10 @@ class EndpointChoice:
 
 
 def count_peak(deployed: Allocation, wanted: EndpointChoice, *, with_rollback: bool = True) -> Usage:
-    """Return the most that the update takes at once. A rollback restores the old shares while the new endpoints still exist."""
+    """Return the most that the update takes at once.
+
+    A rollback restores the old shares while the new endpoints still exist.
+    """
     now = dict(deployed)
     concurrency = 0
     for phase in [wanted.allocate()] if with_rollback else wanted.list_phases():
@@ -57,7 +63,9 @@ def count_peak(deployed: Allocation, wanted: EndpointChoice, *, with_rollback: b
 
 
 def find_steps(deployed: Allocation, tasks: Iterable[str], wanted: EndpointChoice, free: Usage) -> list[EndpointChoice]:
-    """Return the deployments after which the `wanted` one fits into what is `free`; none if there is no way. `tasks` are served now.
+    """Return the deployments after which the `wanted` one fits into what is `free`; none if there is no way.
+
+    `tasks` are served now.
 
     Each fits with its rollback, except one that has to lower all endpoints to make room for a new shared one.
     """
@@ -74,7 +82,9 @@ def find_steps(deployed: Allocation, tasks: Iterable[str], wanted: EndpointChoic
 
 
 def _find_smaller(deployed: Allocation, wanted: EndpointChoice, free: Usage) -> EndpointChoice | None:
-    """Return a step that adds no task's serverless endpoint, and lowers the concurrency only as far as needed; None if none helps."""
+    """Return a step that adds no task's serverless endpoint, and lowers the concurrency only as far as needed;
+    None if none helps.
+    """
     staying = tuple(task for task in wanted.tasks if endpoint_id(task) in deployed or not wanted.are_own_serverless)
     highest = max(wanted.allocate().values(), default=1)
     for concurrency in (wanted.concurrency, *range(highest, 0, -1)):

@@ -1,4 +1,5 @@
-"""The program with which the CDK builds container images, and how it is made to write a manifest that SageMaker accepts.
+"""The program with which the CDK builds container images,
+and how it is made to write a manifest that SageMaker accepts.
 
 SageMaker's endpoints refuse OCI's media types, which are the default of BuildKit and of Podman.
 """
@@ -12,7 +13,8 @@ from edgetrain.errors import BuildFailed
 
 #: BuildKit's option for Docker's media types. Docker and Finch take it, and Podman refuses it.
 BUILD_OUTPUT: Final = "type=image,oci-mediatypes=false"
-#: Podman's setting for the same. The CDK has no option for it, so it has to be in the environment of the CDK's command line.
+#: Podman's setting for the same.
+#: The CDK has no option for it, so it has to be in the environment of the CDK's command line.
 PODMAN_FORMAT_VARIABLE = "BUILDAH_FORMAT"
 PODMAN_FORMAT = "docker"
 ANSWER_SECONDS: Final = 20
@@ -39,10 +41,12 @@ def has_podman_format() -> bool:
 
 
 def choose_build_outputs() -> list[str] | None:
-    """Return the outputs to request from this machine's builder. Raise `BuildFailed` if it has to be asked, and does not answer.
+    """Return the outputs to request from this machine's builder.
 
-    Podman without its setting gets BuildKit's option, and fails. Otherwise it would publish a useless image under the tag of the right one,
-    which the CDK would never build again.
+    Raise `BuildFailed` if it has to be asked, and does not answer.
+
+    Podman without its setting gets BuildKit's option, and fails.
+    Otherwise it would publish a useless image under the tag of the right one, which the CDK would never build again.
     """
     if not has_podman_format() or (program := shutil.which(name_builder())) is None:
         return [BUILD_OUTPUT]

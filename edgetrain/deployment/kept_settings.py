@@ -1,6 +1,7 @@
 """Keep the settings of `edgetrain deploy` in cdk.context.json, where a plain `cdk deploy` finds them (docs/adr/0011).
 
-Each deployment has one entry. Its key is built like those of the CDK's own lookups, which every release of the application accepts.
+Each deployment has one entry. Its key is built like those of the CDK's own lookups,
+which every release of the application accepts.
 """
 
 import json
@@ -49,7 +50,10 @@ def list_destinations(keys: Iterable[str]) -> list[Destination]:
 
 
 def read_context_file(folder: Path) -> dict[str, Any]:
-    """Return all of the folder's cdk.context.json; nothing if there is none. Raise `UsageError` if it is unreadable or damaged."""
+    """Return all of the folder's cdk.context.json; nothing if there is none.
+
+    Raise `UsageError` if it is unreadable or damaged.
+    """
     file = folder / CONTEXT_FILE
     remedy = "repair it, or delete it and run `edgetrain deploy`, which writes its settings again"
     try:
@@ -66,7 +70,10 @@ def read_context_file(folder: Path) -> dict[str, Any]:
 
 
 def keep_settings(folder: Path, destination: Destination, settings: Mapping[str, str]) -> None:
-    """Replace a deployment's entry, and leave the rest of the file. Raise `UsageError` if it is damaged, or cannot be written."""
+    """Replace a deployment's entry, and leave the rest of the file.
+
+    Raise `UsageError` if it is damaged, or cannot be written.
+    """
     entry = {name: value for name, value in sorted(settings.items()) if value and name not in CHOOSING_SETTINGS}
     with lock_folder(folder):
         context = read_context_file(folder)
@@ -75,7 +82,10 @@ def keep_settings(folder: Path, destination: Destination, settings: Mapping[str,
 
 
 def forget_settings(folder: Path, *, account: str, region: str, prefix: str) -> None:
-    """Delete a deployment's entries for all targets. Raise `UsageError` if the file is damaged, or cannot be written."""
+    """Delete a deployment's entries for all targets.
+
+    Raise `UsageError` if the file is damaged, or cannot be written.
+    """
     with lock_folder(folder):
         context = read_context_file(folder)
         gone = {

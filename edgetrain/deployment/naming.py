@@ -1,4 +1,7 @@
-"""Names of stacks and outputs. With different prefixes of the stacks' names, one account can hold several deployments."""
+"""Names of stacks and outputs.
+
+With different prefixes of the stacks' names, one account can hold several deployments.
+"""
 
 import hashlib
 import os
@@ -11,7 +14,8 @@ from edgetrain.errors import UsageError
 
 #: Read when deploying (`-c prefix=...` has precedence) and by clients of the deployment.
 PREFIX_VARIABLE: Final = "EDGETRAIN_PREFIX"
-#: The characters that CloudFormation allows at the start of a stack's name; short, because resource names begin with the stack's name.
+#: The characters that CloudFormation allows at the start of a stack's name;
+#: short, because resource names begin with the stack's name.
 PREFIX: Final = re.compile(r"(?:[A-Za-z][A-Za-z0-9-]{0,11})?")
 #: Begins the names of the outputs that `edgetrain.cdk.FederatedTraining` adds to a stack, which may have others.
 OUTPUT_PREFIX: Final = "Edgetrain"
@@ -32,7 +36,8 @@ COCO_VARIABLE: Final = "EDGETRAIN_COCO"
 LOCAL_SITE: Final = "http://localhost:"
 #: The stack of a site, and the beginning of the outputs that `edgetrain.cdk.Site` adds to any stack.
 SITE_STACK = SITE_OUTPUT_PREFIX = "EdgetrainSite"
-#: The id of the endpoint for all tasks without their own. An endpoint's id begins its logical ids and outputs: `SharedEndpoint`.
+#: The id of the endpoint for all tasks without their own. An endpoint's id begins its logical ids and outputs:
+#: `SharedEndpoint`.
 SHARED_ENDPOINT: Final = "Shared"
 #: The remedy for a deployment without endpoints.
 DEPLOY_ENDPOINTS: Final = "run `edgetrain deploy -c endpoints=shared`"
@@ -43,7 +48,8 @@ TAKEN_IDS: Final = (SHARED_ENDPOINT, "Image", "Default", "Resource")
 def endpoint_id(task: str) -> str:
     """Return the id of a task's own endpoint, such as `Objects`.
 
-    Logical ids have only letters and digits. If the id in lower case would not be the task's name, a hash keeps it unique.
+    Logical ids have only letters and digits. If the id in lower case would not be the task's name,
+    a hash keeps it unique.
     """
     words = re.sub(r"[_-]", "", task.title())
     if words.lower() == task and words not in TAKEN_IDS:

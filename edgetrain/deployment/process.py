@@ -45,10 +45,13 @@ def start(
     lambda_concurrency: int | None = None,
     replayable: bool = False,
 ) -> RunningCloud:
-    """Start a cloud and its additional accounts in the background, and wait until it responds. Port 0 chooses a free one.
+    """Start a cloud and its additional accounts in the background, and wait until it responds.
 
-    `decisions` is a file for recording IAM decisions (`localcloud.iam.composed.read_observations`). `lambda_concurrency` is the
-    quota of concurrent executions; by default that of the environment, or else AWS's usual one. For `replayable`, see `Settings`.
+    Port 0 chooses a free one.
+
+    `decisions` is a file for recording IAM decisions (`localcloud.iam.composed.read_observations`).
+    `lambda_concurrency` is the quota of concurrent executions; by default that of the environment,
+    or else AWS's usual one. For `replayable`, see `Settings`.
 
     Raises:
         UsageError: the environment's quota is not a number.
@@ -109,5 +112,8 @@ def settings(decisions: Path | None = None, lambda_concurrency: int = DEFAULTS.l
 
 
 def stop(data_dir: Path) -> RunningCloud | None:
-    """Stop the cloud of a data directory with its additional accounts, and wait until they end. Returns the stopped cloud, or None."""
+    """Stop the cloud of a data directory with its additional accounts, and wait until they end.
+
+    Returns the stopped cloud, or None.
+    """
     return process.stop(data_dir)

@@ -1,7 +1,7 @@
 """Run uv, which installs locked packages: into `.venv` (`make`) and into the functions' layers.
 
-uv reads none of pip's settings. Machines behind a mirror or a proxy often have only those, so they are passed on to uv, unless
-the environment has uv's own setting. `python -m edgetrain.deployment.uv ARGUMENT ...` runs uv in this way.
+uv reads none of pip's settings. Machines behind a mirror or a proxy often have only those, so they are passed on to uv,
+unless the environment has uv's own setting. `python -m edgetrain.deployment.uv ARGUMENT ...` runs uv in this way.
 """
 
 import ast
@@ -32,7 +32,8 @@ SAME: Final = {
 #: The sections from which pip reads options of `pip install`. The last one with the option wins.
 SECTIONS: Final = ("global", "install", ":env:")
 HINT: Final = (
-    "edgetrain: uv failed. Behind a mirror or a proxy: it has pip's settings (`pip config list`), unless the environment has"
+    "edgetrain: uv failed. Behind a mirror or a proxy: it has pip's settings (`pip config list`), "
+    "unless the environment has"
     " uv's own (UV_DEFAULT_INDEX, SSL_CERT_FILE, HTTPS_PROXY)\n"
 )
 

@@ -2,7 +2,8 @@
 
 from typing import Final
 
-#: Those for which CloudFront has no setting. The site may use the camera, the microphone and the motion sensors, but nothing else.
+#: Those for which CloudFront has no setting. The site may use the camera, the microphone and the motion sensors,
+#: but nothing else.
 CUSTOM_HEADERS: Final = {
     "Permissions-Policy": (
         "camera=(self), microphone=(self), accelerometer=(self), gyroscope=(self), geolocation=(), payment=(), usb=()"
@@ -13,7 +14,9 @@ CUSTOM_HEADERS: Final = {
 
 
 def build_content_security_policy(connects_to: list[str], shows: list[str]) -> str:
-    """Return the content security policy: the page may load itself and `connects_to`, show images of `shows`, and compile WebAssembly."""
+    """Return the content security policy: the page may load itself and `connects_to`, show images of `shows`,
+    and compile WebAssembly.
+    """
     directives = {
         "default-src": ["'self'"],
         "script-src": ["'self'", "'wasm-unsafe-eval'"],

@@ -17,7 +17,9 @@ def drop_auxiliary_tensors(model: Tensors) -> dict[str, npt.NDArray[np.float32]]
 
 
 def make_first_global_model(body: bytes, exchanged: TaskSpec) -> bytes:
-    """Return a run's first global model: the safetensors file `body`, plus zeros for the auxiliary tensors in `exchanged`."""
+    """Return a run's first global model: the safetensors file `body`,
+    plus zeros for the auxiliary tensors in `exchanged`.
+    """
     zeros = {
         tensor.name: np.zeros(tensor.shape, np.float32) for tensor in exchanged.weights if AUXILIARY in tensor.name
     }

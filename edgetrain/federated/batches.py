@@ -5,21 +5,29 @@ from edgetrain.contracts import RunInput
 
 
 def count_batches(run_input: RunInput, clients: int) -> int:
-    """Return the number of invocations that train this many clients. A long round runs several batches one after another."""
+    """Return the number of invocations that train this many clients.
+
+    A long round runs several batches one after another.
+    """
     seconds = run_input.round_timeout_seconds
     turns = -(-seconds // limits.BATCH_SECONDS) if seconds > limits.MAX_BATCH_SECONDS else 1
     return min(clients, turns * run_input.max_concurrency, limits.MAX_BATCHES)
 
 
 def choose_concurrency(quota: int | None) -> int:
-    """Return the default `max_concurrency` in an account with this quota of concurrent executions, which is None if it is unknown."""
+    """Return the default `max_concurrency` in an account with this quota of concurrent executions,
+    which is None if it is unknown.
+    """
     if quota is None:
         return limits.DEFAULT_MAX_CONCURRENCY
     return max(1, min(limits.DEFAULT_MAX_CONCURRENCY, quota - limits.SPARE_EXECUTIONS))
 
 
 def with_concurrency(run_input: RunInput, functions: int) -> RunInput:
-    """Return the input with `max_concurrency` set to `functions`. A round's deadline is adjusted, unless the user has set it."""
+    """Return the input with `max_concurrency` set to `functions`.
+
+    A round's deadline is adjusted, unless the user has set it.
+    """
     changed = run_input.model_copy(update={"max_concurrency": functions})
     if "round_timeout_seconds" in run_input.model_fields_set:
         return changed

@@ -12,15 +12,17 @@ from edgetrain.contracts import AUXILIARY, NormStatistics, NumberFormat, TaskSpe
 from edgetrain.errors import UpdateNormExceeded, UpdateNotFinite, UpdateOutOfBounds
 from edgetrain.federated.sums.large_numbers import MAX_WHOLE, compute_split_unit
 
-#: Parameters processed at once: enough to amortise the calls, while their float64 block stays in a core's second-level cache.
+#: Parameters processed at once: enough to amortise the calls,
+#: while their float64 block stays in a core's second-level cache.
 BLOCK: Final = 1 << 16
 
 
 def compute_value_bound(name: str, statistics: Collection[str], number_format: NumberFormat, examples: int) -> float:
     """Return the largest magnitude allowed in the tensor `name` of an update that was trained on this many `examples`.
 
-    For weights, this is the run's `max_abs_delta`. `statistics` names the moving means and variances of normalisation layers, which have
-    the magnitude of the data. They may change by as much as fits into the sums, after weighting by the number of examples.
+    For weights, this is the run's `max_abs_delta`.
+    `statistics` names the moving means and variances of normalisation layers, which have the magnitude of the data.
+    They may change by as much as fits into the sums, after weighting by the number of examples.
     """
     return (
         MAX_WHOLE * compute_split_unit(number_format) / examples if name in statistics else number_format.max_abs_delta
@@ -40,8 +42,8 @@ def check_local_statistic(name: str, part: Float32, *, client: str = "") -> None
     """
     if part.any():
         raise UpdateOutOfBounds(
-            f"{name} has statistics of the client's data, which stay with the client in this run (norm_statistics is local): "
-            "expected zeros, as clients of this version of Edgetrain send them",
+            f"{name} has statistics of the client's data, which stay with the client in this run (norm_statistics is "
+            "local): expected zeros, as clients of this version of Edgetrain send them",
             client=client,
         )
 
@@ -89,16 +91,19 @@ def check_norm(norm: float, bound: float | None, *, client: str = "", advice: st
     """
     if bound is not None and not norm <= bound:
         raise UpdateNormExceeded(
-            f"the update's norm is {norm:.6g}: expected at most {bound:.6g}, the run's max_update_norm (--max-update-norm), or a "
-            f"private run's clip norm{advice}",
+            f"the update's norm is {norm:.6g}: expected at most {bound:.6g}, "
+            f"the run's max_update_norm (--max-update-norm), or a private run's clip norm{advice}",
             client=client,
         )
 
 
 def compute_norm(parts: Iterable[Float32]) -> float:
-    """Return the Euclidean norm of all parts, in the model's order. All but a tensor's last part have a multiple of `BLOCK` elements.
+    """Return the Euclidean norm of all parts, in the model's order.
 
-    Squares are exact in float64. They are added block by block with NumPy's sum, not with BLAS, whose order depends on the processor.
+    All but a tensor's last part have a multiple of `BLOCK` elements.
+
+    Squares are exact in float64. They are added block by block with NumPy's sum, not with BLAS,
+    whose order depends on the processor.
     """
     total = 0.0
     for part in parts:
@@ -111,5 +116,8 @@ def compute_norm(parts: Iterable[Float32]) -> float:
 
 
 def is_within_bound(part: Float32, bound: float) -> bool:
-    """Return True if every element is in [-bound, bound]. NaN is not: it propagates through min and max, and fails both comparisons."""
+    """Return True if every element is in [-bound, bound].
+
+    NaN is not: it propagates through min and max, and fails both comparisons.
+    """
     return part.size == 0 or bool(part.max() <= bound and part.min() >= -bound)

@@ -1,10 +1,13 @@
-"""The number of rounds that one execution runs: Step Functions ends an execution at 25,000 events of history (docs/adr/0015).
+"""The number of rounds that one execution runs:
+Step Functions ends an execution at 25,000 events of history (docs/adr/0015).
 
 Counted in histories without retries (tests/unit/deployment/constructs/test_hand_over.py counts again):
 
-- a round: 42, and 7 for each tile (5 of its task, 2 of its iteration), and 6 to wait for devices. Each client has its own execution;
+- a round: 42, and 7 for each tile (5 of its task, 2 of its iteration), and 6 to wait for devices.
+  Each client has its own execution;
 - a hand-over: 8 (6 of the task that waits, 2 of the Choice);
-- once in a run's first execution: 25 (its start and end, StartRun, the first Choice, PublishModel, `Promote?`, WriteReport, how it ended).
+- once in a run's first execution: 25 (its start and end, StartRun, the first Choice, PublishModel, `Promote?`,
+  WriteReport, how it ended).
 """
 
 from typing import Final
@@ -22,20 +25,23 @@ EVENTS_PER_RUN: Final = 25
 def count_rounds_per_execution(run_input: RunInput) -> int:
     """Return the number of rounds after which a run is handed over to a new execution.
 
-    This is the requested number, or fewer if they would use over half of the budget of history events. The other half is for hand-overs.
+    This is the requested number, or fewer if they would use over half of the budget of history events.
+    The other half is for hand-overs.
     """
     return max(1, min(run_input.rounds_per_execution, limits.HISTORY_BUDGET // 2 // _count_round_events(run_input)))
 
 
 def hands_over_after(run_input: RunInput, round_number: int) -> bool:
-    """Return True if a new execution runs the rounds after this one. It depends only on the round's number, so an execution
-    that resumes the run hands over after the same rounds.
+    """Return True if a new execution runs the rounds after this one.
+    It depends only on the round's number, so an execution that resumes the run hands over after the same rounds.
     """
     return round_number % count_rounds_per_execution(run_input) == 0
 
 
 def check_history_length(run_input: RunInput) -> None:
-    """Refuse a run whose first execution would have too many history events. It runs some rounds, then waits for all hand-overs.
+    """Refuse a run whose first execution would have too many history events.
+
+    It runs some rounds, then waits for all hand-overs.
 
     Raises:
         ValueError: the message contains what was expected.
@@ -45,9 +51,9 @@ def check_history_length(run_input: RunInput) -> None:
     events = EVENTS_PER_RUN + per_execution * _count_round_events(run_input) + hand_overs * EVENTS_PER_HAND_OVER
     if events > limits.HISTORY_BUDGET:
         raise ValueError(
-            f"rounds is {run_input.rounds}: its history would have {events} events (tiles in a round: {_count_tiles(run_input)}, "
-            f"rounds in an execution: {per_execution}): expected at most {limits.HISTORY_BUDGET}; choose fewer rounds, a larger "
-            "updates_per_tile or a larger rounds_per_execution"
+            f"rounds is {run_input.rounds}: its history would have {events} events (tiles in a round: "
+            f"{_count_tiles(run_input)}, rounds in an execution: {per_execution}): expected at most "
+            f"{limits.HISTORY_BUDGET}; choose fewer rounds, a larger updates_per_tile or a larger rounds_per_execution"
         )
 
 

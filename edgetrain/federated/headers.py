@@ -1,8 +1,10 @@
 """The header of a safetensors file, read without trusting its writer.
 
-A file is eight bytes (length of the header, little-endian), the header (JSON: name -> dtype, shape, offsets), then the tensors' bytes.
-Files are read by ranges through a `ByteSource`. No memory is allocated by a length that the file claims before that length was checked
-against the file's size and a limit. This module does not import NumPy, so that steps that only read headers start faster.
+A file is eight bytes (length of the header, little-endian), the header (JSON: name -> dtype, shape, offsets),
+then the tensors' bytes.
+Files are read by ranges through a `ByteSource`. No
+memory is allocated by a length that the file claims before that length was checked against the file's size and a limit.
+This module does not import NumPy, so that steps that only read headers start faster.
 """
 
 import json
@@ -27,7 +29,8 @@ LENGTH_BYTES: Final = 8
 #: Bytes of the first read: most headers end before.
 FIRST_READ_BYTES: Final = 4096
 METADATA: Final = "__metadata__"
-#: safetensors' names of the dtypes that our models and data sets may have, and of those that are recognised in order to refuse them.
+#: safetensors' names of the dtypes that our models and data sets may have,
+#: and of those that are recognised in order to refuse them.
 DTYPE_BYTES: Final = {
     "BOOL": 1, "U8": 1, "I8": 1, "U16": 2, "I16": 2, "F16": 2, "BF16": 2,
     "U32": 4, "I32": 4, "F32": 4, "U64": 8, "I64": 8, "F64": 8, "C64": 8,
@@ -164,7 +167,8 @@ def _parse_header(text: bytes, data_begin: int, size: int, client: str) -> Heade
             raise ValueError("it does not start with {")
         document = _DECODER.decode(text.decode())
         if b"\\u" in text:
-            # JSON can escape half a surrogate pair, which UTF-8 cannot encode: neither a state table row nor a log could store the name.
+            # JSON can escape half a surrogate pair, which UTF-8 cannot encode:
+            # neither a state table row nor a log could store the name.
             json.dumps(document, ensure_ascii=False).encode()
         metadata = _parse_metadata(document.pop(METADATA, {}))
         if len(document) > limits.MAX_TENSORS:
@@ -185,7 +189,9 @@ def _parse_header(text: bytes, data_begin: int, size: int, client: str) -> Heade
 
 
 def _parse_layout(name: str, entry: Any, data_begin: int) -> TensorLayout:
-    """Return a tensor's type, shape and byte range in the file from its safetensors header entry, and raise if that is invalid."""
+    """Return a tensor's type, shape and byte range in the file from its safetensors header entry,
+    and raise if that is invalid.
+    """
     dtype = entry["dtype"]
     shape = entry["shape"]
     begin, end = entry["data_offsets"]

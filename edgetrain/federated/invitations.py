@@ -1,8 +1,11 @@
-"""Selection of the devices that a round invites. `edgetrain.federated.fleet.pace` decides when the others check in again.
+"""Selection of the devices that a round invites.
 
-K. Bonawitz et al., "Towards Federated Learning at Scale: System Design" (MLSys 2019), sections 2.2 and 2.3: devices check in when they
-like; a round invites more of them than it needs, because some drop out; and the server spreads a fleet's check-ins over time. Here no
-connection is kept open: the invitations follow from a draw that anybody can repeat.
+`edgetrain.federated.fleet.pace` decides when the others check in again.
+
+K. Bonawitz et al., "Towards Federated Learning at Scale: System Design" (MLSys 2019), sections 2.2 and 2.3:
+devices check in when they like; a round invites more of them than it needs, because some drop out;
+and the server spreads a fleet's check-ins over time. Here no connection is kept open:
+the invitations follow from a draw that anybody can repeat.
 """
 
 import base64
@@ -21,15 +24,19 @@ Reason = Literal["power", "network", "idle"]
 #: The head start of the clients that were drawn: this many check-in intervals, and at most this many seconds.
 HEAD_START_INTERVALS: Final = 2
 MAX_HEAD_START_SECONDS: Final = 10
-#: A ticket frees its seat after this silence. It can be short, because the update of a client that comes back still counts.
+#: A ticket frees its seat after this silence.
+#: It can be short, because the update of a client that comes back still counts.
 SILENT_SECONDS: Final = 1.5 * limits.HEARTBEAT_SECONDS
-#: A sweep reads all tickets of a round. The shortest time between two sweeps, and the average number of tickets read per second.
+#: A sweep reads all tickets of a round.
+#: The shortest time between two sweeps, and the average number of tickets read per second.
 SWEEP_SECONDS: Final = 2
 SWEPT_TICKETS_PER_SECOND: Final = 300
 
 
 def count_seats(run_input: RunInput) -> int:
-    """Return how many tickets a round gives out at once: `over_select` times the number of devices wanted, because some drop out."""
+    """Return how many tickets a round gives out at once: `over_select` times the number of devices wanted,
+    because some drop out.
+    """
     return math.ceil(run_input.devices * run_input.over_select)
 
 
@@ -39,11 +46,13 @@ def compute_invited_share(wanted: int, available: int) -> float:
 
 
 def is_invited(opened: OpenRound, client: str, now: float, pause: float) -> bool:
-    """Return True if a client may have a ticket: it was drawn, or the drawn clients had time to join and there may be tickets left.
+    """Return True if a client may have a ticket:
+    it was drawn, or the drawn clients had time to join and there may be tickets left.
 
-    Every client is equally likely to be drawn, however fast it is or often it asks, and each round draws again. Some of the drawn clients
-    are switched off: a round that waited only for them would get no update, and give up after half of its time. `pause` is the
-    time between two requests of a client. In a large fleet only a part of the clients asks in time, so more of them are drawn.
+    Every client is equally likely to be drawn, however fast it is or often it asks, and each round draws again.
+    Some of the drawn clients are switched off: a round that waited only for them would get no update,
+    and give up after half of its time. `pause` is the time between two requests of a client.
+    In a large fleet only a part of the clients asks in time, so more of them are drawn.
     """
     head_start = min(HEAD_START_INTERVALS * pause, MAX_HEAD_START_SECONDS, (opened.deadline - opened.opened_at) / 4)
     if now >= opened.opened_at + head_start:
@@ -59,7 +68,9 @@ def is_lost(ticket: TicketRow, now: float) -> bool:
 
 
 def count_free_seats(opened: OpenRound, tickets: Iterable[TicketRow], now: float) -> int:
-    """Return how many seats of an open round can be given out again, because their tickets are lost, declined or refused."""
+    """Return how many seats of an open round can be given out again, because their tickets are lost,
+    declined or refused.
+    """
     own = (ticket for ticket in tickets if ticket.is_evaluation == opened.is_evaluation)
     return sum(ticket.state == "REFUSED" or is_lost(ticket, now) for ticket in own)
 

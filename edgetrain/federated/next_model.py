@@ -1,4 +1,6 @@
-"""Compute the next global model from a round's sums, chunk by chunk: the strategy gets each chunk with its part of the strategy's state."""
+"""Compute the next global model from a round's sums, chunk by chunk:
+the strategy gets each chunk with its part of the strategy's state.
+"""
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cache
@@ -54,18 +56,20 @@ def make_next_model(
         number_format: the fixed-point format of the sums.
         strategy: computes the next parameters from the sums.
         write: receives the new file, piece by piece.
-        state: the strategy's state after the previous round, by array name, as raw little-endian float64. None in the first round.
+        state: the strategy's state after the previous round, by array name, as raw little-endian float64.
+            None in the first round.
         write_state: by array name, receives the state after this round, in the same form.
-        statistics: names of the tensors that get the plain mean of the clients' changes, such as the moving means and variances of
-            normalisation layers. The strategy may override that for auxiliary tensors.
-        ranges: whether `partials` are a robust rule's results for consecutive ranges of the parameters (`combine_updates`), instead of
-            sums.
+        statistics: names of the tensors that get the plain mean of the clients' changes, such as the moving means and
+            variances of normalisation layers. The strategy may override that for auxiliary tensors.
+        ranges: whether `partials` are a robust rule's results for consecutive ranges of the parameters
+            (`combine_updates`), instead of sums.
         round_number: passed on to the strategy.
-        share: the weight of the round's clients as a fraction of all clients' weight, if known. Passed on to the strategy.
+        share: the weight of the round's clients as a fraction of all clients' weight, if known.
+            Passed on to the strategy.
 
     Raises:
-        ValueError: there is no partial sum, one does not have the model's size, `weight` is not positive, or the arrays of the state do not
-            match the strategy's.
+        ValueError: there is no partial sum, one does not have the model's size, `weight` is not positive,
+            or the arrays of the state do not match the strategy's.
     """
     parameters = sum(spec.size for spec in specs)
     partials, dtype = ([ConcatenatedSource(partials)], "<f8") if ranges else (partials, "<i8")
@@ -143,7 +147,9 @@ def make_next_model(
 
 
 def _plan_chunks(specs: Sequence[TensorSpec], strategy: Strategy) -> tuple[list[tuple[int, int]], int]:
-    """Return the ranges of parameters to load at once, and the largest number of parameters that the strategy gets in one call."""
+    """Return the ranges of parameters to load at once, and the largest number of parameters that the strategy
+    gets in one call.
+    """
     sizes = [spec.size for spec in specs if spec.size]
     if takes_whole_tensors(strategy):
         return list(pairwise(accumulate(sizes, initial=0))), max(sizes, default=1)
@@ -153,7 +159,10 @@ def _plan_chunks(specs: Sequence[TensorSpec], strategy: Strategy) -> tuple[list[
 def _add_partial_sums(
     partials: Sequence[ByteSource], start: int, total: npt.NDArray[Any], addend: npt.NDArray[Any]
 ) -> None:
-    """Fill `total` with the sum of the partial sums from parameter `start` on. `addend` is scratch space of the same length."""
+    """Fill `total` with the sum of the partial sums from parameter `start` on.
+
+    `addend` is scratch space of the same length.
+    """
     for number, partial in enumerate(partials):
         partial.read_into(8 * start, (addend if number else total).data.cast("B"))
         if number:
@@ -161,7 +170,9 @@ def _add_partial_sums(
 
 
 def _average_statistic(strategy: Strategy, values: Float32, sums: Sums) -> Float32:
-    """Return the next values of a moving mean or variance, or of an auxiliary tensor: by the plain mean, or by `apply_further`."""
+    """Return the next values of a moving mean or variance, or of an auxiliary tensor:
+    by the plain mean, or by `apply_further`.
+    """
     if AUXILIARY in sums.tensor and isinstance(strategy, WithAuxiliary):
         return strategy.apply_further(values.copy(), sums)
     return PLAIN_MEAN.apply(values, {}, sums)[0]
@@ -181,7 +192,8 @@ class StateArrays:
         """Prepare for a model of `parameters` parameters, in chunks of at most `chunk`.
 
         Raises:
-            ValueError: `sources` (None in the first round) or `writes` do not match the strategy's arrays or the model's size.
+            ValueError: `sources` (None in the first round) or `writes` do not match the strategy's arrays or
+                the model's size.
         """
         self._strategy = strategy
         self._sources = sources

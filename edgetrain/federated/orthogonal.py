@@ -1,12 +1,13 @@
 """The direction of a step of Muon: a weight matrix's momentum, with all its singular values brought near to one.
 
-K. Jordan et al.: "Muon: An optimizer for hidden layers in neural networks" (2024), with the scale of J. Liu et al.: "Muon is Scalable for
-LLM Training" (2025), so that it shares Adam's learning rate. A kernel is a matrix with one column for each output channel. From X, divided
-by its Frobenius norm, each iteration computes
+K. Jordan et al.: "Muon: An optimizer for hidden layers in neural networks" (2024), with the scale of J.
+Liu et al.: "Muon is Scalable for LLM Training" (2025), so that it shares Adam's learning rate. A kernel is a matrix
+with one column for each output channel. From X, divided by its Frobenius norm, each iteration computes
 
     A = X X^T,   X <- a X + (b A + c A A) X
 
-A few directions make up most of a gradient. The result has the others with equal strength, so a network needs fewer steps.
+A few directions make up most of a gradient.
+The result has the others with equal strength, so a network needs fewer steps.
 """
 
 from collections.abc import Sequence
@@ -20,12 +21,13 @@ from edgetrain.common.array_types import Float64
 #: a, b and c, and the number of iterations.
 COEFFICIENTS: Final = (3.4445, -4.775, 2.0315)
 ITERATIONS: Final = 4
-#: The root mean square of a step with exactly equal singular values, relative to the learning rate: about that of Adam's steps.
+#: The root mean square of a step with exactly equal singular values, relative to the learning rate:
+#: about that of Adam's steps.
 STEP_SIZE: Final = 0.3
 #: A matrix with fewer rows or columns is left to Adam, like biases and depthwise kernels.
 MIN_SIDE: Final = 16
-#: The factors of a product are multiples of 1 / GRID, and their rows have norms below 4. So float64 has every partial sum exactly, in
-#: whichever order a library adds.
+#: The factors of a product are multiples of 1 / GRID, and their rows have norms below 4.
+#: So float64 has every partial sum exactly, in whichever order a library adds.
 GRID: Final = 2.0**24
 #: The grid for the norm, whose squares are added as integers.
 NORM_GRID: Final = 2.0**16
@@ -38,7 +40,10 @@ def get_matrix_shape(shape: Sequence[int]) -> tuple[int, int] | None:
 
 
 def orthogonalise_momentum(momentum: Float64) -> Float64:
-    """Return Muon's step at the learning rate 1, by Newton-Schulz iterations on `momentum`. Every machine gets the same bits."""
+    """Return Muon's step at the learning rate 1, by Newton-Schulz iterations on `momentum`.
+
+    Every machine gets the same bits.
+    """
     if len(momentum) > momentum.shape[1]:
         return orthogonalise_momentum(momentum.T).T
     highest = float(np.abs(momentum).max())

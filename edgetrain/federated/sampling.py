@@ -29,10 +29,11 @@ def select_uniform_sample(
 
 
 def draw_poisson_sample(clients: Sequence[ClientData], expected: int, seed: bytes) -> tuple[ClientData, ...]:
-    """Return a Poisson sample, sorted by id: each client is drawn independently, with the probability `expected` / len(clients).
+    """Return a Poisson sample, sorted by id: each client is drawn independently,
+    with the probability `expected` / len(clients).
 
-    The sample's size is random, as the privacy accounting assumes (`edgetrain.federated.privacy.accounting`). Who was drawn cannot be found
-    out without the secret `seed`.
+    The sample's size is random, as the privacy accounting assumes (`edgetrain.federated.privacy.accounting`).
+    Who was drawn cannot be found out without the secret `seed`.
     """
     chosen = (
         client
@@ -54,7 +55,8 @@ def select_by_name(clients: Sequence[ClientData], names: Collection[str]) -> tup
 
 
 def assign_to_batches(clients: Sequence[ClientData], batches: int) -> tuple[ClientBatch, ...]:
-    """Return at most `batches` batches with similar numbers of examples: each client, the largest first, joins the lightest batch.
+    """Return at most `batches` batches with similar numbers of examples: each client, the largest first,
+    joins the lightest batch.
 
     (Graham 1969, "Bounds on multiprocessing timing anomalies": the longest batch is at most 4/3 of the best one.)
     """

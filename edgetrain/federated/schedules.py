@@ -1,19 +1,21 @@
 """Learning rates over the rounds of a run, as functions of only the round's number.
 
-With r = 1..R the round and R the run's `rounds`, a rate is multiplied by the following factor. Rounds that were added to the run later
-use R + 1 instead of r.
+With r = 1..R the round and R the run's `rounds`, a rate is multiplied by the following factor.
+Rounds that were added to the run later use R + 1 instead of r.
 
     constant       1
-    cosine         F + (1 - F) (1 + cos(pi (r - 1) / R)) / 2     falls from 1 towards F (`final`), which it would reach in round R + 1
+    cosine         F + (1 - F) (1 + cos(pi (r - 1) / R)) / 2     falls from 1 towards F (`final`),
+                                                                 which it would reach in round R + 1
     exponential    G^(r - 1)                                     G is `gamma`
     step           G^floor((r - 1) / E)                          E is `every`, in rounds
 
 With `warm_up` W, each is also multiplied by min(1, r / W).
 
-Cosine: Loshchilov and Hutter, "SGDR: Stochastic Gradient Descent with Warm Restarts" (ICLR 2017), equation 5, without restarts.
+Cosine: Loshchilov and Hutter, "SGDR: Stochastic Gradient Descent with Warm Restarts" (ICLR 2017), equation 5,
+without restarts.
 
-A cosine may differ in its last bit between two machines. Therefore SelectClients computes a round's rates once and writes them
-into the cohort, where all other steps read them.
+A cosine may differ in its last bit between two machines.
+Therefore SelectClients computes a round's rates once and writes them into the cohort, where all other steps read them.
 """
 
 from math import cos, pi
@@ -22,14 +24,18 @@ from edgetrain.contracts import Cohort, RunRecord, Schedule
 
 
 def compute_rate_factor(schedule: Schedule | None, round_number: int, rounds: int) -> float:
-    """Return what the schedule multiplies a learning rate by in round `round_number` of `rounds`; 1 without a schedule."""
+    """Return what the schedule multiplies a learning rate by in round `round_number` of `rounds`;
+    1 without a schedule.
+    """
     if schedule is None:
         return 1.0
     return min(1.0, round_number / (schedule.warm_up or 1)) * _compute_decay(schedule, round_number, rounds)
 
 
 def _compute_decay(schedule: Schedule, round_number: int, rounds: int) -> float:
-    """Return the factor on the learning rate in a round: by a cosine from 1 to `final`, or by `gamma` after `every` rounds each time."""
+    """Return the factor on the learning rate in a round: by a cosine from 1 to `final`,
+    or by `gamma` after `every` rounds each time.
+    """
     done = min(round_number - 1, rounds)
     final = schedule.final or 0.0
     gamma = schedule.gamma or 1.0
@@ -40,7 +46,9 @@ def _compute_decay(schedule: Schedule, round_number: int, rounds: int) -> float:
 
 
 def compute_scheduled_rate(rate: float, schedule: Schedule | None, round_number: int, rounds: int) -> float | None:
-    """Return the learning rate in round `round_number` of `rounds`, given the base `rate`, or None without a schedule."""
+    """Return the learning rate in round `round_number` of `rounds`, given the base `rate`,
+    or None without a schedule.
+    """
     return None if schedule is None else rate * compute_rate_factor(schedule, round_number, rounds)
 
 

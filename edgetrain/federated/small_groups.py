@@ -1,6 +1,8 @@
-"""The rule for small groups: a threshold, range or count that others see rests on at least `MIN_GROUP` examples (ADR 69).
+"""The rule for small groups:
+a threshold, range or count that others see rests on at least `MIN_GROUP` examples (ADR 69).
 
-The trees' grid, references and their notes, and the counts of endpoints and devices follow it. This module does not import NumPy.
+The trees' grid, references and their notes, and the counts of endpoints and devices follow it.
+This module does not import NumPy.
 """
 
 from bisect import bisect_left
@@ -15,7 +17,8 @@ from edgetrain.contracts.drift import RARE
 def select_cuts(below: Sequence[float], total: float, min_group: int, made: Sequence[float] = ()) -> list[int]:
     """Return the positions of those cuts that divide `total` sorted examples into groups of at least `min_group`.
 
-    `below` has the number of examples below each possible cut, the preferred ones first. `made` has those of existing cuts, sorted.
+    `below` has the number of examples below each possible cut, the preferred ones first.
+    `made` has those of existing cuts, sorted.
     """
     borders = [0, *made, total]
     selected = []
@@ -28,7 +31,10 @@ def select_cuts(below: Sequence[float], total: float, min_group: int, made: Sequ
 
 
 def merge_bins(bins: Mapping[int, int], min_group: int) -> dict[int, int]:
-    """Join neighbouring bins into groups of at least `min_group` values, each in the bin of its median. Fewer values give no group."""
+    """Join neighbouring bins into groups of at least `min_group` values, each in the bin of its median.
+
+    Fewer values give no group.
+    """
     total = sum(bins.values())
     if total < min_group:
         return {}
@@ -40,7 +46,10 @@ def merge_bins(bins: Mapping[int, int], min_group: int) -> dict[int, int]:
 
 
 def merge_categories(categories: Mapping[str, int], min_group: int) -> dict[str, int]:
-    """Join the small categories as `RARE`. If they are still too few, they count for the largest, because the total would reveal them."""
+    """Join the small categories as `RARE`.
+
+    If they are still too few, they count for the largest, because the total would reveal them.
+    """
     kept = Counter({name: count for name, count in categories.items() if count >= min_group})
     rest = sum(categories.values()) - kept.total()
     if rest >= min_group:

@@ -1,7 +1,7 @@
 """Insert weights into a model's file without TensorFlow.
 
-LiteRT stores each weight as one block of bytes. The build (`edgetrain.tasks.compiler.templates`) cuts these blocks out of a frozen model
-and records in task.json their positions and the order of their axes.
+LiteRT stores each weight as one block of bytes. The build (`edgetrain.tasks.compiler.templates`) cuts these blocks out
+of a frozen model and records in task.json their positions and the order of their axes.
 """
 
 from collections.abc import Mapping
@@ -17,7 +17,9 @@ LITTLE_ENDIAN: Final = np.dtype("<f4")
 
 
 def fill_template(template: bytes, spec: TaskSpec, weights: Mapping[str, npt.NDArray[Any]]) -> bytes:
-    """Insert `weights` into a template (a .tflite file with its weights cut out), and return the file. Equal arguments give equal bytes.
+    """Insert `weights` into a template (a .tflite file with its weights cut out), and return the file.
+
+    Equal arguments give equal bytes.
 
     Raises:
         ProgramInvalid: `spec` has no position for a weight, a weight's shape differs, or `template` is too short.

@@ -1,4 +1,7 @@
-"""Weights as safetensors: write them, and read parameters by ranges. `edgetrain.federated.headers` checks a file's header."""
+"""Weights as safetensors: write them, and read parameters by ranges.
+
+`edgetrain.federated.headers` checks a file's header.
+"""
 
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -23,7 +26,8 @@ from edgetrain.federated.headers import (
     read_header,
 )
 
-#: Parameters read at once: 8 MiB float32, 16 MiB int64. Smaller reads need more requests, which cost more processor time than the sums.
+#: Parameters read at once: 8 MiB float32, 16 MiB int64.
+#: Smaller reads need more requests, which cost more processor time than the sums.
 CHUNK: Final = 1 << 21
 #: NumPy's types by their names in a file.
 DTYPES: Final = {short: np.dtype(name).newbyteorder("<") for name, short in SAFETENSORS_NAME.items()}
@@ -51,7 +55,10 @@ def _encode_layout(specs: Iterable[TensorSpec]) -> str:
 
 @lru_cache(maxsize=16)
 def _encode_array_layout(arrays: tuple[tuple[str, tuple[int, ...], np.dtype[Any]], ...]) -> str:
-    """Return `_encode_layout` for arrays with these names, shapes and types. All updates of a run have the same ones."""
+    """Return `_encode_layout` for arrays with these names, shapes and types.
+
+    All updates of a run have the same ones.
+    """
     return _encode_layout(TensorSpec(name=name, shape=shape, dtype=dtype.name) for name, shape, dtype in arrays)
 
 
@@ -68,7 +75,10 @@ def _join_header(layout: str, metadata: Mapping[str, str] | None) -> bytes:
 def encode_as_buffers(
     tensors: Mapping[str, npt.NDArray[Any]], metadata: Mapping[str, str] | None = None
 ) -> list[bytes | memoryview]:
-    """Return the parts of a safetensors file that holds `tensors` in their own order. They share the tensors' memory."""
+    """Return the parts of a safetensors file that holds `tensors` in their own order.
+
+    They share the tensors' memory.
+    """
     arrays = {name: np.asarray(array, order="C") for name, array in tensors.items()}
     layout = _encode_array_layout(tuple([(name, array.shape, array.dtype) for name, array in arrays.items()]))
     little = (array.astype(array.dtype.newbyteorder("<"), copy=False) for array in arrays.values())
@@ -81,14 +91,19 @@ def encode(tensors: Mapping[str, npt.NDArray[Any]], metadata: Mapping[str, str] 
 
 
 def decode(body: bytes) -> dict[str, npt.NDArray[Any]]:
-    """Return all tensors of a file that Edgetrain wrote, in the file's order. Files from clients go through `read_header`."""
+    """Return all tensors of a file that Edgetrain wrote, in the file's order.
+
+    Files from clients go through `read_header`.
+    """
     tensors = safetensors.numpy.load(body)  # its order varies from call to call
     end = LENGTH_BYTES + int.from_bytes(body[:LENGTH_BYTES], "little")
     return {name: tensors[name] for name in json.loads(body[LENGTH_BYTES:end]) if name != METADATA}
 
 
 def decode_as_views(body: bytes) -> dict[str, npt.NDArray[Any]]:
-    """Return a safetensors file's tensors as read-only arrays. They share the memory of `body`, unless they are misaligned in it.
+    """Return a safetensors file's tensors as read-only arrays.
+
+    They share the memory of `body`, unless they are misaligned in it.
 
     Raises:
         DataInvalid: it is not a safetensors file with the types that `encode` writes.
@@ -117,7 +132,9 @@ def read_tensors(source: ByteSource) -> dict[str, npt.NDArray[Any]]:
 def make_update_metadata(
     *, run_id: str, round_number: int, client: str, base_sha256: str, num_examples: int
 ) -> dict[str, str]:
-    """Return the safetensors metadata that tie an update to its run, round, client, global model and number of examples."""
+    """Return the safetensors metadata that tie an update to its run, round, client,
+    global model and number of examples.
+    """
     return {
         "run_id": run_id,
         "round": str(round_number),

@@ -1,4 +1,7 @@
-"""Turn a file or a stream into examples, with one folder for each kind. A task declares its kind, as in `input_kind = Images()`."""
+"""Turn a file or a stream into examples, with one folder for each kind.
+
+A task declares its kind, as in `input_kind = Images()`.
+"""
 
 from edgetrain.inputs.arrays.spec import Arrays
 from edgetrain.inputs.audio.spec import Sound

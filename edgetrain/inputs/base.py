@@ -25,13 +25,16 @@ ARRAY_SUMMARIES: Final = "edgetrain.inputs.arrays.summaries"
 
 
 class InputSettings(Contract):
-    """A task's declaration of its input. A subclass has a field for everything that decides which examples a file gives."""
+    """A task's declaration of its input.
+    A subclass has a field for everything that decides which examples a file gives.
+    """
 
     #: The name of the kind.
     kind: ClassVar[str]
     #: Whether examples come from long recordings, in which neighbours resemble each other.
     is_series: ClassVar[bool] = False
-    #: Whether data with enough clients get a verdict for new clients by default (`edgetrain.datasets.holdout.new_clients`).
+    #: Whether data with enough clients get a verdict for new clients by default
+    #: (`edgetrain.datasets.holdout.new_clients`).
     tests_new_clients: ClassVar[bool] = False
 
     def count_repeats(self) -> float:
@@ -76,11 +79,16 @@ class InputSettings(Contract):
         return None
 
     def describe_protection(self, *, by_owners: bool) -> str | None:  # noqa: ARG002 (for subclasses)
-        """Say what an epsilon per example protects, unless that is simply a row or a file. `by_owners`: at sites and on devices."""
+        """Say what an epsilon per example protects, unless that is simply a row or a file.
+
+        `by_owners`: at sites and on devices.
+        """
         return None
 
     def explain_shared_data(self, *, by_owners: bool) -> str | None:  # noqa: ARG002 (for subclasses)
-        """Say why DP-SGD would train on several examples with the same data, and which settings prevent that; None if it would not."""
+        """Say why DP-SGD would train on several examples with the same data, and which settings prevent that;
+        None if it would not.
+        """
         return None
 
     def describe_instance(self, _interface: "ModelInterface", /) -> str | None:
@@ -96,7 +104,9 @@ class InputSettings(Contract):
         return limits.PREDICTION_WINDOW_NUMBERS // math.prod(shape)
 
     def convert_examples(self, stored: Self, x: "Array", /) -> "Array | None":
-        """Return examples that were made with other settings as these would give them; None if they lack the information."""
+        """Return examples that were made with other settings as these would give them;
+        None if they lack the information.
+        """
         return x if stored.describe_encoding() == self.describe_encoding() else None
 
     @property
@@ -105,7 +115,10 @@ class InputSettings(Contract):
         return False
 
     def compute_naive_answers(self, _x: "Array", /) -> "dict[str, Array]":
-        """Return answers [examples] that need no model, by names such as "the last value". A regression has to beat them."""
+        """Return answers [examples] that need no model, by names such as "the last value".
+
+        A regression has to beat them.
+        """
         return {}
 
     def name_summed_answers(self) -> list[str] | None:
@@ -113,7 +126,9 @@ class InputSettings(Contract):
         return None
 
     def estimate_times(self, _x: "Array", /) -> list[float] | None:
-        """Return the seconds from the first of a client's consecutive examples to each; None if they have no order in time."""
+        """Return the seconds from the first of a client's consecutive examples to each;
+        None if they have no order in time.
+        """
         return None
 
     def list_refusals(self, _old: Self, /) -> list[str]:
@@ -146,7 +161,8 @@ class FileFormat:
 
 @dataclass(frozen=True, kw_only=True)
 class InputKind:
-    """A kind of input. The modules that encode it are next to that of its `settings`, and are imported when they are needed.
+    """A kind of input. The modules that encode it are next to that of its `settings`,
+    and are imported when they are needed.
 
     Attributes:
         settings: the class with which a task declares it.

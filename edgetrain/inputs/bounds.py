@@ -36,7 +36,8 @@ def check_count(interface: ModelInterface, count: int, what: str) -> None:
     """Refuse more instances than the model takes in one request. `what` is their plural noun in the message."""
     if count > interface.most_instances:
         raise _make_too_large_error(
-            f"the body has {count:,} {what}: expected at most {interface.most_instances:,}; send them in several requests"
+            f"the body has {count:,} {what}: expected at most {interface.most_instances:,}; "
+            "send them in several requests"
         )
 
 
@@ -50,7 +51,8 @@ def check_log_rows(rows: int) -> None:
     """Refuse a log with more rows than a request may have."""
     if rows > limits.PREDICTION_LOG_ROWS:
         raise _make_too_large_error(
-            f"the body has {rows:,} rows: expected at most {limits.PREDICTION_LOG_ROWS:,}; send them in several requests"
+            f"the body has {rows:,} rows: expected at most {limits.PREDICTION_LOG_ROWS:,}; "
+            "send them in several requests"
         )
 
 
@@ -82,7 +84,9 @@ def check_instances(interface: ModelInterface, instances: Sequence[Any]) -> None
 
 
 def check_array(interface: ModelInterface, body: bytes) -> None:
-    """Refuse an `.npy` file whose header declares too large an array, and any other format, such as a compressed `.npz`."""
+    """Refuse an `.npy` file whose header declares too large an array, and any other format,
+    such as a compressed `.npz`.
+    """
     try:
         header = read_npy_header(io.BytesIO(body))
     except ArrayInvalid as error:
@@ -99,7 +103,10 @@ def check_array(interface: ModelInterface, body: bytes) -> None:
 
 
 def check_pixels(images: Sequence[Any]) -> None:
-    """Refuse images whose headers declare too many pixels in total. The limit for a single image is left to the decoder."""
+    """Refuse images whose headers declare too many pixels in total.
+
+    The limit for a single image is left to the decoder.
+    """
     pixels = 0
     for row, body in enumerate(images if len(images) > 1 else ()):
         with as_input_invalid(f"the input, row {row}"):
@@ -107,7 +114,8 @@ def check_pixels(images: Sequence[Any]) -> None:
         pixels += header.width * header.height
     if pixels > limits.PREDICTION_PIXELS:
         raise _make_too_large_error(
-            f"the images have {pixels:,} pixels: expected at most {limits.PREDICTION_PIXELS:,} together; send them in several requests"
+            f"the images have {pixels:,} pixels: expected at most {limits.PREDICTION_PIXELS:,} together; "
+            "send them in several requests"
         )
 
 

@@ -71,7 +71,9 @@ def describe_encoding(task: TaskLike) -> dict[str, Any]:
 
 
 def compare_encodings(old: Mapping[str, Any], new: Mapping[str, Any]) -> tuple[str, str] | None:
-    """Return the first setting in which two results of `describe_encoding` differ, as each has it; None if they are equal."""
+    """Return the first setting in which two results of `describe_encoding` differ, as each has it;
+    None if they are equal.
+    """
     name = next((name for name in (*old, *new) if old.get(name) != new.get(name)), None)
     return None if name is None else (f"{name}={old.get(name)!r}", f"{name}={new.get(name)!r}")
 
@@ -91,7 +93,9 @@ def find_kind(task: TaskLike) -> InputKind:
 
 
 def guess_kind(task: TaskLike) -> InputKind:
-    """Return the kind of a task that declares none: images if it seems to be trained on pixels from 0 to 255, or else arrays."""
+    """Return the kind of a task that declares none: images if it seems to be trained on pixels from 0 to 255,
+    or else arrays.
+    """
     if (bounds := task.preprocessing.get(X_RANGE)) is not None:
         may_be_images = bounds[0] <= 0 and bounds[1] >= WHITE and FROM_ARRAYS not in task.preprocessing
         has_pixels = may_be_images or tuple(bounds) == (0, WHITE)

@@ -1,4 +1,7 @@
-"""The forms of a predictor's input, and the base class of what reads and encodes one kind. All methods raise `InputInvalid`."""
+"""The forms of a predictor's input, and the base class of what reads and encodes one kind.
+
+All methods raise `InputInvalid`.
+"""
 
 import base64
 from collections.abc import Iterator, Mapping, Sequence
@@ -42,10 +45,11 @@ class LazyExamples(Protocol):
 
 @dataclass(frozen=True)
 class EncodedInputs:
-    """An input encoded as the model's examples `x`, with `notes` for the caller, and the `table` that it came from, if any.
+    """An input encoded as the model's examples `x`, with `notes` for the caller,
+    and the `table` that it came from, if any.
 
-    Windows have their `spans`, and of several recordings the position of their own in `instances`. `files` names the file of
-    all examples, or that of each, if they come from several.
+    Windows have their `spans`, and of several recordings the position of their own in `instances`.
+    `files` names the file of all examples, or that of each, if they come from several.
     """
 
     x: Array | LazyExamples
@@ -110,7 +114,8 @@ NamedInputs = tuple[str, Inputs]
 
 
 class InputEncoder:
-    """Reads and encodes a model's input. This class takes only arrays, as every model does, and a subclass adds its own kind.
+    """Reads and encodes a model's input. This class takes only arrays, as every model does,
+    and a subclass adds its own kind.
 
     `form` describes the task's columns, if it has any.
     """
@@ -133,7 +138,10 @@ class InputEncoder:
         return self.read_file(path, origin)
 
     def join_files(self, read: Sequence[NamedInputs], _remarks: Remarks, /) -> Sequence[NamedInputs]:
-        """Return the inputs of several files, with those that belong together as one. The remarks get those that are left out."""
+        """Return the inputs of several files, with those that belong together as one.
+
+        The remarks get those that are left out.
+        """
         return read
 
     def read_body(self, _body: bytes, media_type: str, _origin: InputOrigin, /) -> Inputs:
@@ -147,7 +155,8 @@ class InputEncoder:
     def parse_objects(self, _instances: Sequence[Any], where: str, first: int, /) -> Inputs:
         """Return the input in objects of JSON. Messages call their list `where`, and count from `first`."""
         raise InputInvalid(
-            f"{where}, row {first} has something that is not a number: expected {describe_expected_instance(self.interface)}"
+            f"{where}, row {first} has something that is not a number: "
+            f"expected {describe_expected_instance(self.interface)}"
         )
 
     def apply_options(self, inputs: Inputs, origin: InputOrigin, /) -> Inputs:
@@ -161,7 +170,10 @@ class InputEncoder:
         return inputs
 
     def encode(self, inputs: Inputs, words: Words) -> Iterator[EncodedInputs]:
-        """Check an input, and yield it as training encoded it, in batches that are not empty. `words` spells options in messages."""
+        """Check an input, and yield it as training encoded it, in batches that are not empty.
+
+        `words` spells options in messages.
+        """
         if not len(inputs):
             where = inputs.where if isinstance(inputs, Table) else "the input"
             raise InputInvalid(f"{where} has no rows: expected at least one")

@@ -10,7 +10,8 @@ if TYPE_CHECKING:
     from edgetrain.common.array_types import Array
     from edgetrain.inputs.tables.reading import Reading
 
-#: Where an example starts and ends in its recording, and the time that is forecast, if any: numbers, or dates in ISO 8601.
+#: Where an example starts and ends in its recording, and the time that is forecast, if any:
+#: numbers, or dates in ISO 8601.
 #: The name of its series follows if it is from a long table, and `at` may then be None.
 Span = tuple[float | str | None, ...]
 SPAN_FIELDS: Final = ("start", "end", "at", "series")
@@ -47,7 +48,8 @@ class NoWindow(InputInvalid):
 class ExampleBatch:
     """Any number of examples `x` [n, ...], with the `spans` of all or of none.
 
-    `notes` say what was changed or left out. `faults` name the parts of a stream that could not be read, and were skipped.
+    `notes` say what was changed or left out. `faults` name the parts of a stream that could not be read,
+    and were skipped.
     `gaps` name each place at which a stream lacks readings or its clock jumps.
     """
 
@@ -60,7 +62,9 @@ class ExampleBatch:
 
 @dataclass(frozen=True)
 class InputOrigin:
-    """What messages call an input, how it is written if it is a table, and further data `options` by their names in Python."""
+    """What messages call an input, how it is written if it is a table,
+    and further data `options` by their names in Python.
+    """
 
     where: str
     reading: "Reading | None" = None
@@ -70,8 +74,10 @@ class InputOrigin:
 class EncodeModule(Protocol):
     """A kind's `encode.py`. Endpoints run it, so it imports nothing of `datasets`, `tasks` or `sdk`.
 
-    If its files are tables, it also has `encode_table`, and for recordings of several files `group_recordings` and `encode_files`.
-    A kind whose instances are not recordings has a class `Encoder` in place of these functions (`edgetrain.inputs.encoders`).
+    If its files are tables, it also has `encode_table`, and for recordings of several files `group_recordings` and
+    `encode_files`.
+    A kind whose instances are not recordings has a class `Encoder` in place of these functions
+    (`edgetrain.inputs.encoders`).
     """
 
     def encode_file(self, settings: Any, file: BinaryIO, origin: InputOrigin, /) -> Iterator[ExampleBatch]:

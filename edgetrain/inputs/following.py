@@ -13,7 +13,9 @@ if TYPE_CHECKING:
 
 
 class Cutter(Protocol):
-    """Cuts one recording in constant memory, whatever the sizes of its pieces. A deep copy is cheap, and continues independently."""
+    """Cuts one recording in constant memory, whatever the sizes of its pieces.
+    A deep copy is cheap, and continues independently.
+    """
 
     def feed(self, piece: Any, /) -> ExampleBatch:
         """Return the examples that further bytes complete, or further rows in a `Table` if the `Follower` has a `form`.
@@ -58,8 +60,13 @@ class Follower(ABC):
 
     @abstractmethod
     def write_example(self, x: Array, label: tuple[str, str]) -> bytes:
-        """Return a file from which training reads this example. A table also gets the `label`, which is a column's name and its value."""
+        """Return a file from which training reads this example.
+
+        A table also gets the `label`, which is a column's name and its value.
+        """
 
     def tag_example(self, _label_column: str, /) -> str:
-        """Return what the name of a file from `write_example` needs for training to recognise it: nothing, or text and a dash."""
+        """Return what the name of a file from `write_example` needs for training to recognise it:
+        nothing, or text and a dash.
+        """
         return ""

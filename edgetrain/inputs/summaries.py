@@ -1,4 +1,5 @@
-"""What the `summaries.py` of a kind of input provides: a few numbers for each example, by which a model is monitored (ADR 84).
+"""What the `summaries.py` of a kind of input provides: a few numbers for each example,
+by which a model is monitored (ADR 84).
 
 Stored references and web/src/prediction/summaries.ts rely on each formula, so a changed summary needs a new name.
 """

@@ -59,7 +59,9 @@ def up(
     stacks: Collection[str] | None = None,
     progress: bool | Reporter = True,
 ) -> Deployment:
-    """Start an embedded cloud in the background unless one uses the data directory, and deploy the application. It runs until `down`.
+    """Start an embedded cloud in the background unless one uses the data directory, and deploy the application.
+
+    It runs until `down`.
 
     Unlike the command `edgetrain up`, this does not build the web app.
 

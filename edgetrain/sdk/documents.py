@@ -33,7 +33,10 @@ class ImportDocument(Document):
     validation_examples: int = Field(default=0, description="A detector's images for choosing its score threshold.")
     examples_per_client: dict[str, int]
     examples_per_label: dict[str, int] = Field(
-        description="Number of training examples by label, in the order of the class numbers. For a detector: objects, not images."
+        description=(
+            "Number of training examples by label, in the order of the class numbers. "
+            "For a detector: objects, not images."
+        )
     )
     notes: tuple[str, ...] = Field(description="Notes about the import, such as skipped parts of files.")
     model: str = Field(default="", description="The task's model that new runs and trainings use.")
@@ -80,11 +83,17 @@ class ErasedDocument(Document):
     )
     runs_with_values: tuple[str, ...] = Field(
         default=(),
-        description="Earlier releases' runs of trees, whose rounds' models may still list the client's values. `prune --run` deletes them.",
+        description=(
+            "Earlier releases' runs of trees, whose rounds' models may still list the client's values. "
+            "`prune --run` deletes them."
+        ),
     )
     stray_files: tuple[str, ...] = Field(
         default=(),
-        description="Files that this call removed from the task's archives. Earlier releases uploaded them, because data named them.",
+        description=(
+            "Files that this call removed from the task's archives. "
+            "Earlier releases uploaded them, because data named them."
+        ),
     )
 
 
@@ -117,7 +126,9 @@ class TaskDocument(Document):
     )
     engine: Literal["native", "litert", "trainer", "trees"] | None = Field(
         default=None,
-        description="Training engine of the first model on this machine; null before its program is built, and in lists.",
+        description=(
+            "Training engine of the first model on this machine; null before its program is built, and in lists."
+        ),
     )
     settings: tuple[TaskSetting, ...] = ()
 
@@ -175,7 +186,9 @@ class TrainDocument(Document):
 
 @dataclass(frozen=True)
 class _Saver:
-    """The function that saves a training's model. It needs a connection, so it is no part of a document's value or of its deep copies."""
+    """The function that saves a training's model.
+    It needs a connection, so it is no part of a document's value or of its deep copies.
+    """
 
     save: Callable[..., Path] | None = field(default=None, compare=False)
 
@@ -311,7 +324,9 @@ class SetupDocument(Document):
     imported_digits: bool = Field(description="True if this call has imported the sample digits.")
     operator: str | None = Field(description="The operator's name or e-mail address, if one was given.")
     password: str | None = Field(
-        description="The operator's generated password, which is not stored; null if the account existed, or if it was mailed."
+        description=(
+            "The operator's generated password, which is not stored; null if the account existed, or if it was mailed."
+        )
     )
     mailed_password: bool = Field(default=False, description="True if Cognito has mailed the operator a password.")
     not_deployed: dict[str, str] = Field(

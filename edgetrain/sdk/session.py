@@ -89,7 +89,10 @@ class Session:
         return read_task_name(format_task_argument(task))
 
     def find_task(self, typed: str) -> "Task":
-        """Return a task that this program has imported, or else the task with this name or file. Raises `TaskNotFound`."""
+        """Return a task that this program has imported, or else the task with this name or file.
+
+        Raises `TaskNotFound`.
+        """
         from edgetrain.tasks.registry import get_task_lazily
 
         return self.imported.get(typed) or get_task_lazily(typed, self.reporter.note)

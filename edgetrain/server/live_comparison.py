@@ -1,9 +1,10 @@
 """Measure the live version on a new version's test set, so that a promotion compares both on the same examples.
 
-`measure_both` does that. The other functions serve any version and examples that were stored or labelled for another one, whose classes
-and columns are matched by name.
+`measure_both` does that. The other functions serve any version and examples that were stored or labelled for another
+one, whose classes and columns are matched by name.
 
-Two `task.json` are involved: `model_spec` is that of the version that is measured, and `test_spec` that of the examples.
+Two `task.json` are involved: `model_spec` is that of the version that is measured,
+and `test_spec` that of the examples.
 """
 
 import math
@@ -34,7 +35,8 @@ class NotComparable(Exception):
 
 @dataclass(frozen=True)
 class LiveResult:
-    """The live version's `metrics` on a new version's test set, also `by_class`, with `caveats`; or the `obstacle` to measuring it.
+    """The live version's `metrics` on a new version's test set, also `by_class`, with `caveats`;
+    or the `obstacle` to measuring it.
 
     All are empty if no version is live.
     """
@@ -64,8 +66,8 @@ def measure_by_names(
 ) -> Measured:
     """Measure a model by the labels and metrics of the examples, which may have other classes.
 
-    `measure_with` gets None if both have the same classes. Otherwise it gets each of the model's classes with its position among those
-    of the examples; a class that they lack has no position.
+    `measure_with` gets None if both have the same classes. Otherwise it gets each of the model's classes with its
+    position among those of the examples; a class that they lack has no position.
 
     Raises:
         NotComparable: the model's answers cannot be matched with these labels.
@@ -106,7 +108,8 @@ def convert_inputs(model_spec: TaskSpec, test_spec: TaskSpec, x: Array, import_n
         raise NotComparable(
             f"it takes inputs of {_format_shape(model_spec)}, and the test set is stored as {_format_shape(test_spec)}"
         )
-    # An empty cell that the import has filled with the mean cannot be told from that value. Only its notes say whether there were any.
+    # An empty cell that the import has filled with the mean cannot be told from that value.
+    # Only its notes say whether there were any.
     has_unmarked_gaps = any(UNMARKED_GAPS in note for note in import_notes)
     for doubt in columns.inexact:
         applies = has_unmarked_gaps or not doubt.needs_unmarked_gaps
@@ -135,7 +138,8 @@ def measure_version(
     """Measure a published version on `x` and `y`, the test set of `index`.
 
     `program_folder` has the training program of `test_spec`, which computes a task's own metrics and its padding masks.
-    With `may_scale`, a detector scales larger images down, as it does for requests. Smaller ones would put it at a disadvantage.
+    With `may_scale`, a detector scales larger images down, as it does for requests.
+    Smaller ones would put it at a disadvantage.
     `chosen` thresholds replace its own.
 
     Raises:
@@ -166,7 +170,10 @@ def measure_version(
             raise NotComparable(f"{error} (`edgetrain evaluate --data` has no time limit)") from error
     if not is_scaled:
         return measured
-    caveat = f"Version {version.version} got scaled copies of the stored images; `edgetrain evaluate --data` uses the originals."
+    caveat = (
+        f"Version {version.version} got scaled copies of the stored images; "
+        "`edgetrain evaluate --data` uses the originals."
+    )
     return replace(measured, caveats=(*measured.caveats, caveat))
 
 
@@ -180,7 +187,10 @@ def measure_live(
     index: DataIndex,
     deadline: float = math.inf,
 ) -> LiveResult:
-    """Measure the live version for a decision on its successor, which is also made if that fails. See `measure_version`."""
+    """Measure the live version for a decision on its successor, which is also made if that fails.
+
+    See `measure_version`.
+    """
     if live is None:
         return LiveResult()
     try:
@@ -198,7 +208,9 @@ def measure_both(
     index: DataIndex,
     deadline: float = math.inf,
 ) -> tuple[dict[str, float], LiveResult]:
-    """Return the metrics of a new version on the file of its test set, and the live version's result on the same examples."""
+    """Return the metrics of a new version on the file of its test set,
+    and the live version's result on the same examples.
+    """
     with fetch_files(models, new, (keys.MODEL_FILE, keys.DETECTOR_FILE, keys.SPEC_FILE, keys.PROGRAM_FILE)) as folder:
         test_spec = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes())
         examples = weights.decode_as_views(test_set)

@@ -1,7 +1,7 @@
 """Create boto3 clients, for functions, commands, jobs and endpoints alike.
 
-botocore applies a signer's settings to any client that gets them, and only S3 accepts what S3's signer sends. So only this module builds
-botocore's `Config`, and it gives S3's settings only to S3's clients.
+botocore applies a signer's settings to any client that gets them, and only S3 accepts what S3's signer sends.
+So only this module builds botocore's `Config`, and it gives S3's settings only to S3's clients.
 """
 
 from collections.abc import Mapping

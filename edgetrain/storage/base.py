@@ -143,7 +143,9 @@ class ObjectStore(Protocol):
 
 
 class PrivateStore:
-    """Marks a store that only this program uses, such as its temporary folder. It is trusted like the program's memory."""
+    """Marks a store that only this program uses, such as its temporary folder.
+    It is trusted like the program's memory.
+    """
 
 
 def read_record(store: ObjectStore, key: str, kind: type[Record]) -> Record:
@@ -157,7 +159,9 @@ def read_record(store: ObjectStore, key: str, kind: type[Record]) -> Record:
 
 
 def _parse_stored(store: ObjectStore, body: bytes, key: str, kind: type[Record]) -> Record:
-    """Parse a record. All steps of a simulated round read the same ones, so the latest of a `PrivateStore` are parsed only once."""
+    """Parse a record. All steps of a simulated round read the same ones,
+    so the latest of a `PrivateStore` are parsed only once.
+    """
     if isinstance(store, PrivateStore) and len(body) <= MAX_KEPT_RECORD_BYTES:
         return cast("Record", _parse_once(body, key, kind))
     return parse_record(body, key, kind)
@@ -219,8 +223,8 @@ def parse_record(body: bytes, key: str, kind: type[Record]) -> Record:
         field = ".".join(map(str, details[0]["loc"]))
         if all(detail["type"] == "extra_forbidden" for detail in details):
             raise DataInvalid(
-                f"{key} has the field {field}, which this version of Edgetrain does not know: a newer one wrote it; run `edgetrain up` or "
-                "`cdk deploy` again, so that the deployed functions are as new"
+                f"{key} has the field {field}, which this version of Edgetrain does not know: a newer one wrote it; "
+                "run `edgetrain up` or `cdk deploy` again, so that the deployed functions are as new"
             ) from error
         raise DataInvalid(f"{key}: not a {kind.__name__}: {field}: {details[0]['msg']}") from error
 

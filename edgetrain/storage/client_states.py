@@ -1,7 +1,7 @@
 """The state that a client keeps between rounds, in the bucket or folder that only it can read (docs/adr/0033).
 
-A state is stored under its round and the SHA-256 of the update that was made with it. The service names the last update that has counted,
-so a client never continues from an attempt that was repeated, late or refused.
+A state is stored under its round and the SHA-256 of the update that was made with it. The service names the last update
+that has counted, so a client never continues from an attempt that was repeated, late or refused.
 """
 
 from dataclasses import dataclass
@@ -42,7 +42,10 @@ class ClientStates:
             ) from error
 
     def keep(self, round_number: int, update: Body, state: ClientState, last: CountedUpdate | None) -> None:
-        """Store the state that goes with an update, before that leaves. Of earlier rounds, only the state after `last` stays."""
+        """Store the state that goes with an update, before that leaves.
+
+        Of earlier rounds, only the state after `last` stays.
+        """
         made = CountedUpdate(round=round_number, sha256=digest_of(update).hex())
         self.store.put_once(self._key(made), safetensors.numpy.save(state))
         prefix = keys.client_states(self.client, self.run_id)

@@ -64,12 +64,17 @@ def is_precondition(error: ClientError) -> bool:
 
 
 def is_denied(error: ClientError) -> bool:
-    """Return whether AWS has refused the caller's rights, or does not know its credentials yet. `HEAD` gets only a status."""
+    """Return whether AWS has refused the caller's rights, or does not know its credentials yet.
+
+    `HEAD` gets only a status.
+    """
     return code_of(error).startswith("AccessDenied") or code_of(error) in ("403", *UNKNOWN_CREDENTIALS)
 
 
 def is_about_key(error: ClientError) -> bool:
-    """Return whether S3 has refused because the caller may not use an object's KMS key, or because the key is unusable."""
+    """Return whether S3 has refused because the caller may not use an object's KMS key,
+    or because the key is unusable.
+    """
     message = message_of(error)
     is_refused = code_of(error) == "AccessDenied" and ("perform: kms:" in message or "master key" in message)
     return is_refused or (code_of(error).startswith("KMS.") and "Throttling" not in code_of(error))
@@ -82,7 +87,9 @@ def cancellation_codes(error: ClientError) -> list[str]:
 
 
 def is_contended(error: BaseException | None) -> bool:
-    """Return whether DynamoDB wrote nothing because a transaction held the item, or because it throttled a transaction."""
+    """Return whether DynamoDB wrote nothing because a transaction held the item,
+    or because it throttled a transaction.
+    """
     return isinstance(error, ClientError) and (
         code_of(error) == "TransactionConflictException" or not TRANSIENT_REASONS.isdisjoint(cancellation_codes(error))
     )
@@ -94,8 +101,8 @@ def explain_throttling(error: ClientError) -> str | None:
         return None
     if error.operation_name == "Invoke":
         return (
-            "all concurrent Lambda executions of the account are in use: try again when no run is active, or raise the quota "
-            "(docs/runbook.md#functions-throttled)"
+            "all concurrent Lambda executions of the account are in use: try again when no run is active, "
+            "or raise the quota (docs/runbook.md#functions-throttled)"
         )
     return f"AWS is throttling the account's requests ({error.operation_name}): run the command again in a minute"
 

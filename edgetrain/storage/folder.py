@@ -1,4 +1,7 @@
-"""A bucket as a folder, for simulated runs, sites on servers, and devices. Objects are files; write-once objects are never replaced."""
+"""A bucket as a folder, for simulated runs, sites on servers, and devices.
+
+Objects are files; write-once objects are never replaced.
+"""
 
 import hashlib
 import io
@@ -134,13 +137,19 @@ class DurableFolder(FolderStore):
     """A folder whose write-once objects survive a power failure, and in which a full disk leaves no unfinished file."""
 
     def know(self, key: str, sha256: str) -> None:
-        """Record the SHA-256 of a large object. Records and small objects are left out, because years add ever more of them."""
+        """Record the SHA-256 of a large object.
+
+        Records and small objects are left out, because years add ever more of them.
+        """
         with suppress(FileNotFoundError):  # another process has deleted it
             if not key.endswith(RECORD) and (self._folder / key).stat().st_size >= MIN_REMEMBERED_BYTES:
                 super().know(key, sha256)
 
     def remove_empty_folders(self, prefix: str) -> None:
-        """Remove the folders that deleted objects have left below a prefix. No other process may write there meanwhile."""
+        """Remove the folders that deleted objects have left below a prefix.
+
+        No other process may write there meanwhile.
+        """
         for parent, names, _ in os.walk(self._folder / prefix, topdown=False):
             for folder in (Path(parent, name) for name in names):
                 if not folder.is_symlink() and not any(folder.iterdir()):
@@ -179,7 +188,9 @@ class PrivateFolder(FolderStore, PrivateStore):
     """
 
     def recycle(self, prefix: str) -> None:
-        """Delete as `forget` does, but keep the files, except records, for objects in later folders of the same name."""
+        """Delete as `forget` does, but keep the files, except records,
+        for objects in later folders of the same name.
+        """
         spares = self._spares_for(prefix)
         Path(spares).mkdir(parents=True, exist_ok=True)
         with suppress(FileNotFoundError), os.scandir(self._prefix + prefix) as entries:
@@ -226,7 +237,10 @@ class FileWriter:
     is_durable = False
 
     def __init__(self, fresh: io.FileIO, path: str, key: str, know: Callable[[str, str], None]) -> None:
-        """`fresh` is overwritten from its beginning, and gets the name `path`. `know` receives the key and the stored file's SHA-256."""
+        """`fresh` is overwritten from its beginning, and gets the name `path`.
+
+        `know` receives the key and the stored file's SHA-256.
+        """
         self._path = path
         self._key = key
         self._know = know

@@ -1,4 +1,7 @@
-"""A temporary folder for the data of very many clients. A file for each would take most of a simulation's start and end."""
+"""A temporary folder for the data of very many clients.
+
+A file for each would take most of a simulation's start and end.
+"""
 
 import hashlib
 import os
@@ -25,7 +28,8 @@ TRANSACTION: Final = 1_000
 class PackedFolder(PrivateFolder):
     """Keeps small objects of data sets in one SQLite file, and cannot delete them.
 
-    Only one process may write. Others see its objects once it has stored one that is not packed, such as the data set's index.
+    Only one process may write. Others see its objects once it has stored one that is not packed,
+    such as the data set's index.
     """
 
     def __init__(self, folder: Path) -> None:

@@ -1,4 +1,7 @@
-"""A file that arrives in parts. Each part is an object named by its offset, so any later process can continue the transfer."""
+"""A file that arrives in parts.
+
+Each part is an object named by its offset, so any later process can continue the transfer.
+"""
 
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
@@ -53,7 +56,10 @@ class StoredParts:
         return map(self._read, range(len(self._starts) - 1))
 
     def part(self, offset: int, size: int) -> bytes:
-        """Return `size` bytes from `offset` on, or fewer at the end. Raises `ObjectNotFound` if the parts were deleted meanwhile."""
+        """Return `size` bytes from `offset` on, or fewer at the end.
+
+        Raises `ObjectNotFound` if the parts were deleted meanwhile.
+        """
         found = []
         end = min(offset + size, len(self))
         while offset < end:

@@ -1,7 +1,9 @@
-"""Rows of the state table by partition and sort key. Each is a contract, stored as JSON in one attribute, so that floats stay floats.
+"""Rows of the state table by partition and sort key.
 
-`TableRows` implements reading, conditional writes, and compare and swap for runs, receipts, tickets, devices and feedback. Keys are built
-in `edgetrain.keys`.
+Each is a contract, stored as JSON in one attribute, so that floats stay floats.
+
+`TableRows` implements reading, conditional writes, and compare and swap for runs, receipts, tickets,
+devices and feedback. Keys are built in `edgetrain.keys`.
 """
 
 import time
@@ -52,7 +54,10 @@ class TableRows:
         return None if item is None or BODY not in item else _read(item, kind)
 
     def get_many(self, wanted: Sequence[tuple[str, str]], kind: type[Row]) -> list[Row]:
-        """Return the rows with these partitions and sort keys, in order. Keys must be unique; missing rows are left out."""
+        """Return the rows with these partitions and sort keys, in order.
+
+        Keys must be unique; missing rows are left out.
+        """
         keys = [row_key(*key) for key in wanted]
         pages = [keys[start : start + BATCH_KEYS] for start in range(0, len(keys), BATCH_KEYS)]
         with ThreadPoolExecutor(BATCHES_AT_ONCE) as pool:
@@ -61,13 +66,18 @@ class TableRows:
         return [_read(by_key[key], kind) for key in wanted if key in by_key]
 
     def all(self, partition: str, kind: type[Row], prefix: str = "", *, after: str = "") -> Iterator[Row]:
-        """Return the rows of a partition in order: those whose sort keys begin with `prefix`, or else those that follow `after`."""
+        """Return the rows of a partition in order: those whose sort keys begin with `prefix`,
+        or else those that follow `after`.
+        """
         return (_read(item, kind) for item in self.items(partition, prefix, after=after))
 
     def by_key(
         self, partition: str, kind: type[Row], *, after: str = "", page_rows: int | None = None
     ) -> Iterator[tuple[str, Row]]:
-        """Return the rows of a partition that follow `after`, with their sort keys. A request reads `page_rows`, or else 1 MB."""
+        """Return the rows of a partition that follow `after`, with their sort keys.
+
+        A request reads `page_rows`, or else 1 MB.
+        """
         return (
             (item["SK"]["S"], _read(item, kind)) for item in self.items(partition, after=after, page_rows=page_rows)
         )
@@ -75,7 +85,8 @@ class TableRows:
     def page(
         self, partition: str, kind: type[Row], *, limit: int, prefix: str = "", after: str | None = None
     ) -> tuple[list[Row], str | None]:
-        """Return at most `limit` rows whose sort keys begin with `prefix`, in one request, and the `after` of the next page, if any.
+        """Return at most `limit` rows whose sort keys begin with `prefix`, in one request,
+        and the `after` of the next page, if any.
 
         `after` is a sort key with the same prefix.
         """
@@ -95,12 +106,17 @@ class TableRows:
         return self.write(partition, sort, row, _expiring(expires_at), ConditionExpression=ABSENT)
 
     def block(self, wanted: Sequence[tuple[str, str]]) -> None:
-        """Write an item without a row under each of these keys that is free. `add` then fails, and `get` and `get_many` find nothing."""
+        """Write an item without a row under each of these keys that is free.
+
+        `add` then fails, and `get` and `get_many` find nothing.
+        """
         with ThreadPoolExecutor(WRITES_AT_ONCE) as pool:
             list(pool.map(lambda key: self.put_item(row_key(*key), ConditionExpression=ABSENT), wanted))
 
     def claim(self, partition: str, sort: str, row: Contract, *, expires_at: float | None = None) -> bool:
-        """Write a row unless there is another one; return whether the stored row is this one. The row's body must be unique.
+        """Write a row unless there is another one; return whether the stored row is this one.
+
+        The row's body must be unique.
 
         If the answer to a write is lost, boto3 repeats it, and `add` would mistake its own row for another's.
         """
@@ -133,9 +149,9 @@ class TableRows:
     ) -> Row:
         """Replace a row by the result of `change`, without losing concurrent changes. Return the new row.
 
-        `change` receives None if there is no row. It may be called more than once, and may raise to leave the row unchanged. `known` is the
-        row as the caller has just read it, which saves a request. `until` returns a row's expiry, or None for never; without it the
-        row keeps the stored one.
+        `change` receives None if there is no row. It may be called more than once, and
+        may raise to leave the row unchanged. `known` is the row as the caller has just read it, which saves a request.
+        `until` returns a row's expiry, or None for never; without it the row keeps the stored one.
 
         Raises:
             TransientError: every attempt conflicted with another change.
@@ -187,7 +203,9 @@ class TableRows:
         return _held(name, self._client.put_item, TableName=self._table, Item=item, **condition)
 
     def update_item(self, partition: str, sort: str, **request: Any) -> bool:
-        """Change an item in place, which allows concurrent changes; return whether the condition in `request` was met."""
+        """Change an item in place, which allows concurrent changes;
+        return whether the condition in `request` was met.
+        """
         key = row_key(partition, sort)
         return _held(_name(partition, sort), self._client.update_item, TableName=self._table, Key=key, **request)
 
@@ -208,7 +226,9 @@ class TableRows:
         }
 
     def _get_page(self, wanted: Sequence[Mapping[str, Any]]) -> list[Any]:
-        """Send one BatchGetItem, and repeat it for keys that DynamoDB left unprocessed (throttling, or more than 16 MB in total)."""
+        """Send one BatchGetItem, and repeat it for keys that DynamoDB left unprocessed (throttling,
+        or more than 16 MB in total).
+        """
         items: list[Any] = []
         for attempt in range(BATCH_TRIES):
             if attempt:

@@ -60,7 +60,8 @@ class RangedObject:
                 sent = reply.get("ContentRange") or f"bytes 0-{self.size - 1}/{self.size}"
                 if not sent.startswith(f"bytes {span}/"):
                     raise TransientError(
-                        f"{what}: asked for bytes {span}, and got {sent}: expected a server or proxy that supports ranges"
+                        f"{what}: asked for bytes {span}, and got {sent}: "
+                        "expected a server or proxy that supports ranges"
                     )
                 while got < want and (count := body.readinto(buffer[got : got + limits.MIB])):  # urllib3 makes a copy
                     got += count
@@ -188,15 +189,20 @@ class S3ObjectStore:
             )
 
     def presigned(self, key: str, *, seconds: int) -> str:
-        """Return a URL from which anyone may read the object for `seconds`, if this client may. This sends no request."""
+        """Return a URL from which anyone may read the object for `seconds`, if this client may.
+
+        This sends no request.
+        """
         return self.client.generate_presigned_url(
             "get_object", Params={"Bucket": self.bucket, "Key": key}, ExpiresIn=seconds
         )
 
     def presigned_put(self, key: str, *, size: int, sha256: str | None, seconds: int) -> tuple[str, dict[str, str]]:
-        """Return a URL that accepts an object of this size and SHA-256 under `key`, unless there is one, and the headers for the upload.
+        """Return a URL that accepts an object of this size and SHA-256 under `key`, unless there is one,
+        and the headers for the upload.
 
-        The signature covers all of these, including the length, so S3 refuses other bytes. Without `sha256` any content is accepted.
+        The signature covers all of these, including the length, so S3 refuses other bytes.
+        Without `sha256` any content is accepted.
         """
         headers = {"If-None-Match": "*"}
         params = {"Bucket": self.bucket, "Key": key, "ContentLength": size, "IfNoneMatch": "*"}
@@ -354,5 +360,7 @@ def _version(version_id: str | None) -> Any:
 
 
 def _hex(checksum: str | None) -> str:
-    """Convert S3's base64 SHA-256 into hex; empty if there is none, or if it is a multipart object's checksum of checksums."""
+    """Convert S3's base64 SHA-256 into hex;
+    empty if there is none, or if it is a multipart object's checksum of checksums.
+    """
     return "" if checksum is None or "-" in checksum else base64.b64decode(checksum).hex()

@@ -1,7 +1,7 @@
 """Pretrained and fixed networks from which tasks for photographs, handwriting, logs and sound can start.
 
-`letters` was trained on generated writers (`edgetrain.datasets.synthetic.writers`) by `python -m tools.letters_backbone`, and has this
-project's licence.
+`letters` was trained on generated writers (`edgetrain.datasets.synthetic.writers`) by
+`python -m tools.letters_backbone`, and has this project's licence.
 """
 
 from collections.abc import Sequence
@@ -25,7 +25,8 @@ FILE: Final = Path(__file__).with_name("pretrained") / "letters.safetensors"
 def letters(*, pretrained: bool = True) -> "keras.Model":
     """Return a frozen network from images [28, 28, 1], paper 1.0 and ink 0.0, to 576 features.
 
-    It recognises characters that are 7 to 18 pixels high. With `pretrained=False` the same layers have new weights and can be trained.
+    It recognises characters that are 7 to 18 pixels high.
+    With `pretrained=False` the same layers have new weights and can be trained.
     """
     from keras import Sequential, layers
 
@@ -59,11 +60,13 @@ def letters(*, pretrained: bool = True) -> "keras.Model":
 
 
 def efficientnet(side: int = 224) -> "keras.Model":
-    """Return a frozen EfficientNet-B0 from images [side, side, 3], with pixels from 0 to 255, to 4,976 features for a classifier.
+    """Return a frozen EfficientNet-B0 from images [side, side, 3], with pixels from 0 to 255,
+    to 4,976 features for a classifier.
 
-    The features are the averages of six of its layers, normalised to a vector of length 10. The weights (21 MB, Apache-2.0) are those
-    of `timm/efficientnet_b0.ra_in1k`, trained on ImageNet. They are downloaded once from the Hugging Face hub, or read from the folder
-    that `EDGETRAIN_PRETRAINED_FOLDER` names. Versions of a model that contains this network get its notice as their `LICENSE`.
+    The features are the averages of six of its layers, normalised to a vector of length 10.
+    The weights (21 MB, Apache-2.0) are those of `timm/efficientnet_b0.ra_in1k`, trained on ImageNet. They
+    are downloaded once from the Hugging Face hub, or read from the folder that `EDGETRAIN_PRETRAINED_FOLDER` names.
+    Versions of a model that contains this network get its notice as their `LICENSE`.
 
     Raises:
         PackageMissing: the weights cannot be downloaded, or have other bytes than the published ones.
@@ -76,11 +79,14 @@ def efficientnet(side: int = 224) -> "keras.Model":
 def mobilenet(side: int = 320, *, tuned: bool = False, pooled: bool = False) -> "keras.Model":
     """Return a frozen MobileNetV2 from images [side, side, 3], with pixels from 0 to 255, to three feature maps.
 
-    Their strides are 8, 16 and 32, with 32, 160 and 320 channels of about unit variance. The weights are those of the pretrained detector
-    `objects` (Apache-2.0); versions of a model that contains this network get its notice as their `LICENSE`.
+    Their strides are 8, 16 and 32, with 32, 160 and 320 channels of about unit variance.
+    The weights are those of the pretrained detector `objects` (Apache-2.0);
+    versions of a model that contains this network get its notice as their `LICENSE`.
 
-    With `tuned=True` it has only the first two maps, and its seven blocks of stride 16 learn. They need a learning rate below 0.001.
-    With `pooled=True` it returns features for a classifier, as `efficientnet` does: they are worse, but need no download.
+    With `tuned=True` it has only the first two maps, and its seven blocks of stride 16 learn.
+    They need a learning rate below 0.001.
+    With `pooled=True` it returns features for a classifier, as `efficientnet` does:
+    they are worse, but need no download.
 
     Raises:
         PackageMissing: the pretrained detector is not installed.
@@ -93,11 +99,13 @@ def mobilenet(side: int = 320, *, tuned: bool = False, pooled: bool = False) -> 
 def dinov2(
     side: int | tuple[int, int] = 224, *, blocks: Sequence[int] = (3, 6, 9, 12), pooled: bool = False
 ) -> "keras.Model":
-    """Return a frozen DINOv2-small from images [side, side, 3], with pixels from 0 to 255, to a feature map for each of the `blocks`.
+    """Return a frozen DINOv2-small from images [side, side, 3], with pixels from 0 to 255,
+    to a feature map for each of the `blocks`.
 
-    `side` may also be a height and a width. Maps have stride 14, and 384 channels of unit variance; later blocks are not built. With
-    `pooled=True` it returns features for a classifier: their class tokens and average patches, as a vector of length 10. The weights are
-    those of `facebook/dinov2-small` (88 MB, of which a model keeps 23; Apache-2.0), and are found as those of `efficientnet` are.
+    `side` may also be a height and a width. Maps have stride 14, and 384 channels of unit variance; later blocks
+    are not built. With `pooled=True` it returns features for a classifier: their class tokens and average patches,
+    as a vector of length 10. The weights are those of `facebook/dinov2-small` (88 MB, of which a model keeps 23;
+    Apache-2.0), and are found as those of `efficientnet` are.
 
     Raises:
         UsageError: a side is no multiple of 14, or the blocks are not different numbers from 1 to 12.
@@ -113,11 +121,12 @@ def motion(
 ) -> "keras.Model":
     """Return a frozen network from a window [length, channels] of a log to a few hundred features for a last layer.
 
-    They are statistics, spectra and the responses of random kernels, so nothing was trained and nothing is downloaded. `means` and
-    `deviations` give the rough scale of each channel. Readings beyond 50 deviations are clipped. If the scale may be far off, as that
-    of a small sample, `clip=False` compresses large readings instead.
+    They are statistics, spectra and the responses of random kernels, so nothing was trained and nothing is downloaded.
+    `means` and `deviations` give the rough scale of each channel. Readings beyond 50 deviations are clipped.
+    If the scale may be far off, as that of a small sample, `clip=False` compresses large readings instead.
 
-    For a number at the window's end, `trends` adds features of its last samples, and some of the slopes that are about this large.
+    For a number at the window's end, `trends` adds features of its last samples,
+    and some of the slopes that are about this large.
     The others are about as large as 1, and `Linear` prefers larger ones if that fits better.
     """
     from edgetrain.tasks.pretrained.motion import build_network
@@ -128,8 +137,10 @@ def motion(
 def forecast(windows: "Windows", *, non_negative: bool = False) -> "keras.Model":
     """Return the whole model of a forecast, for an `input_kind` with `ahead`: fixed features, and a layer for `Linear`.
 
-    The layer gives the change since the last reading, in units of the window's usual change. So series of any level learn together.
-    In steps of a week or more, it corrects exponential smoothing instead. A running total is not forecast below its last reading.
+    The layer gives the change since the last reading, in units of the window's usual change.
+    So series of any level learn together.
+    In steps of a week or more, it corrects exponential smoothing instead.
+    A running total is not forecast below its last reading.
     With `non_negative`, a window without a negative reading gets no negative forecast.
 
     Raises:
@@ -143,10 +154,12 @@ def forecast(windows: "Windows", *, non_negative: bool = False) -> "keras.Model"
 
 
 def whisper(samples: int = 16_000, *, highest_hz: float = 8_000) -> "keras.Model":
-    """Return two frozen blocks of Whisper-tiny's encoder, from sound [samples] at 16 kHz to 384 features for a classifier.
+    """Return two frozen blocks of Whisper-tiny's encoder,
+    from sound [samples] at 16 kHz to 384 features for a classifier.
 
-    The features are averages over time, and do not depend on the sound's level. Frequencies above `highest_hz` are left out. The weights
-    are those of `openai/whisper-tiny` (151 MB, of which a model keeps 8; Apache-2.0), and are found as those of `efficientnet` are.
+    The features are averages over time, and do not depend on the sound's level.
+    Frequencies above `highest_hz` are left out. The weights are those of `openai/whisper-tiny` (151 MB,
+    of which a model keeps 8; Apache-2.0), and are found as those of `efficientnet` are.
 
     Raises:
         PackageMissing: the weights cannot be downloaded, or have other bytes than the published ones.
@@ -169,7 +182,8 @@ def cepstra(samples: int = 16_000, *, highest_hz: float = 8_000) -> "keras.Model
 def mute_silence(
     features: "keras.KerasTensor", sound: "keras.KerasTensor", *, below_db: float, edge: int = 0
 ) -> "keras.KerasTensor":
-    """Return the features of a sound, with zeros if it is inaudible, or steady and quieter than `below_db`, relative to full scale.
+    """Return the features of a sound, with zeros if it is inaudible, or steady and quieter than `below_db`,
+    relative to full scale.
 
     The first and last `edge` samples of the sound do not count.
     """
@@ -183,7 +197,8 @@ def answer_silence(
 ) -> "keras.KerasTensor":
     """Return the logits, with a fixed answer for the examples whose `features` `mute_silence` has set to zero.
 
-    That answer is the class named background or silence among the `labels`. Without one, all classes are equally likely.
+    That answer is the class named background or silence among the `labels`.
+    Without one, all classes are equally likely.
     """
     from edgetrain.tasks.sound import AnswerSilence
 

@@ -31,9 +31,10 @@ DEFAULT: Final = "default"
 class Examples:
     """A task's data before it is divided among clients.
 
-    `x`: float32 [examples, ...]; `y`: int32 [examples], or [examples, labels] for several labels or numbers; and the same for the test set.
-    `sample_weight` has the weights of the training examples, for a task that is `weighted`. `is_drawn` says that Edgetrain has
-    chosen the test set.
+    `x`: float32 [examples, ...]; `y`: int32 [examples], or [examples, labels] for several labels or numbers;
+    and the same for the test set.
+    `sample_weight` has the weights of the training examples, for a task that is `weighted`.
+    `is_drawn` says that Edgetrain has chosen the test set.
     """
 
     x: npt.NDArray[np.float32]
@@ -48,9 +49,9 @@ class Examples:
 class ModelShapes:
     """The properties of a Keras model that a task needs.
 
-    `example` and `answer` are shapes without the batch. `ending` is the final softmax or sigmoid, and `inputs` are the names of several
-    inputs. `outputs` has a name for each number if a model has several outputs. `sent` is the number of values in an update, and `frozen`
-    the number of values in layers that are not trained.
+    `example` and `answer` are shapes without the batch. `ending` is the final softmax or sigmoid,
+    and `inputs` are the names of several inputs. `outputs` has a name for each number if a model has several outputs.
+    `sent` is the number of values in an update, and `frozen` the number of values in layers that are not trained.
     """
 
     example: tuple[int, ...]
@@ -83,8 +84,8 @@ def advise_generating(task: "Task") -> str:
 class Task(ABC):
     """A task: data, model, loss and metrics. Everything except `load` and the models is a plain attribute.
 
-    `kind`, `loss`, `metrics` and `y` have defaults that depend on one another: a task with `loss = "mse"` learns numbers, one with
-    `kind = "multilabel"` uses the binary cross-entropy (`edgetrain.tasks.kinds`).
+    `kind`, `loss`, `metrics` and `y` have defaults that depend on one another: a task with `loss = "mse"` learns
+    numbers, one with `kind = "multilabel"` uses the binary cross-entropy (`edgetrain.tasks.kinds`).
     """
 
     name: ClassVar[str]
@@ -108,7 +109,8 @@ class Task(ABC):
     output_heads: ClassVar[tuple[Head, ...]] = ()
     #: For classes: their weights in the loss, by name or number as in Keras's `fit`, or `balanced`.
     class_weight: ClassVar[Any] = None
-    #: For classes: thresholds by name or number; those left out share the rest of 1. The largest probability / threshold wins.
+    #: For classes: thresholds by name or number; those left out share the rest of 1.
+    #: The largest probability / threshold wins.
     class_thresholds: ClassVar[Any] = None
     #: For a regression: the scale of its labels, with which it learns as if they were standardised.
     label_scale: ClassVar[LabelScale | None] = None
@@ -116,7 +118,8 @@ class Task(ABC):
     weighted: ClassVar[bool] = False
     #: Where settings come from that the task does not state itself, by their names.
     origins: ClassVar[Mapping[str, str]] = {}
-    #: Whether its classes, columns and first weights come from the clients' data. If it does not say, its author has public ones.
+    #: Whether its classes, columns and first weights come from the clients' data.
+    #: If it does not say, its author has public ones.
     task_origin: ClassVar[TaskOrigin | None] = None
     #: A client's default training settings.
     client: ClassVar[ClientSettings]
@@ -131,7 +134,8 @@ class Task(ABC):
     #: The task's own defaults for a run and for a central training.
     run_defaults: ClassVar[RunDefaults | None] = None
     training_defaults: ClassVar[TrainingDefaults | None] = None
-    #: For a detector: the fraction of its training images that an import sets aside for validation, unless the data have their own.
+    #: For a detector: the fraction of its training images that an import sets aside for validation,
+    #: unless the data have their own.
     validation_share: ClassVar[float] = 0.0
     #: Computes the model from sums over the examples, in place of gradient descent.
     learner: ClassVar[LearnerSettings | None] = None

@@ -71,7 +71,9 @@ def build_model(task: Task, name: str) -> Any:
 
 @dataclass(frozen=True)
 class BuiltModel:
-    """A model as its builder has `given` it, the same layers `ready` for training, and the task with what the model was compiled with."""
+    """A model as its builder has `given` it, the same layers `ready` for training,
+    and the task with what the model was compiled with.
+    """
 
     task: Task
     given: Any
@@ -89,8 +91,8 @@ def built_model(task: Task, name: str) -> BuiltModel:
     shapes = [tuple(tensor.shape[1:]) for tensor in getattr(model, "inputs", None) or ()]
     if len(shapes) == 1 and None not in shapes[0] and shapes[0] != task.x.shape:
         raise TaskInvalid(
-            f"{_file_of(task)}: model {name!r} expects examples of the shape {list(shapes[0])}: expected {list(task.x.shape)}, "
-            f"as x{of_class(type(task))}"
+            f"{_file_of(task)}: model {name!r} expects examples of the shape {list(shapes[0])}: "
+            f"expected {list(task.x.shape)}, as x{of_class(type(task))}"
         )
     from edgetrain.tasks.compile_settings.settings import with_compiled
     from edgetrain.tasks.compiler.losses import loss_for, metrics_for
@@ -145,7 +147,9 @@ def reason_of(error: BaseException) -> str:
 
 @contextmanager
 def _naming_the_line(task: Task, what: str) -> Iterator[None]:
-    """Convert an error in a user's task into a sentence with its line; errors of Edgetrain's own tasks pass unchanged."""
+    """Convert an error in a user's task into a sentence with its line;
+    errors of Edgetrain's own tasks pass unchanged.
+    """
     try:
         yield
     except EdgetrainError:

@@ -14,7 +14,9 @@ EXPECTED = '"balanced", or weights by class such as {0: 1, 1: 50}'
 
 
 def class_weight_of(task: Task) -> ClassWeight | None:
-    """Return the weight of each class in order, `balanced`, or None. A class that the task leaves out has the weight 1, as in Keras.
+    """Return the weight of each class in order, `balanced`, or None.
+
+    A class that the task leaves out has the weight 1, as in Keras.
 
     Raises:
         TaskInvalid: the task has no classes, or a class or a weight is invalid.
@@ -24,8 +26,8 @@ def class_weight_of(task: Task) -> ClassWeight | None:
         return None
     if task.output_heads:
         raise TaskInvalid(
-            "class_weight is set, and the model has several outputs, for which Keras refuses it too: expected a sample_weight in "
-            "the data, or loss_weights"
+            "class_weight is set, and the model has several outputs, for which Keras refuses it too: "
+            "expected a sample_weight in the data, or loss_weights"
         )
     if task.kind != "classification":
         raise TaskInvalid(

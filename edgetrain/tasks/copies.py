@@ -25,7 +25,10 @@ from edgetrain.tasks.pretrained.table import MARK, has_backbone_after_0_5
 
 
 def copy_of(model: Any, example: tuple[int, ...]) -> Any:
-    """Return a new model with the same layers and weights, compiled alike. They share no object. `example` is the shape of its input."""
+    """Return a new model with the same layers and weights, compiled alike.
+
+    They share no object. `example` is the shape of its input.
+    """
     with keras.saving.custom_object_scope(own_classes(model)):
         copy = _copied(model)
     if not copy.built or len(copy.weights) < len(model.weights):
@@ -35,7 +38,9 @@ def copy_of(model: Any, example: tuple[int, ...]) -> Any:
 
 
 def build_unshared(build: Callable[[], Any], example: tuple[int, ...]) -> Any:
-    """Return the model of a user's function, without the layers, metrics or optimizer that the function takes from outside."""
+    """Return the model of a user's function, without the layers,
+    metrics or optimizer that the function takes from outside.
+    """
     model = build()
     if {*map(id, layers_within(model))} & {*map(id, layers_within(build()))}:
         return copy_of(model, example)
@@ -51,7 +56,10 @@ def _compile_alike(model: Any, source: Any) -> None:
 
 
 def _copy_setting(setting: Any) -> Any:
-    """Return a new optimizer, loss, metric, regularizer or the like, in its first state. Names, numbers and functions stay."""
+    """Return a new optimizer, loss, metric, regularizer or the like, in its first state.
+
+    Names, numbers and functions stay.
+    """
     if isinstance(setting, keras.Metric):
         return _copy_metric(setting)
     if isinstance(setting, keras.Optimizer | keras.random.SeedGenerator):
@@ -61,7 +69,10 @@ def _copy_setting(setting: Any) -> Any:
 
 
 def _copy_metric(metric: Any) -> Any:
-    """Return a metric with the same settings and variables of its own. Its config may lack the user's functions and arguments."""
+    """Return a metric with the same settings and variables of its own.
+
+    Its config may lack the user's functions and arguments.
+    """
     if type(metric) is keras.metrics.MeanMetricWrapper:
         return type(metric)(wrapped_function(metric), metric.name, metric.dtype, **wrapped_arguments(metric))
     twin = object.__new__(type(metric))
@@ -79,7 +90,10 @@ def _copy_object(original: Any) -> Any:
 
 
 def with_weights(model: Any, source: Any) -> Any:
-    """Give a model the weights of another, and return it. Layers such as Normalization keep values that they compute from theirs."""
+    """Give a model the weights of another, and return it.
+
+    Layers such as Normalization keep values that they compute from theirs.
+    """
     model.set_weights(source.get_weights())
     for layer, other in zip(layers_within(model), layers_within(source), strict=True):
         set_only_trainable(layer, other.trainable)

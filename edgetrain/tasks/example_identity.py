@@ -57,8 +57,10 @@ class Identities:
 class RowIdentifier:
     """Identifies the examples of one data set, part by part.
 
-    Examples with the same input are copies, unless that input is common. Then they are numbered, so that both sides get their share.
-    If it sees only the examples of one `owner`, their keys include that name, or else all small clients would hold out the same inputs.
+    Examples with the same input are copies, unless that input is common.
+    Then they are numbered, so that both sides get their share.
+    If it sees only the examples of one `owner`, their keys include that name,
+    or else all small clients would hold out the same inputs.
     """
 
     def __init__(self, owner: str = "") -> None:
@@ -91,7 +93,9 @@ class RowIdentifier:
 
 
 def hold_out_rows(x: Array, y: Array, share: float, seed: int) -> Mask:
-    """Return which examples of a whole data set are held out: about the share, and of two or more neither none nor all."""
+    """Return which examples of a whole data set are held out:
+    about the share, and of two or more neither none nor all.
+    """
     draws = RowIdentifier().identify(x, y, len(x)).draw(x, seed)
     if not len(x) or draws.min() == draws.max():
         return np.asarray(np.arange(len(x)) == 1)

@@ -19,7 +19,8 @@ from keras.src.models.functional import Functional as Functional
 from keras.src.models.functional import unpack_singleton as unpack_singleton
 
 Tensor = Any
-#: Whether `layer(x, training=False)` in a functional model holds when the model trains. Before Keras 3.16, the model's mode replaced it.
+#: Whether `layer(x, training=False)` in a functional model holds when the model trains.
+#: Before Keras 3.16, the model's mode replaced it.
 KEEPS_MODES: Final = not hasattr(functional, "operation_fn")
 #: The function that runs a cell over sequences.
 RNN: Final = backend.rnn
@@ -69,7 +70,9 @@ def run_graph(model: Any, inputs: Sequence[Tensor], replacement: Callable[[Any],
 
 
 def replaced_rnn(replacement: Callable[..., Any]) -> AbstractContextManager[Any]:
-    """Make recurrent layers call `replacement` with Keras's function `rnn` and its arguments, in place of that function."""
+    """Make recurrent layers call `replacement` with Keras's function `rnn` and its arguments,
+    in place of that function.
+    """
     return patch.object(backend, "rnn", partial(replacement, RNN))
 
 
@@ -106,7 +109,9 @@ def set_only_trainable(layer: Any, trainable: bool) -> None:
 
 
 def copy_automatic_config(layer: Any, twin: Any) -> None:
-    """Give a layer's copy the arguments that Keras has recorded for a class without `get_config`, or the fact that it has none."""
+    """Give a layer's copy the arguments that Keras has recorded for a class without `get_config`,
+    or the fact that it has none.
+    """
     vars(twin)["_auto_config"] = getattr(layer, "_auto_config", None)
 
 
@@ -126,7 +131,9 @@ def set_loss_object(model: Any, loss: Any) -> None:
 
 
 def undo_compile(model: Any) -> None:
-    """Remove the optimiser, the loss object and the metrics that `compile` gave a model, so that its files have none."""
+    """Remove the optimiser, the loss object and the metrics that `compile` gave a model,
+    so that its files have none.
+    """
     model.compiled = False
     model.optimizer = model.train_function = model._compile_loss = model._compile_metrics = model._loss_tracker = None
 

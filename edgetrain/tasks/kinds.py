@@ -16,7 +16,8 @@ CLASSES: Final = "softmax_cross_entropy"
 OWN: Final = "own"
 #: Losses of logits that are not probabilities.
 OF_LOGITS: Final = ("hinge", "squared_hinge", "categorical_hinge")
-#: Keras's name of a loss -> the kind of tasks that it is for. The binary losses are also for two classes with a single logit.
+#: Keras's name of a loss -> the kind of tasks that it is for.
+#: The binary losses are also for two classes with a single logit.
 LOSSES: Final[dict[str, Kind]] = {
     **dict.fromkeys(
         (CLASSES, "categorical_focal_crossentropy", "categorical_hinge", "kl_divergence"), "classification"
@@ -76,13 +77,18 @@ def loss_named(loss: Any) -> str | None:
 
 
 def metric_named(metric: Any) -> str | None:
-    """Return the name under which a metric is shown, or None if it is unknown: `MeanAbsoluteError` becomes `mean_absolute_error`."""
+    """Return the name under which a metric is shown, or None if it is unknown:
+    `MeanAbsoluteError` becomes `mean_absolute_error`.
+    """
     names = {_plain(name): name for name in (*METRICS, *SHORT_METRICS)}
     return names.get(_plain(metric)) if isinstance(metric, str) else None
 
 
 def complaint_about(task: Any) -> str | None:
-    """Return what is wrong with a task's settings for learning, or None. Metrics are renamed to the names under which they are shown."""
+    """Return what is wrong with a task's settings for learning, or None.
+
+    Metrics are renamed to the names under which they are shown.
+    """
     if task.kind not in get_args(Kind):
         return f"kind is {task.kind!r}: expected one of {', '.join(get_args(Kind))}"
     loss = loss_named(task.loss)
@@ -100,19 +106,28 @@ def complaint_about(task: Any) -> str | None:
     if task.kind == "detection":
         return None
     if task.kind == "classification" and len(task.labels) == 1:
-        return f'it has one label, {task.labels[0]!r}: expected two or more classes, or kind = "regression" to predict numbers'
+        return (
+            f"it has one label, {task.labels[0]!r}: expected two or more classes, "
+            'or kind = "regression" to predict numbers'
+        )
     listed = [task.metrics] if isinstance(task.metrics, str) else list(task.metrics)
     known = [name for name in METRICS if name != "loss" and can_measure(task.kind, name)]
     for metric in listed:
         if task.is_trainer:
             if metric == "loss" or not isinstance(metric, str) or find_metric(metric) is None:
-                return f"metrics has {metric!r}: expected a name such as {known[0]}, or one that ends in {', '.join(ENDINGS)}"
+                return (
+                    f"metrics has {metric!r}: expected a name such as {known[0]}, "
+                    f"or one that ends in {', '.join(ENDINGS)}"
+                )
             continue
         if any(metric in head.metrics for head in task.output_heads if isinstance(metric, str)):
             continue
         is_own = isinstance(metric, str) and metric_named(metric) is None and callable(getattr(task, metric, None))
         if is_own and find_metric(metric) is None:
-            return f"metrics has its function {metric}: expected a name that ends in {', '.join(ENDINGS)}, to interpret its values"
+            return (
+                f"metrics has its function {metric}: expected a name that ends in {', '.join(ENDINGS)}, "
+                "to interpret its values"
+            )
         if not is_own and not can_measure(task.kind, metric_named(metric) or ""):
             return f"metrics has {metric!r}: expected functions of the class, or some of {', '.join(known)}"
     if task.is_trainer and not listed and not task.reads_own_data:
@@ -124,7 +139,10 @@ def complaint_about(task: Any) -> str | None:
 
 
 def kind_of(task: type) -> Kind:
-    """Return a task's kind according to its loss. Two labels are exclusive classes, unless the task sets `multilabel`."""
+    """Return a task's kind according to its loss.
+
+    Two labels are exclusive classes, unless the task sets `multilabel`.
+    """
     loss = inspect.getattr_static(task, "loss")
     if isinstance(loss, _Following):
         return "classification"

@@ -1,4 +1,7 @@
-"""Find out about a task from its Keras model: the shapes of examples and outputs. Importing this module imports TensorFlow."""
+"""Find out about a task from its Keras model: the shapes of examples and outputs.
+
+Importing this module imports TensorFlow.
+"""
 
 from collections.abc import Sequence
 from itertools import chain
@@ -35,7 +38,9 @@ def functional(model: Any, example: tuple[int, ...] | None) -> Any:
 
 
 def _fix_open_dimensions(model: Any, example: tuple[int, ...] | None) -> Any:
-    """Return a functional model, or if its input has dimensions that are `None`, one that calls it on examples of this shape."""
+    """Return a functional model, or if its input has dimensions that are `None`,
+    one that calls it on examples of this shape.
+    """
     inputs = get_named_inputs(model)
     shapes = {name: tuple(tensor.shape[1:]) for name, tensor in inputs.items()}
     name = next((name for name, shape in shapes.items() if None in shape), None)
@@ -43,8 +48,8 @@ def _fix_open_dimensions(model: Any, example: tuple[int, ...] | None) -> Any:
         return model
     if example is None or len(inputs) > 1:
         raise TaskInvalid(
-            f"the model's input {name} has the shape {shapes[name]}, and clients train on examples of one size: expected that size "
-            "in place of None"
+            f"the model's input {name} has the shape {shapes[name]}, and clients train on examples of one size: "
+            "expected that size in place of None"
         )
     if len(example) != len(shapes[name]) or any(
         own not in (None, given) for own, given in zip(shapes[name], example, strict=True)
@@ -78,7 +83,10 @@ def shapes_of(model: Any) -> ModelShapes:
 
 
 def name_outputs(model: Any) -> tuple[str, ...]:
-    """Return the names of a functional model's outputs. Those of one layer or one subclass get their keys, or are numbered as in Keras."""
+    """Return the names of a functional model's outputs.
+
+    Those of one layer or one subclass get their keys, or are numbered as in Keras.
+    """
     names = tuple(getattr(model, "output_names", None) or ("output",))
     if len({*names}) == len(names):
         return names
@@ -100,8 +108,8 @@ def _example(inputs: Sequence[tuple[int, ...]]) -> tuple[int, ...]:
         return inputs[0]
     if len({shape[:-1] for shape in inputs}) > 1 or () in inputs or any(None in shape for shape in inputs):
         raise TaskInvalid(
-            f"the model has inputs of the shapes {', '.join(str(list(shape)) for shape in inputs)}: expected parts of an "
-            "example's last axis, which differ in that axis only"
+            f"the model has inputs of the shapes {', '.join(str(list(shape)) for shape in inputs)}: "
+            "expected parts of an example's last axis, which differ in that axis only"
         )
     return (*inputs[0][:-1], sum(shape[-1] for shape in inputs))
 

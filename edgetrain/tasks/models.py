@@ -37,12 +37,12 @@ REMOVED_ACTIVATION: Final = "removed_activation"
 def adapt_to_examples(model: Any, x: TensorSpec, kind: Kind = "regression") -> Any:
     """Return a model with a single input, which has an example's shape.
 
-    A model without an input gets one. If a model has several, each gets its part of an example's last axis, in their declared order. The
-    numbers of several outputs become one row, in order.
+    A model without an input gets one. If a model has several, each gets its part of an example's last axis,
+    in their declared order. The numbers of several outputs become one row, in order.
 
     Raises:
-        LayerNotSupported: it has a layer that no program can train, its inputs are not parts of an example, or it has several outputs and
-            learns classes.
+        LayerNotSupported: it has a layer that no program can train, its inputs are not parts of an example,
+            or it has several outputs and learns classes.
     """
     check_layers(model)
     restore_activations(model)
@@ -56,7 +56,8 @@ def adapt_to_examples(model: Any, x: TensorSpec, kind: Kind = "regression") -> A
     if len(model.outputs) > 1:
         if kind not in KINDS_WITH_SEVERAL_OUTPUTS:
             raise LayerNotSupported(
-                f"model {model.name!r} has {len(model.outputs)} outputs, which a task of the kind {kind} cannot have: expected one, or "
+                f"model {model.name!r} has {len(model.outputs)} outputs, which a task of the kind {kind} cannot have: "
+                "expected one, or "
                 'kind = "regression" with a loss function that takes the numbers of all outputs in a row'
             )
         # Keras's default names may be those of the model's own layers.
@@ -139,14 +140,18 @@ def find_output_activations(model: Any) -> tuple[str | None, ...]:
 
 
 def append_activation(model: Any, activation: str | None) -> Any:
-    """Return a model that applies an activation, such as `softmax`, to this model's output. With None, return the model itself."""
+    """Return a model that applies an activation, such as `softmax`, to this model's output.
+
+    With None, return the model itself.
+    """
     if activation is None:
         return model
     return Model(model.inputs[0], layers.Activation(activation)(model.outputs[0]), name=model.name)
 
 
 def find_activation_to_remove(model: Any, kind: Kind) -> str | None:
-    """Return `softmax` or `sigmoid` if the model ends in one although the loss of this kind of task takes logits, otherwise None.
+    """Return `softmax` or `sigmoid` if the model ends in one although the loss of this kind of task takes logits,
+    otherwise None.
 
     Raises:
         LayerNotSupported: only some of several joined outputs end in one.
@@ -156,7 +161,8 @@ def find_activation_to_remove(model: Any, kind: Kind) -> str | None:
         return None
     if len(set(last)) > 1:
         raise LayerNotSupported(
-            f"model {model.name!r} joins a {' and a '.join(sorted(set(last)))}: expected outputs that all end in a sigmoid, or none"
+            f"model {model.name!r} joins a {' and a '.join(sorted(set(last)))}: "
+            "expected outputs that all end in a sigmoid, or none"
         )
     return last[0].lower()
 
@@ -190,7 +196,9 @@ def find_last_operators(model: Any) -> list[str]:
 
 
 def _trace_last_operators(function: Callable[..., Any], arguments: Sequence[Any]) -> list[str]:
-    """Trace a function on tensors shaped like `arguments`, and return the last operator that changes values in each output."""
+    """Trace a function on tensors shaped like `arguments`,
+    and return the last operator that changes values in each output.
+    """
     inputs = [
         TensorSpec(name=f"x{at}", shape=(1, *(extent or 1 for extent in tensor.shape[1:])))
         for at, tensor in enumerate(arguments)

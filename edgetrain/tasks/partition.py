@@ -25,7 +25,9 @@ class Split:
 
 
 def groups_of(labels: npt.NDArray[Any]) -> npt.NDArray[np.integer]:
-    """Return the group of each example, from labels [n, ...]: its class, its set of labels, or the range of its first number."""
+    """Return the group of each example, from labels [n, ...]: its class, its set of labels,
+    or the range of its first number.
+    """
     if labels.dtype.kind == "f":
         first = labels.reshape(len(labels), -1)[:, 0]
         return np.searchsorted(np.quantile(first, np.arange(1, RANGES) / RANGES), first)
@@ -35,11 +37,12 @@ def groups_of(labels: npt.NDArray[Any]) -> npt.NDArray[np.integer]:
 
 
 def dirichlet(labels: npt.NDArray[np.integer], clients: int, alpha: float, seed: int) -> list[npt.NDArray[np.int64]]:
-    """Return the indices of each client's examples: for each label, the clients' fractions are drawn from Dirichlet(alpha).
+    """Return the indices of each client's examples:
+    for each label, the clients' fractions are drawn from Dirichlet(alpha).
 
-    Hsu, Qi, Brown: "Measuring the Effects of Non-Identical Data Distribution for Federated Visual Classification" (2019). With a small
-    alpha each client has few labels. Clients with fewer than two examples get some from the largest client, so every split of at least `2 *
-    clients` examples succeeds.
+    Hsu, Qi, Brown: "Measuring the Effects of Non-Identical Data Distribution for Federated Visual Classification"
+    (2019). With a small alpha each client has few labels. Clients with fewer than two examples get some from the
+    largest client, so every split of at least `2 * clients` examples succeeds.
 
     Raises:
         ValueError: there are too few examples for so many clients, or alpha is not positive.
@@ -71,7 +74,8 @@ def iid(examples: int, clients: int, seed: int) -> list[npt.NDArray[np.int64]]:
 
 
 def shards(labels: npt.NDArray[np.integer], clients: int, each: int, seed: int) -> list[npt.NDArray[np.int64]]:
-    """Return the indices of each client's examples: they are sorted by label and cut into shards, and a client gets `each` at random.
+    """Return the indices of each client's examples: they are sorted by label and cut into shards,
+    and a client gets `each` at random.
 
     McMahan et al.: "Communication-Efficient Learning of Deep Networks from Decentralized Data" (2017), section 3.
 
@@ -89,6 +93,6 @@ def shards(labels: npt.NDArray[np.integer], clients: int, each: int, seed: int) 
 def _check_clients(clients: int, examples: int) -> None:
     if clients < 1 or examples < MIN_EXAMPLES * clients:
         raise ValueError(
-            f"the number of clients is {clients}: expected 1 to {examples // MIN_EXAMPLES} ({examples} examples, at least "
-            f"{MIN_EXAMPLES} each)"
+            f"the number of clients is {clients}: expected 1 to {examples // MIN_EXAMPLES} ({examples} examples, "
+            f"at least {MIN_EXAMPLES} each)"
         )

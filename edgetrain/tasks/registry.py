@@ -28,8 +28,8 @@ def task_names() -> tuple[str, ...]:
 def get_task(name: str) -> Task:
     """Return the task with this name, or the one in this file (`path/to/file.py`), which is executed.
 
-    A name also finds `NAME.py` in the current folder. If an installed package's task has the same name as one of Edgetrain's, Edgetrain's
-    is used.
+    A name also finds `NAME.py` in the current folder.
+    If an installed package's task has the same name as one of Edgetrain's, Edgetrain's is used.
 
     Raises:
         TaskNotFound: there is no such task or file.
@@ -49,7 +49,10 @@ def get_task_lazily(name: str, note: Callable[[str], None] | None = None) -> Tas
 
 
 def _resolve_task(name: str, load_file: Callable[[Path], Task]) -> Task:
-    """Return the task for a path or a name. A name is looked up among built-in tasks, installed ones, and the current folder's files."""
+    """Return the task for a path or a name.
+
+    A name is looked up among built-in tasks, installed ones, and the current folder's files.
+    """
     if loading.is_file(name):
         task = load_file(from_home(name))
         check_name_is_free(task.name, f"{name}: name{of_class(type(task))}")
@@ -84,7 +87,9 @@ def find_file_in_current_folder(name: str) -> Path | None:
 
 
 def choose_new_task_file(task: str) -> Path | None:
-    """Return the path at which to create the task with this name or path. Return None if it exists, or the path is not a `.py` file.
+    """Return the path at which to create the task with this name or path.
+
+    Return None if it exists, or the path is not a `.py` file.
 
     Raises:
         TaskInvalid: another task has the name.
@@ -118,7 +123,8 @@ def read_task_name(task: str) -> str:
 
 
 def find_external_task(task: str, note: Callable[[str], None] | None = None) -> Task | None:
-    """Return the task if it is defined outside this package, in a file or an installed package, and may have changed; otherwise None.
+    """Return the task if it is defined outside this package, in a file or an installed package, and may have changed;
+    otherwise None.
 
     Raises:
         TaskNotFound: the file does not exist.

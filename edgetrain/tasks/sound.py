@@ -1,4 +1,7 @@
-"""Layers for sound: a spectrogram, fixed features, and the answer to silence (ADR 81). Importing this module imports TensorFlow."""
+"""Layers for sound: a spectrogram, fixed features, and the answer to silence (ADR 81).
+
+Importing this module imports TensorFlow.
+"""
 
 from collections.abc import Sequence
 from math import log, prod, sqrt
@@ -27,9 +30,11 @@ BACKGROUND_LOGIT: Final = 12.0
 
 
 def log_mel(samples: int, *, bands: int = 80, step: int = 160, highest_hz: float = RATE / 2) -> Any:
-    """Return a frozen network from sound [samples] to Whisper's log-mel spectrogram [samples // step, bands], from -0.75 to 1.25.
+    """Return a frozen network from sound [samples] to Whisper's log-mel spectrogram [samples // step, bands],
+    from -0.75 to 1.25.
 
-    It is relative to the example's peak, so a microphone's gain does not matter. Frequencies above `highest_hz` are left out.
+    It is relative to the example's peak, so a microphone's gain does not matter.
+    Frequencies above `highest_hz` are left out.
     """
     frequencies = np.fft.rfftfreq(FRAME, 1 / RATE)
     frequencies = frequencies[frequencies <= highest_hz]
@@ -74,7 +79,9 @@ def build_kernel_network(samples: int, highest_hz: float) -> Any:
 
 
 def _design_mel_bands(frequencies: Float64, bands: int) -> Float64:
-    """Return [frequencies, bands]: triangles of equal area on Slaney's scale, which is linear up to 15 mel at 1,000 Hz."""
+    """Return [frequencies, bands]: triangles of equal area on Slaney's scale,
+    which is linear up to 15 mel at 1,000 Hz.
+    """
     growth = log(6.4) / 27
     mels = np.linspace(0, 15 + log(RATE / 2 / 1000) / growth, bands + 2)
     edges = np.where(mels < 15, mels * 1000 / 15, 1000 * np.exp((mels - 15) * growth))
@@ -84,9 +91,11 @@ def _design_mel_bands(frequencies: Float64, bands: int) -> Float64:
 
 @saving.register_keras_serializable("edgetrain")
 class MuteSilence(layers.Layer):  # type: ignore[misc]
-    """Sets features to zero if their sound is inaudible, or is steady and quieter than `below_db`, relative to full scale.
+    """Sets features to zero if their sound is inaudible, or is steady and quieter than `below_db`,
+    relative to full scale.
 
-    The first and last `edge` samples do not count: a sound that is only there is a fragment, which a neighbouring window has whole.
+    The first and last `edge` samples do not count: a sound that is only there is a fragment,
+    which a neighbouring window has whole.
     """
 
     def __init__(self, below_db: float = DEFAULT_SILENCE_DB, edge: int = 0, **options: Any) -> None:
@@ -107,7 +116,9 @@ class MuteSilence(layers.Layer):  # type: ignore[misc]
 
 @saving.register_keras_serializable("edgetrain")
 class AnswerSilence(layers.Layer):  # type: ignore[misc]
-    """Replaces the logits of examples that `MuteSilence` has muted: they name the background among the `labels`, or are all equal."""
+    """Replaces the logits of examples that `MuteSilence` has muted: they name the background among the `labels`,
+    or are all equal.
+    """
 
     def __init__(self, labels: Sequence[str], **options: Any) -> None:
         super().__init__(**options)

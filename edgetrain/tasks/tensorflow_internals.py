@@ -53,7 +53,8 @@ OUTSIDE: Final = re.compile("File|Restore|Save|Reader|Dataset|Remap|ImmutableCon
 def traced_graph(function: Callable[..., Any], arguments: Sequence[Any]) -> Any:
     """Return the graph of a function of tensors, which is to be read or converted, and never run.
 
-    `tf.function` makes the same operators, but takes a third longer: it orders those with side effects, and compiles the graph.
+    `tf.function` makes the same operators, but takes a third longer: it orders those with side effects,
+    and compiles the graph.
     """
 
     def marked(*tensors: Any) -> Any:
@@ -65,7 +66,10 @@ def traced_graph(function: Callable[..., Any], arguments: Sequence[Any]) -> Any:
 
 @contextmanager
 def without_call_stacks() -> Iterator[None]:
-    """Give all new operators the same call stack. Recording each one's own takes a sixth of a trace, and only debuggers read it."""
+    """Give all new operators the same call stack.
+
+    Recording each one's own takes a sixth of a trace, and only debuggers read it.
+    """
     stack = tf_stack.extract_stack()
     with patch.object(tf_stack, "extract_stack", lambda *_, **__: stack):
         yield
@@ -74,7 +78,10 @@ def without_call_stacks() -> Iterator[None]:
 def add_operation(
     kind: str, inputs: Sequence[Any], dtypes: Sequence[Any], name: str, attributes: Mapping[str, Any]
 ) -> Any:
-    """Add an operator to the current graph. `create_op` does the same, but spends a quarter of its time on inspecting its arguments."""
+    """Add an operator to the current graph.
+
+    `create_op` does the same, but spends a quarter of its time on inspecting its arguments.
+    """
     graph = tf.compat.v1.get_default_graph()
     return graph._create_op_internal(kind, list(inputs), dtypes, name=name, attrs=attributes)
 
@@ -90,7 +97,9 @@ def is_taping() -> bool:
 
 
 def as_converter_writes(program: bytes) -> bytes:
-    """Finish a result of `convert_saved_model` as `TFLiteConverter` does: share equal constants, and record the file's origin."""
+    """Finish a result of `convert_saved_model` as `TFLiteConverter` does:
+    share equal constants, and record the file's origin.
+    """
     model = flatbuffer_utils.convert_bytearray_to_object(deduplicate_readonly_buffers(program))
     origin = schema.EnvironmentT(
         tf.__version__, apiVersion=2, modelType=schema.ModelType.TF_SAVED_MODEL, modelHash=get_model_hash(model)
@@ -101,7 +110,9 @@ def as_converter_writes(program: bytes) -> bytes:
 
 
 def outside_accesses() -> list[tuple[Any, str, Callable[..., bool]]]:
-    """Return the functions through which TensorFlow uses files or the clock in C: owner, name, and a test of the arguments of a call."""
+    """Return the functions through which TensorFlow uses files or the clock in C:
+    owner, name, and a test of the arguments of a call.
+    """
     of_files = [(_pywrap_file_io, name) for name in vars(_pywrap_file_io) if name[0].isupper()]
     of_files += [(py_checkpoint_reader, "CheckpointReader"), (interpreter.Interpreter, "__init__")]
     return [

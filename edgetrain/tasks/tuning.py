@@ -10,7 +10,10 @@ from edgetrain.tasks.keras_internals import layers_within
 
 
 def unfreeze(model: Any) -> list[Any]:
-    """Let all layers learn except batch normalisation, whose statistics need large batches. Return the variables that were frozen."""
+    """Let all layers learn except batch normalisation, whose statistics need large batches.
+
+    Return the variables that were frozen.
+    """
     learned = {id(variable) for variable in model.trainable_variables}
     members = layers_within(model)
     fixed = [layer for layer in members if isinstance(layer, keras.layers.BatchNormalization) and not layer.trainable]
@@ -22,6 +25,8 @@ def unfreeze(model: Any) -> list[Any]:
 
 
 def round_to_half(variables: Collection[Any]) -> None:
-    """Round variables to float16, in which a LiteRT file then stores them (`edgetrain.tasks.compiler.half_precision`)."""
+    """Round variables to float16, in which a LiteRT file then stores them
+    (`edgetrain.tasks.compiler.half_precision`).
+    """
     for variable in variables:
         variable.assign(variable.numpy().astype(np.float16).astype(np.float32))

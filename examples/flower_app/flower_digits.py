@@ -1,4 +1,6 @@
-"""Run an unchanged ClientApp (docs/own_trainer.md#flower-apps): edgetrain simulate --task flower_digits.py --clients 5."""
+"""Run an unchanged ClientApp (docs/own_trainer.md#flower-apps):
+edgetrain simulate --task flower_digits.py --clients 5.
+"""
 
 import numpy as np
 from client_app import app

@@ -1,1 +1,4 @@
-"""Additional accounts of a cloud. Each is a process with a data directory (`folders`); calls between them are forwarded (`forwarding`)."""
+"""Additional accounts of a cloud.
+
+Each is a process with a data directory (`folders`); calls between them are forwarded (`forwarding`).
+"""

@@ -60,7 +60,9 @@ class Forwarder:
         self._connections = PoolManager(num_pools=CONNECTIONS, maxsize=CONNECTIONS, retries=False)
 
     def answer(self, service: str, request: Request) -> Reply | None:
-        """Return the response to a request for another account's resource, or None if the request is for this account."""
+        """Return the response to a request for another account's resource,
+        or None if the request is for this account.
+        """
         if service not in {"lambda", "s3"} or is_forwarded(request):
             return None
         return self._of_function(request) if service == "lambda" else self._of_bucket(request)

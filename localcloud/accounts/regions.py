@@ -24,7 +24,9 @@ FOLDER: Final = "regions"
 
 
 class Regions:
-    """Answers EnableRegion, DisableRegion and GetRegionOptStatus. A change takes effect at once; the account's own region is enabled."""
+    """Answers EnableRegion, DisableRegion and GetRegionOptStatus. A change takes effect at once;
+    the account's own region is enabled.
+    """
 
     def __init__(self, data_dir: Path) -> None:
         self._folder = data_dir / FOLDER

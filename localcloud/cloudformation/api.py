@@ -32,7 +32,9 @@ Params = Mapping[str, Any]
 
 
 class CloudFormationApi:
-    """Answers requests to CloudFormation. An operation is complete when its request is answered, unless a function takes long."""
+    """Answers requests to CloudFormation. An operation is complete when its request is answered,
+    unless a function takes long.
+    """
 
     def __init__(
         self,
@@ -48,8 +50,8 @@ class CloudFormationApi:
     ) -> None:
         """`localise` converts the properties of resources and the values of outputs to their values in this cloud.
 
-        `providers` are those that need more of the cloud than its clients. `keeper` saves the result of an operation. `take_role`
-        returns the role that a stack is deployed with. `ask` sends the requests of custom resources.
+        `providers` are those that need more of the cloud than its clients. `keeper` saves the result of an operation.
+        `take_role` returns the role that a stack is deployed with. `ask` sends the requests of custom resources.
         """
         self.stacks = Stacks(Providers(clients, providers, ask), incarnations, self._parameter, localise, keeper.making)
         self._worker = Worker(self.stacks.all)
@@ -111,7 +113,10 @@ class CloudFormationApi:
             self._worker.wait_until_saved()
 
     def _change(self, operation: Callable[[Params], dict[str, Any]], params: Params) -> dict[str, Any]:
-        """Run an operation, and save its result. After an interruption nothing is saved, as if the process had been killed."""
+        """Run an operation, and save its result.
+
+        After an interruption nothing is saved, as if the process had been killed.
+        """
         with self._lock:
             if self._is_interrupted:
                 raise invalid(SHUT_DOWN)

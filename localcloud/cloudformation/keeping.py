@@ -22,7 +22,8 @@ logger = logging.getLogger(__name__)
 
 #: Row kind for resources that an unfinished operation began to create. If the process ends first, they are removed.
 MAKING: Final = "making"
-#: Row kind for deleted stacks that have retained resources, which clients find by them. CloudFormation lists them for 90 days.
+#: Row kind for deleted stacks that have retained resources, which clients find by them.
+#: CloudFormation lists them for 90 days.
 DELETED: Final = "deleted-stack"
 LISTED: Final = timedelta(days=90)
 #: Marks a resource that could not be created again. Its generation still determines its name.
@@ -60,8 +61,8 @@ class Services(Protocol):
 class DataKind:
     """A type of resource that is restored from the store with its data.
 
-    `exists` reports whether a resource exists, by its physical id. `remove` deletes a resource that an unfinished operation
-    left behind, if it exists. None means that leftovers of this type do no harm.
+    `exists` reports whether a resource exists, by its physical id. `remove` deletes a resource that an unfinished
+    operation left behind, if it exists. None means that leftovers of this type do no harm.
     """
 
     kind: str
@@ -70,10 +71,15 @@ class DataKind:
 
 
 class StackKeeper:
-    """Saves the stacks that an operation changed, before its request is answered. The caller holds CloudFormation's lock."""
+    """Saves the stacks that an operation changed, before its request is answered.
+    The caller holds CloudFormation's lock.
+    """
 
     def __init__(self, store: Store, kinds: tuple[DataKind, ...], services: Services) -> None:
-        """`kinds` are types whose resources can exist without their stack. A parent type comes before the types of its parts."""
+        """`kinds` are types whose resources can exist without their stack.
+
+        A parent type comes before the types of its parts.
+        """
         self._store = store
         self._services = services
         self._kinds = {kind.kind: kind for kind in kinds}
@@ -118,7 +124,10 @@ class StackKeeper:
     # --- restoring
 
     def restore(self, stacks: Stacks) -> tuple[int, list[str]]:
-        """Deploy every saved stack again, the oldest first. Return their number, and a message for each incomplete stack."""
+        """Deploy every saved stack again, the oldest first.
+
+        Return their number, and a message for each incomplete stack.
+        """
         kept = [(row.name, json.loads(row.text)) for row in self._store.rows(STACK)]
         self._remove_unfinished({resource["physical_id"] for _, row in kept for resource in row["resources"]})
         self._restore_deleted(stacks)
@@ -146,7 +155,10 @@ class StackKeeper:
                 self._kept[stack.stack_id] = ("", _state(stack))
 
     def _remove_unfinished(self, known: set[str]) -> None:
-        """Remove the resources of unfinished operations. A client that repeats the request creates them again under the same name."""
+        """Remove the resources of unfinished operations.
+
+        A client that repeats the request creates them again under the same name.
+        """
         order = list(self._kinds)
         left = [(row, *json.loads(row.text)) for row in self._store.rows(MAKING)]
         for row, kind, name in sorted(left, key=lambda entry: -order.index(entry[1])):

@@ -228,7 +228,10 @@ class Stacks:
     def _delete_resources(
         self, stack: Stack, retained: frozenset[str] = frozenset(), *, is_rollback: bool = False
     ) -> str | None:
-        """Delete the resources, the youngest first. Return a reason for those that remain. `is_rollback`: roll back a creation."""
+        """Delete the resources, the youngest first.
+
+        Return a reason for those that remain. `is_rollback`: roll back a creation.
+        """
         failed = []
         for resource in reversed(list(stack.resources.values())):
             policy = "Retain" if resource.logical_id in retained else resource.deletion_policy
@@ -258,7 +261,9 @@ class Stacks:
         self.exports.replace(stack, stack.outputs)
 
     def bring_back(self, stack: Stack, generations: Mapping[str, int]) -> None:
-        """Create the resources of a stack's template that are missing. `generations` are the generations of its resources.
+        """Create the resources of a stack's template that are missing.
+
+        `generations` are the generations of its resources.
 
         Raises:
             ResourceFailed, StackError: a resource cannot be created.
@@ -340,7 +345,8 @@ class Stacks:
         if change_set.execution_status != "AVAILABLE":
             raise StackError(
                 "InvalidChangeSetStatus",
-                f"ChangeSet [{change_set.change_set_id}] cannot be executed in its current status of [{change_set.status}]",
+                f"ChangeSet [{change_set.change_set_id}] cannot be executed in its current status of "
+                f"[{change_set.status}]",
             )
         stack = change_set.stack
         rollout = self._rollout(stack, change_set.wanted)

@@ -67,7 +67,8 @@ class Resolver:
         }
 
     def value(self, node: Any) -> Any:
-        """Return the value of a resource property or an output: as `resolve`, with public hosts replaced by those of this cloud.
+        """Return the value of a resource property or an output:
+        as `resolve`, with public hosts replaced by those of this cloud.
 
         Only the complete value is rewritten, so expressions that take a URL apart see AWS's URL.
         """

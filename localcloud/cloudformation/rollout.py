@@ -40,8 +40,8 @@ class Rollout:
     ) -> None:
         """Read the template for the stack.
 
-        `generations` are those of resources that are created again after a restart, and None in any other pass. After a restart,
-        custom resources stay as they were saved, and their functions are not called.
+        `generations` are those of resources that are created again after a restart, and None in any other pass.
+        After a restart, custom resources stay as they were saved, and their functions are not called.
 
         Raises:
             StackError: a parameter is missing, a type is not supported, or the template is inconsistent.
@@ -55,7 +55,8 @@ class Rollout:
         self._is_restoring = generations is not None
         self._imports: set[str] = set()
         self._superseded: list[Resource] = []
-        # A rollback or a restart uses the values that the stack was deployed with: Systems Manager may no longer have them.
+        # A rollback or a restart uses the values that the stack was deployed with:
+        # Systems Manager may no longer have them.
         kept = stack.resolved_parameters if wanted is stack.wanted else {}
         self.parameters = kept or resolve_parameters(wanted.template, wanted.parameters, find_parameter)
         self._made: dict[str, Resource] = {}
@@ -249,7 +250,9 @@ class Rollout:
     # --- resources that are no longer wanted
 
     def clean_up(self, abandoned: Iterable[Resource] = ()) -> None:
-        """Delete replaced resources and those that the template no longer has, the youngest first. Log failures and continue.
+        """Delete replaced resources and those that the template no longer has, the youngest first.
+
+        Log failures and continue.
 
         `abandoned` are the replacements that a rollback has taken back.
         """

@@ -57,7 +57,9 @@ class Wanted:
 
 @dataclass
 class Stack:
-    """A stack. It changes under the lock of CloudFormation's API; concurrent readers see intermediate states, as on AWS."""
+    """A stack. It changes under the lock of CloudFormation's API;
+    concurrent readers see intermediate states, as on AWS.
+    """
 
     stack_id: str
     name: str
@@ -123,7 +125,9 @@ class Change:
 
     @property
     def replacement(self) -> str | None:
-        """Return `True`, `False` or `Conditional`: whether the resource will be replaced, as CloudFormation reports it."""
+        """Return `True`, `False` or `Conditional`: whether the resource will be replaced,
+        as CloudFormation reports it.
+        """
         if self.action != "Modify":
             return None
         replacing = [prop for prop in self.properties if prop.recreates]
@@ -161,8 +165,8 @@ class ChangeSet:
 def changes_of(stack: Stack, wanted: Wanted, immutable: Callable[[str], Collection[str]]) -> Iterable[Change]:
     """List the resources that are added, modified or removed, for a change set.
 
-    `immutable` returns the properties of a type whose change replaces the resource. The CDK's command line ignores properties
-    with references unless the change set names them.
+    `immutable` returns the properties of a type whose change replaces the resource.
+    The CDK's command line ignores properties with references unless the change set names them.
     """
     before = {} if stack.wanted is None else stack.wanted.template.resources
     for logical_id, declared in wanted.template.resources.items():

@@ -46,7 +46,8 @@ class Template:
         for logical_id, declared in document["Resources"].items():
             if not isinstance(declared, dict) or not isinstance(declared.get("Type"), str):
                 raise invalid(
-                    f"Template format error: [/Resources/{logical_id}] Every Resources object must contain a Type member."
+                    "Template format error: "
+                    f"[/Resources/{logical_id}] Every Resources object must contain a Type member."
                 )
         return cls(body, document)
 

@@ -178,7 +178,10 @@ def _of_kind(template: Template, kind: str) -> list[str]:
 
 
 def _stack_parameters(described: Stack) -> list[dict[str, str]]:
-    """Return a stack's parameters. The value of one from Systems Manager is its name there, and what was fetched is `ResolvedValue`."""
+    """Return a stack's parameters.
+
+    The value of one from Systems Manager is its name there, and what was fetched is `ResolvedValue`.
+    """
     shown = _parameters(described.resolved_parameters)
     wanted = described.wanted
     if wanted is None:

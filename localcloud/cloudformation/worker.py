@@ -1,7 +1,7 @@
 """Run the operations that change stacks, one at a time.
 
-A request is answered when its operation has ended. The function of a custom resource may take longer than clients wait for
-an answer: then the request is answered earlier, and the client follows the stack's status, as it does on AWS.
+A request is answered when its operation has ended. The function of a custom resource may take longer than clients wait
+for an answer: then the request is answered earlier, and the client follows the stack's status, as it does on AWS.
 """
 
 import logging
@@ -32,7 +32,10 @@ class Worker:
         self._early: tuple[Future[Answer], Stack] | None = None
 
     def run(self, operation: Callable[[], Answer]) -> Answer:
-        """Run an operation with this thread's identity. Return its answer, or only the stack's id if a function takes long."""
+        """Run an operation with this thread's identity.
+
+        Return its answer, or only the stack's id if a function takes long.
+        """
         future = self._thread.submit(copy_context().run, operation)
         seconds = PATIENCE_SECONDS
         while not wait([future], seconds).done:
@@ -44,7 +47,9 @@ class Worker:
         return future.result()
 
     def wait_until_saved(self) -> None:
-        """Wait for an operation whose stack already shows its final status, so that no client sees an unsaved result."""
+        """Wait for an operation whose stack already shows its final status,
+        so that no client sees an unsaved result.
+        """
         early = self._early
         if early is not None and not early[1].status.endswith("_IN_PROGRESS"):
             wait([early[0]])

@@ -1,7 +1,7 @@
 """CloudFront: distributions from CloudFormation, served on the cloud's second listener.
 
-Differences from AWS: viewers use plain HTTP and are not redirected, there is one cache and no edge locations, and responses are
-compressed with gzip only, because browsers accept Brotli over TLS only.
+Differences from AWS: viewers use plain HTTP and are not redirected, there is one cache and no edge locations,
+and responses are compressed with gzip only, because browsers accept Brotli over TLS only.
 """
 
 from localcloud.cloudfront.api import CloudFrontApi

@@ -43,8 +43,8 @@ class Distributions:
     def find(self, host: str) -> Distribution | None:
         """Return the distribution for a `Host` header, or None.
 
-        This machine's own names select the distribution that was created last. `d1abc.cloudfront.net`, an alias, or `d1abc.localhost`
-        select a particular one.
+        This machine's own names select the distribution that was created last.
+        `d1abc.cloudfront.net`, an alias, or `d1abc.localhost` select a particular one.
         """
         name = host.lower().rsplit(":", 1)[0] if not host.endswith("]") else host.lower()
         with self._lock:

@@ -23,7 +23,10 @@ class CachePolicy:
     compresses: bool
 
     def seconds_for(self, cache_control: str) -> float:
-        """Return how long to cache a response with this `Cache-Control`. Even `no-store` is subject to the minimum `shortest`."""
+        """Return how long to cache a response with this `Cache-Control`.
+
+        Even `no-store` is subject to the minimum `shortest`.
+        """
         text = cache_control.lower()
         if UNKEPT.search(text):
             return self.shortest

@@ -13,7 +13,8 @@ from localcloud.wsgi import Application
 def cognito_apis(
     moto: Application, clients: Loopback, mail: Path | None = None
 ) -> tuple[UserPools, Mapping[str, SignIn]]:
-    """Return the handler of service `cognito-idp`, and the handlers of unsigned requests by regular expressions of their paths.
+    """Return the handler of service `cognito-idp`, and the handlers of unsigned requests by regular expressions
+    of their paths.
 
     `mail` is the folder for e-mails. Without one, they are dropped.
     """

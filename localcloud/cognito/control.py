@@ -92,7 +92,8 @@ class UserPools:
         if operation in ("AdminGetUser", "GetUser"):
             return _without_unset_factors(reply)
         if operation == "CreateUserPool":
-            # Create the signing key now, so that it is saved with the pool. A key created by the first token would not be.
+            # Create the signing key now, so that it is saved with the pool.
+            # A key created by the first token would not be.
             signing_key(find_pool(json.loads(b"".join(reply.body))["UserPool"]["Id"]))
         elif operation == "UpdateUserPool":
             pool.extended_config = {**pool.extended_config, **kept}

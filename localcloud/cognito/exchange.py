@@ -100,7 +100,10 @@ class Exchange:
         return person_tokens(client, user, grant, self._state.clock())
 
     def revoke(self, request: Request) -> Reply:
-        """Answer `POST /oauth2/revoke`: revoke a refresh token and all tokens made from it. An invalid token is ignored."""
+        """Answer `POST /oauth2/revoke`: revoke a refresh token and all tokens made from it.
+
+        An invalid token is ignored.
+        """
         form = form_of(request)
         try:
             if not form.get("token"):
@@ -174,7 +177,10 @@ def _basic(header: str, status: int) -> tuple[str, str]:
 
 
 def proves(verifier: str | None, challenge: str | None) -> bool:
-    """Check a PKCE verifier, S256 (RFC 7636, section 4.6). It is required if, and only if, the client sent a challenge."""
+    """Check a PKCE verifier, S256 (RFC 7636, section 4.6).
+
+    It is required if, and only if, the client sent a challenge.
+    """
     if verifier is None or challenge is None:
         return verifier is None and challenge is None
     if not 43 <= len(verifier) <= 128 or not verifier.isascii():

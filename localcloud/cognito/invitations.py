@@ -31,7 +31,9 @@ EMAIL: Final = re.compile(r"[^@\s]+@[^@\s]+")
 
 
 def create_user(pool: Any, body: Mapping[str, Any], store: Callable[[], Reply], mail: Path | None) -> Reply:
-    """Answer AdminCreateUser. `store` lets moto create the user. The invitation goes to the folder `mail`, if there is one.
+    """Answer AdminCreateUser.
+
+    `store` lets moto create the user. The invitation goes to the folder `mail`, if there is one.
 
     Raises:
         Refused: the request breaks a rule of Cognito.
@@ -116,7 +118,10 @@ def _is_verified(attributes: Mapping[str, str], address: str) -> bool:
 
 
 def _find_alias_holders(pool: Any, attributes: Mapping[str, str], *, may_take: bool) -> dict[str, Any]:
-    """Return the users who sign in with a verified address of the new user, by attribute. Refuse any unless `may_take`."""
+    """Return the users who sign in with a verified address of the new user, by attribute.
+
+    Refuse any unless `may_take`.
+    """
     holders = {}
     for alias in pool.extended_config.get("AliasAttributes") or ():
         if _is_verified(attributes, alias) and (holder := find_user(pool, attributes.get(alias, ""))) is not None:

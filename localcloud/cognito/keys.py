@@ -1,8 +1,8 @@
 """Signing keys of user pools: one key pair for each pool.
 
-moto signs the tokens of `InitiateAuth` with one key for all pools, and calls it `dummy`. The key is an attribute of the pool, so
-each pool is given its own, and moto signs with it from then on. The set of public keys lists it under both names. A token of one
-pool is never valid in another.
+moto signs the tokens of `InitiateAuth` with one key for all pools, and calls it `dummy`.
+The key is an attribute of the pool, so each pool is given its own, and moto signs with it from then on.
+The set of public keys lists it under both names. A token of one pool is never valid in another.
 """
 
 import re

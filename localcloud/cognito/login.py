@@ -91,7 +91,10 @@ class Login:
         return page(action, csrf, asked.redirect_uri, step, error=error)
 
     def _second(self, asked: Authorization, action: str, csrf: str, form: Mapping[str, str]) -> Reply:
-        """Handle the form for a new password or an authenticator code. A step accepts one attempt; a failure starts a new step."""
+        """Handle the form for a new password or an authenticator code.
+
+        A step accepts one attempt; a failure starts a new step.
+        """
         step = self._state.steps.take(form["step"])
         pool = asked.client.pool
         user = None if step is None else user_by_sub(pool, step.sub)
@@ -107,7 +110,8 @@ class Login:
                 if wanted is not None:
                     return self._ask(asked, action, csrf, user, wanted)
             elif not check_code(form.get("code", "").strip(), self._state.clock):
-                # Ask for the password again: a code has only a million values, and each guess must cost a password check.
+                # Ask for the password again: a code has only a million values,
+                # and each guess must cost a password check.
                 return pages.sign_in_page(
                     action, csrf, asked.redirect_uri, error="Invalid code.", username=user.username
                 )
@@ -143,7 +147,9 @@ class Login:
         return session if pool is not None and user_by_sub(pool, session.sub) is not None else None
 
     def logout(self, request: Request) -> Reply:
-        """Answer `GET /logout`: end the session, then redirect to a sign-out URL of the client or to its sign-in page."""
+        """Answer `GET /logout`:
+        end the session, then redirect to a sign-out URL of the client or to its sign-in page.
+        """
         parameters = query_of(request)
         client = known_client(parameters)
         goodbye = set_cookie(SESSION_COOKIE, "", seconds=0, path="/")

@@ -85,7 +85,8 @@ def _form(
     alert = f'<p role="alert">{escape(error)}</p>' if error else ""
     body = (
         f"<h1>{escape(title)}</h1>{alert}"
-        f'<form method="post" action="{escape(action)}">{kept}{fields}<button type="submit">{escape(button)}</button></form>'
+        f'<form method="post" action="{escape(action)}">{kept}{fields}<button '
+        f'type="submit">{escape(button)}</button></form>'
     )
     return _page(title, body, redirect_uri, 200)
 
@@ -101,7 +102,10 @@ def _page(title: str, body: str, redirect_uri: str, status: int) -> Reply:
 
 
 def _guards(redirect_uri: str) -> dict[str, str]:
-    """Return strict security headers. A form's target includes the redirect after it, so the client's origin is allowed."""
+    """Return strict security headers.
+
+    A form's target includes the redirect after it, so the client's origin is allowed.
+    """
     origin = ORIGIN.match(redirect_uri)
     targets = f"'self' {origin.group(1)}" if origin else "'self'"
     return {

@@ -13,7 +13,10 @@ MAX_PAGE_SIZE: Final = 60
 
 
 def list_by_email(pool: Any, body: Mapping[str, Any]) -> Reply | None:
-    """Answer ListUsers, or return None if the pool or the filter is of another kind. Unverified addresses match, too."""
+    """Answer ListUsers, or return None if the pool or the filter is of another kind.
+
+    Unverified addresses match, too.
+    """
     asked = FILTER.fullmatch(str(body.get("Filter") or ""))
     if asked is None or pool.extended_config.get("UsernameConfiguration", {}).get("CaseSensitive", True):
         return None

@@ -7,7 +7,8 @@ from typing import Final
 from localcloud.cognito.tokens import Grant
 from localcloud.cognito.vault import Clock, Vault
 
-#: Cognito's limits: a code is valid for five minutes, the cookie of the sign-in page for an hour, a sign-in step for three minutes.
+#: Cognito's limits: a code is valid for five minutes, the cookie of the sign-in page for an hour,
+#: a sign-in step for three minutes.
 CODE_SECONDS: Final = 300
 SESSION_SECONDS: Final = 3_600
 STEP_SECONDS: Final = 180

@@ -31,7 +31,9 @@ def check_body(path: Path, expected_size: int, bucket: str, key: str) -> None:
 
 
 def refuse_lost_store(path: Path) -> None:
-    """Raise `StoreUnreadable` if a missing or empty store has bodies beside it, which a start would delete as leftovers."""
+    """Raise `StoreUnreadable` if a missing or empty store has bodies beside it,
+    which a start would delete as leftovers.
+    """
     objects = path.with_name(OBJECTS)
     if any(objects.glob("??/*")):
         raise StoreUnreadable(

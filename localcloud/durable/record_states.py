@@ -1,4 +1,6 @@
-"""Detect whether a record has changed, without serialising it: compare its fields with a copy, which takes microseconds."""
+"""Detect whether a record has changed, without serialising it: compare its fields with a copy,
+which takes microseconds.
+"""
 
 from collections.abc import Mapping, Set
 from typing import Any, Final, NamedTuple

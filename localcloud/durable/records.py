@@ -38,14 +38,17 @@ class Writer:
     def __init__(
         self, known: Mapping[int, Any], keep_body: Callable[[bytes | mmap], str], emptied: frozenset[str]
     ) -> None:
-        """`known` has the names of existing objects by `id`. `keep_body` stores a long byte string and returns its name.
+        """`known` has the names of existing objects by `id`.
+
+        `keep_body` stores a long byte string and returns its name.
 
         For `emptied` fields (`LogGroup.streams`), only their presence is stored, not their content.
         """
         self._known = known
         self._keep_body = keep_body
         self._emptied = emptied
-        #: By `id`: the number of each value that others may refer to, and the value itself, which keeps its `id` from being reused.
+        #: By `id`: the number of each value that others may refer to, and the value itself,
+        #: which keeps its `id` from being reused.
         self._numbers: dict[int, tuple[int, Any]] = {}
 
     def fields(self, record: Any) -> dict[str, Any]:

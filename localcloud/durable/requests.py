@@ -35,7 +35,9 @@ class KeptRequest(NamedTuple):
 
 
 class KeptRequests:
-    """The saved requests to one service. In each slot, the last request counts. The slot "" has the request that creates the owner."""
+    """The saved requests to one service. In each slot, the last request counts.
+    The slot "" has the request that creates the owner.
+    """
 
     def __init__(self, store: Store, kind: str, service: str) -> None:
         """`kind` is the kind of their rows, and `service` the service's name in signatures."""

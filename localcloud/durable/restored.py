@@ -20,7 +20,9 @@ class Restored:
     failures: tuple[str, ...] = ()
 
     def __str__(self) -> str:
-        """Return a summary such as `8 stacks, 1 object, 12 items, 3 executions (1 continues)`; empty if nothing was restored."""
+        """Return a summary such as `8 stacks, 1 object, 12 items, 3 executions (1 continues)`;
+        empty if nothing was restored.
+        """
         counted = [
             (name, getattr(self, name)) for name in ("stacks", "objects", "items", "users", "jobs", "executions")
         ]

@@ -14,8 +14,8 @@ from localcloud.errors import StoreUnreadable
 FILE: Final = "store.sqlite"
 #: The journal of executions, beside the store.
 EXECUTIONS: Final = "executions.sqlite"
-#: Version of the table and its content. A store of a later version is left untouched. Version 1 had other rows for keys and user
-#: pools (`localcloud/first_format.py`), and version 2 stored each of moto's back ends in one row.
+#: Version of the table and its content. A store of a later version is left untouched. Version 1 had other rows for keys
+#: and user pools (`localcloud/first_format.py`), and version 2 stored each of moto's back ends in one row.
 VERSION: Final = 3
 SCHEMA: Final = """
 create table rows (
@@ -45,7 +45,10 @@ class Row(NamedTuple):
 
 
 def check_version(database: sqlite3.Connection, path: Path) -> int:
-    """Return the version of the store at `path`, which is 0 for a new one. Raise `StoreUnreadable` for a lost or later one."""
+    """Return the version of the store at `path`, which is 0 for a new one.
+
+    Raise `StoreUnreadable` for a lost or later one.
+    """
     version: int = database.execute("pragma user_version").fetchone()[0]
     if version == 0:
         refuse_lost_store(path)

@@ -1,4 +1,7 @@
-"""EventBridge's API. moto stores the rules, and rules that this cloud could not execute are rejected. Events are handled here."""
+"""EventBridge's API. moto stores the rules, and rules that this cloud could not execute are rejected.
+
+Events are handled here.
+"""
 
 import json
 from collections.abc import Callable, Mapping

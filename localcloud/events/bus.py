@@ -18,7 +18,8 @@ logger = logging.getLogger(__name__)
 #: Number of targets that can be started at once. Starting does not wait for the target's work.
 WORKERS: Final = 4
 LOOK_SECONDS: Final = 1.0
-#: Schedules have a resolution of one minute. Anything due earlier was missed, for example while the machine was suspended.
+#: Schedules have a resolution of one minute.
+#: Anything due earlier was missed, for example while the machine was suspended.
 PRECISION: Final = timedelta(minutes=1)
 SCHEDULED: Final = ("aws.events", "Scheduled Event")
 
@@ -53,7 +54,10 @@ class Events:
         at: datetime | None = None,
         bus: str = DEFAULT_BUS,
     ) -> str:
-        """Accept an event and return its id. Targets are started afterwards. `at` is the event's time (default: now)."""
+        """Accept an event and return its id.
+
+        Targets are started afterwards. `at` is the event's time (default: now).
+        """
         event = self._event(source, detail_type, detail, resources, at or self._clock())
         self._later(self._match, bus, event)
         return str(event["id"])

@@ -26,7 +26,9 @@ ITSELF: Final = Caller(Principal(service=EVENTS), Permissions())
 
 
 class Deliveries:
-    """Starts targets with EventBridge's permissions: state machines through the target's role, functions through their own policy."""
+    """Starts targets with EventBridge's permissions: state machines through the target's role,
+    functions through their own policy.
+    """
 
     def __init__(self, client: Callable[[str], Any], executor: Invoker, authoriser: Authoriser) -> None:
         """`client` returns a boto3 client for a service."""

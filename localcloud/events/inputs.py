@@ -35,7 +35,10 @@ def input_problem(target: Mapping[str, Any]) -> str | None:
     paths = dict(transformer.get("InputPathsMap") or {})
     for path in (*paths.values(), target.get("InputPath") or "$"):
         if not PATH.fullmatch(path):
-            return f"the path {path!r} is not supported: expected names and places in lists, such as $.detail.name or $.resources[0]"
+            return (
+                f"the path {path!r} is not supported: expected names and places in lists, "
+                "such as $.detail.name or $.resources[0]"
+            )
     names = set(PLACEHOLDER.findall(transformer.get("InputTemplate") or ""))
     unknown = sorted(name for name in names - RESERVED if name.startswith("aws."))
     return f"the variable <{unknown[0]}> is not supported" if unknown else None
@@ -67,7 +70,10 @@ def at_path(event: Any, path: str) -> Any:
 
 
 def _filled(template: str, variables: Mapping[str, Any]) -> str:
-    """Fill in a template's variables: verbatim within quotation marks, as JSON elsewhere. A missing variable is empty."""
+    """Fill in a template's variables: verbatim within quotation marks, as JSON elsewhere.
+
+    A missing variable is empty.
+    """
     pieces = []
     end = 0
     is_quoted = False

@@ -1,7 +1,7 @@
 """Event patterns, which select the events of a rule.
 
-https://docs.aws.amazon.com/eventbridge/latest/userguide/eb-event-patterns.html. A pattern is parsed once, and errors and unsupported
-parts are reported then.
+https://docs.aws.amazon.com/eventbridge/latest/userguide/eb-event-patterns.html.
+A pattern is parsed once, and errors and unsupported parts are reported then.
 """
 
 import ipaddress
@@ -37,7 +37,9 @@ class Node(Protocol):
 
 @dataclass(frozen=True)
 class Values:
-    """The end of a path. At least one test must match one of the values there. `if_absent`: having no value matches, too."""
+    """The end of a path. At least one test must match one of the values there.
+    `if_absent`: having no value matches, too.
+    """
 
     tests: tuple[Test, ...]
     if_absent: bool

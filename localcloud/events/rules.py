@@ -59,7 +59,10 @@ def target_problem(target: Mapping[str, Any]) -> str | None:
         if not target.get("RoleArn"):
             return f"RoleArn is required for target {arn}."
     elif not FUNCTION.fullmatch(arn):
-        return f"target {arn} is not supported: the embedded cloud's rules can only start state machines and Lambda functions"
+        return (
+            f"target {arn} is not supported: "
+            "the embedded cloud's rules can only start state machines and Lambda functions"
+        )
     elif target.get("RoleArn"):
         return f"RoleArn is not supported for target {arn}."
     problem = input_problem(target)

@@ -143,7 +143,9 @@ def _of_month(text: str) -> Callable[[date], bool]:
 
 
 def _of_week(text: str) -> Callable[[date], bool]:
-    """Parse days of the week: numbers from Sunday, names, `L` (Saturday), `6L` (the last Friday), `3#2` (the second Tuesday)."""
+    """Parse days of the week: numbers from Sunday, names, `L` (Saturday), `6L` (the last Friday),
+    `3#2` (the second Tuesday).
+    """
     if last := re.fullmatch(rf"({DAY_OF_WEEK})L", text, re.IGNORECASE):
         wanted = _number(last[1], 1, 7, "day of week", DAYS)
         return lambda day: _weekday(day) == wanted and day.day + 7 > _length(day)

@@ -21,7 +21,9 @@ LAST_BACKOFF_SECONDS: Final = 300.0
 
 @dataclass(frozen=True, kw_only=True)
 class Event:
-    """An asynchronous invocation. `failures` counts errors of the function, `refusals` those of Lambda. `arrived` is monotonic time."""
+    """An asynchronous invocation. `failures` counts errors of the function, `refusals` those of Lambda.
+    `arrived` is monotonic time.
+    """
 
     function: str
     payload: bytes
@@ -35,7 +37,8 @@ class Event:
 class EventQueue:
     """Runs events on `workers` threads, in the order in which they are due.
 
-    `perform` invokes the function once. After the last retry, an event is logged and dropped. `close` drops all queued events.
+    `perform` invokes the function once. After the last retry, an event is logged and dropped.
+    `close` drops all queued events.
     """
 
     def __init__(

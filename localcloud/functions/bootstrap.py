@@ -1,8 +1,10 @@
-"""The main program of function processes, like /var/runtime/bootstrap.py in Lambda. It imports no other module of this project.
+"""The main program of function processes, like /var/runtime/bootstrap.py in Lambda.
 
-Arguments: the inherited descriptor of a pipe whose other end stays open as long as the parent process lives; the folder that
-corresponds to /opt in Lambda; and, for a fork server, the descriptor of the socket that receives its orders (see
-`localcloud.functions.forking`).
+It imports no other module of this project.
+
+Arguments: the inherited descriptor of a pipe whose other end stays open as long as the parent process lives;
+the folder that corresponds to /opt in Lambda;
+and, for a fork server, the descriptor of the socket that receives its orders (see `localcloud.functions.forking`).
 """
 
 import contextlib
@@ -39,8 +41,8 @@ TRIM = getattr(ctypes.CDLL(None), "malloc_trim", lambda _padding: None)
 def die_with_parent(pipe: int) -> None:
     """Have the kernel kill this process group when the pipe's other end closes, for whatever reason.
 
-    Unlike PR_SET_PDEATHSIG, this does not depend on the thread that started the process, and includes the processes that the
-    function starts. A negative descriptor means that another process does this (`localcloud.children.GUARD`).
+    Unlike PR_SET_PDEATHSIG, this does not depend on the thread that started the process, and includes the processes
+    that the function starts. A negative descriptor means that another process does this (`localcloud.children.GUARD`).
     """
     if pipe < 0:
         return
@@ -54,7 +56,8 @@ def die_with_parent(pipe: int) -> None:
 
 
 def find_layers(opt: str) -> None:
-    """Set up Lambda's import order: the function's code, its layers, PYTHONPATH, the standard library, the runtime's packages.
+    """Set up Lambda's import order: the function's code, its layers, PYTHONPATH, the standard library,
+    the runtime's packages.
 
     `opt` is the folder that corresponds to /opt in Lambda. As there, a function's own PYTHONPATH replaces the layers.
     """
@@ -67,9 +70,11 @@ def find_layers(opt: str) -> None:
 
 
 def keep_packages_read_only(opt: str) -> None:
-    """Let Python create and write no files in the function's folder and its layers, which are read-only in Lambda, also for root.
+    """Let Python create and write no files in the function's folder and its layers, which are read-only in Lambda,
+    also for root.
 
-    So a module that was deployed without bytecode is compiled in every new interpreter, as there. The runtime's packages keep theirs.
+    So a module that was deployed without bytecode is compiled in every new interpreter, as there.
+    The runtime's packages keep theirs.
     """
 
     def refuse(event: str, arguments: tuple[Any, ...]) -> None:
@@ -82,7 +87,9 @@ def keep_packages_read_only(opt: str) -> None:
 
 
 def limit_process() -> None:
-    """Allow only Lambda's number of open files, no home folder, and no semaphores between processes: Lambda has no /dev/shm."""
+    """Allow only Lambda's number of open files, no home folder, and no semaphores between processes:
+    Lambda has no /dev/shm.
+    """
     most = min(OPEN_FILES, resource.getrlimit(resource.RLIMIT_NOFILE)[1])
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     find_user = pwd.getpwuid
@@ -96,7 +103,9 @@ def limit_process() -> None:
 
 
 def report_own_storage(folder: str, megabytes: int) -> None:
-    """Let `shutil.disk_usage` and `os.statvfs` report the function's temporary storage for its folder, and not this machine's disk."""
+    """Let `shutil.disk_usage` and `os.statvfs` report the function's temporary storage for its folder,
+    and not this machine's disk.
+    """
     of_machine = os.statvfs
 
     def statvfs(path: str | int) -> os.statvfs_result:
@@ -116,7 +125,8 @@ def report_own_storage(folder: str, megabytes: int) -> None:
 def serve_function() -> None:
     """Run the runtime client for the function in the environment variables.
 
-    The client comes from the runtime, even if a layer has another version. It reads the environment when it is imported.
+    The client comes from the runtime, even if a layer has another version.
+    It reads the environment when it is imported.
     """
     sys.path.insert(0, os.environ["LAMBDA_RUNTIME_DIR"])
     from awslambdaric.bootstrap import run
@@ -138,7 +148,10 @@ def serve_function() -> None:
 
 
 def preload() -> list[str]:
-    """Import the modules that forks share. Return the top-level names of all modules that were looked for, found or not."""
+    """Import the modules that forks share.
+
+    Return the top-level names of all modules that were looked for, found or not.
+    """
     sought = set(sys.modules)
     recorder = types.SimpleNamespace(find_spec=lambda name, *_: sought.add(name))
     sys.meta_path.insert(0, recorder)
@@ -198,7 +211,9 @@ def become(variables: dict[str, str], opt: str, pipe: int, output: int) -> None:
 
 
 def brings_its_own(names: list[str]) -> bool:
-    """Return whether top-level names of a zip file shadow a module that is already imported, or include libraries for the loader."""
+    """Return whether top-level names of a zip file shadow a module that is already imported,
+    or include libraries for the loader.
+    """
     imported = {name.partition(".")[0] for name in sys.modules}
     return any(name == "lib" or ".so" in name or name.partition(".")[0] in imported for name in names)
 

@@ -20,8 +20,8 @@ class Throttled(InvocationError):
 class Concurrency:
     """Counts the invocations in progress. `reserved` returns the sum of all functions' reserved concurrency.
 
-    A function with reserved concurrency has that much and no more. All others share the rest of `quota`, even if the reserved part is
-    not in use.
+    A function with reserved concurrency has that much and no more.
+    All others share the rest of `quota`, even if the reserved part is not in use.
     """
 
     def __init__(
@@ -41,15 +41,16 @@ class Concurrency:
         """Check that a function may change its reserved concurrency from `before` to `wanted`.
 
         Raises:
-            InvocationError: too little would be left for other functions. An account with a small quota can reserve nothing.
+            InvocationError: too little would be left for other functions.
+                An account with a small quota can reserve nothing.
         """
         least = min(self.quota, limits.LAMBDA_MIN_UNRESERVED)
         if wanted > before and self.unreserved() + before - wanted < least:
             raise InvocationError(
                 "InvalidParameterValueException",
                 400,
-                "Specified ReservedConcurrentExecutions for function decreases account's UnreservedConcurrentExecution below its "
-                f"minimum value of [{least}].",
+                "Specified ReservedConcurrentExecutions for function decreases account's "
+                f"UnreservedConcurrentExecution below its minimum value of [{least}].",
             )
 
     @contextmanager

@@ -1,4 +1,7 @@
-"""Deployment packages on disk. Each zip file is unpacked once, identified by its SHA-256, and shared by all functions."""
+"""Deployment packages on disk.
+
+Each zip file is unpacked once, identified by its SHA-256, and shared by all functions.
+"""
 
 import hashlib
 import io
@@ -50,7 +53,8 @@ class ContentStore:
         """Return the folder of the zip file with this SHA-256. `read` is called if it has to be unpacked.
 
         Raises:
-            InvocationError: InvalidZipFileException: not a valid zip file, a different hash, or an entry outside the folder.
+            InvocationError: InvalidZipFileException: not a valid zip file, a different hash,
+                or an entry outside the folder.
         """
         digest = _digest(sha256)
         return self._once(self._code / digest, lambda new: unpack(_verified(digest, read()), new))

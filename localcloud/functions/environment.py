@@ -30,8 +30,8 @@ def environment(
 ) -> dict[str, str]:
     """Return all variables of a function process. The cloud's own environment is not passed on.
 
-    `task`, `opt` and `scratch` correspond to /var/task, /opt and /tmp in Lambda. As in Lambda, a function can override some
-    variables, and cannot set reserved ones.
+    `task`, `opt` and `scratch` correspond to /var/task, /opt and /tmp in Lambda.
+    As in Lambda, a function can override some variables, and cannot set reserved ones.
     """
     return {
         **_defaults(runtime, task, opt),
@@ -58,8 +58,8 @@ def _defaults(runtime: Runtime, task: Path, opt: Path) -> dict[str, str]:
 
 def _local_variables(configuration: FunctionConfiguration, scratch: Path, endpoint_url: str) -> dict[str, str]:
     """Return variables that Lambda does not need, because its machines are sized to the function."""
-    # On AWS, 1,769 MB of memory correspond to one vCPU, and numerical libraries see no more cores than that. Two processes with one
-    # thread each are faster than one with two threads, so the number is rounded down.
+    # On AWS, 1,769 MB of memory correspond to one vCPU, and numerical libraries see no more cores than that.
+    # Two processes with one thread each are faster than one with two threads, so the number is rounded down.
     threads = max(1, min(configuration.memory_mb // limits.LAMBDA_VCPU_MB, os.cpu_count() or 1))
     return {
         "AWS_ENDPOINT_URL": endpoint_url,

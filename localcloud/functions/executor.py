@@ -46,9 +46,9 @@ PAYLOAD_LIMITS: Final = {
 class Executor:
     """Runs deployed functions in separate processes, at most `running_at_once` at a time.
 
-    `scratch` is an exclusive folder for temporary files. Packages are unpacked into `packages`, which executors can share, or into
-    `scratch`. `endpoint_url` is the cloud's URL for functions; a callable is evaluated whenever a process starts. Invocations beyond
-    `running_at_once` wait, and those beyond `concurrency` are throttled.
+    `scratch` is an exclusive folder for temporary files. Packages are unpacked into `packages`, which executors
+    can share, or into `scratch`. `endpoint_url` is the cloud's URL for functions; a callable is evaluated whenever a
+    process starts. Invocations beyond `running_at_once` wait, and those beyond `concurrency` are throttled.
     """
 
     def __init__(
@@ -95,8 +95,8 @@ class Executor:
     ) -> Result:
         """Invoke a function, given by its name or ARN, with a JSON event (6 MB; 1 MB for `Event`).
 
-        `RequestResponse` waits for the response (200), `Event` runs the function later (202), and `DryRun` only checks whether it
-        could run (204). `client_context` is JSON, or its base64 form from the header of Invoke.
+        `RequestResponse` waits for the response (200), `Event` runs the function later (202), and `DryRun` only checks
+        whether it could run (204). `client_context` is JSON, or its base64 form from the header of Invoke.
 
         Raises:
             InvocationError: an error of Lambda's API. If the function itself fails, the result has a `function_error`.
@@ -202,7 +202,9 @@ class Executor:
         return result
 
     def _process(self, configuration: FunctionConfiguration) -> tuple[FunctionProcess, Initialised | None]:
-        """Return a process that is ready for an event (warm: None), or a new one and the result of its initialisation."""
+        """Return a process that is ready for an event (warm:
+        None), or a new one and the result of its initialisation.
+        """
         while (warm := self._pool.take(configuration)) is not None:
             if warm.initialise(time.monotonic() + WARM_SECONDS) is None:
                 return warm, None

@@ -1,7 +1,8 @@
 """Start function processes as forks of a process that has already imported the common modules.
 
-Starting Python, boto3 and the project's layers takes longer than most functions run. A fork server does it once for all functions whose
-layers have the same files for these modules. Each function process is a fork with its own variables, folder, layers and output.
+Starting Python, boto3 and the project's layers takes longer than most functions run.
+A fork server does it once for all functions whose layers have the same files for these modules.
+Each function process is a fork with its own variables, folder, layers and output.
 """
 
 import json
@@ -69,7 +70,10 @@ class ForkServer:
             self.needs += more
 
     def fits(self, opt: Path) -> bool:
-        """Return whether this server would have imported the same files with the layers in `opt`. One that has ended fits no others."""
+        """Return whether this server would have imported the same files with the layers in `opt`.
+
+        One that has ended fits no others.
+        """
         if opt not in self._fitting:
             try:
                 sought = self._ask({"sought": True})
@@ -112,7 +116,9 @@ class ForkServer:
 
 
 class ForkServers:
-    """Fork servers: one for each combination of preloaded files and of variables that take effect when Python starts."""
+    """Fork servers: one for each combination of preloaded files and of variables that take effect when
+    Python starts.
+    """
 
     def __init__(self, preloaded: Sequence[str] = PRELOADED) -> None:
         """`preloaded` are modules that each server imports for its forks."""
@@ -173,7 +179,9 @@ class ForkServers:
 
 
 def at_start(variables: Mapping[str, str], opt: Path) -> dict[str, str]:
-    """Return the variables that a fork server needs, without the function's folder and without folders that its layers lack."""
+    """Return the variables that a fork server needs, without the function's folder and without folders that
+    its layers lack.
+    """
     chosen = {name: value for name, value in variables.items() if name.startswith(AT_START)}
     task = variables["LAMBDA_TASK_ROOT"]
     folders = [folder for folder in chosen.get(LIBRARIES, "").split(os.pathsep) if not folder.startswith(task)]
@@ -182,7 +190,8 @@ def at_start(variables: Mapping[str, str], opt: Path) -> dict[str, str]:
 
 
 def files_for(modules: Collection[str], opt: Path) -> dict[str, int | str]:
-    """Identify the files that the layers in `opt` have for these top-level modules: those of one layer are hard links to the same inodes.
+    """Identify the files that the layers in `opt` have for these top-level modules:
+    those of one layer are hard links to the same inodes.
 
     Symbolic links and `.pth` files can refer to other layers, so they are identified by their full paths.
     """
@@ -193,7 +202,10 @@ def files_for(modules: Collection[str], opt: Path) -> dict[str, int | str]:
 
 
 def _identify_files(entries: Iterable[os.DirEntry[str]]) -> Iterator[tuple[str, int | str]]:
-    """Yield path and identity of the files among and below a folder's entries. They are thousands, for which pathlib is too slow."""
+    """Yield path and identity of the files among and below a folder's entries.
+
+    They are thousands, for which pathlib is too slow.
+    """
     for entry in entries:
         if entry.is_symlink() or entry.name.endswith(".pth"):
             yield entry.path, entry.path

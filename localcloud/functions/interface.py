@@ -14,7 +14,9 @@ LATEST: Final = "$LATEST"
 
 @dataclass(frozen=True, kw_only=True)
 class LayerContent:
-    """A layer: the SHA-256 of its zip file (hexadecimal, or base64 as in Lambda's API), and a function that reads the file."""
+    """A layer: the SHA-256 of its zip file (hexadecimal, or base64 as in Lambda's API),
+    and a function that reads the file.
+    """
 
     sha256: str
     read: Callable[[], bytes]
@@ -35,11 +37,13 @@ DEFAULT_RETRIES: Final = EventRetries(2, limits.LAMBDA_EVENT_AGE_SECONDS)
 class FunctionConfiguration:
     """A deployed function.
 
-    `arn` is the invoked ARN, including any qualifier. `runtime` is Lambda's identifier (`python3.11`). `code_sha256` is the hash of
-    the zip file that `read_code` returns, in hexadecimal or base64. `layers` are in the function's order: files of a later one
-    take precedence. A new `revision` replaces the function: new processes start, and old ones end after their current event.
-    `reserved_concurrency` is the maximum number of concurrent invocations; None for no limit. `require_active` is called before each
-    invocation, and raises `InvocationError` while the function is inactive. `storage_mb` is the size of /tmp.
+    `arn` is the invoked ARN, including any qualifier. `runtime` is Lambda's identifier (`python3.11`).
+    `code_sha256` is the hash of the zip file that `read_code` returns, in hexadecimal or base64.
+    `layers` are in the function's order: files of a later one take precedence. A new `revision` replaces the function:
+    new processes start, and old ones end after their current event.
+    `reserved_concurrency` is the maximum number of concurrent invocations; None for no limit.
+    `require_active` is called before each invocation, and raises `InvocationError` while the function is inactive.
+    `storage_mb` is the size of /tmp.
     """
 
     name: str
@@ -104,9 +108,9 @@ class FunctionServices(Protocol):
 class Result:
     """The response of Invoke.
 
-    `status_code` is 200, 202 (Event) or 204 (DryRun). If the function failed, `function_error` is `Unhandled`, for exceptions and for
-    crashes, and `payload` has the error as JSON. `log_tail` is the end of the invocation's log, at most 4 KB; the API returns it only
-    on request.
+    `status_code` is 200, 202 (Event) or 204 (DryRun). If the function failed,
+    `function_error` is `Unhandled`, for exceptions and for crashes, and `payload` has the error as JSON.
+    `log_tail` is the end of the invocation's log, at most 4 KB; the API returns it only on request.
     """
 
     status_code: int

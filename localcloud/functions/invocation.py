@@ -33,8 +33,8 @@ class Initialised(NamedTuple):
 def initialise(process: FunctionProcess) -> Initialised:
     """Wait until a new process accepts an event.
 
-    Lambda aborts an initialisation after ten seconds and repeats it as part of the invocation. Here it continues as part of the
-    invocation, because a repetition would take as long again.
+    Lambda aborts an initialisation after ten seconds and repeats it as part of the invocation.
+    Here it continues as part of the invocation, because a repetition would take as long again.
     """
     configuration = process.configuration
     process.log.write_first(f"INIT_START Runtime Version: {configuration.runtime.replace('python', 'python:')}")
@@ -53,7 +53,10 @@ def perform(
     client_context: str | None,
     init: Initialised | None,
 ) -> tuple[Result, bool]:
-    """Run one event. Return the response, and whether the process can accept another event. `init` is None for a warm process."""
+    """Run one event. Return the response, and whether the process can accept another event.
+
+    `init` is None for a warm process.
+    """
     configuration = process.configuration
     init_seconds, outcome = (init.seconds, init.failed) if init else (None, None)
     process.log.write(start_line(request_id, configuration.version))

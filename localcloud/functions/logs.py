@@ -53,7 +53,10 @@ class ProcessLog:
             self._emit(lines)
 
     def write_first(self, line: str) -> None:
-        """Write the line with which the platform starts a stream. It precedes what a quick process has already printed."""
+        """Write the line with which the platform starts a stream.
+
+        It precedes what a quick process has already printed.
+        """
         self._emit([line.encode()])
 
     def write(self, *lines: str) -> None:

@@ -58,7 +58,8 @@ class Pool(Generic[Process]):
         self._closed = False
 
     def take(self, configuration: FunctionConfiguration) -> Process | None:
-        """Return the function's most recently used idle process and mark it as busy, or None if a new one has to be started.
+        """Return the function's most recently used idle process and mark it as busy,
+        or None if a new one has to be started.
 
         Idle processes of another revision of the function are ended.
         """

@@ -1,7 +1,7 @@
 """A function process: start it, pass it events, monitor it, kill it.
 
-The calling thread does all the work: it polls the Runtime API's sockets, the process's output and its end. An invocation therefore
-needs no switch between threads, and an idle process needs no thread.
+The calling thread does all the work: it polls the Runtime API's sockets, the process's output and its end.
+An invocation therefore needs no switch between threads, and an idle process needs no thread.
 """
 
 import contextlib
@@ -186,7 +186,9 @@ class FunctionProcess:
         return Outcome(Ending.STORAGE) if self._is_storage_full() else Outcome(ending, call.body)
 
     def _is_storage_full(self) -> bool:
-        """Measure the temporary files, and schedule the next measurement: with many files, they take a tenth of the time at most."""
+        """Measure the temporary files, and schedule the next measurement:
+        with many files, they take a tenth of the time at most.
+        """
         began = time.thread_time()
         used = measure_storage(self._scratch, self._process.pid)
         self._storage_due = time.monotonic() + max(TICK_SECONDS, 10 * (time.thread_time() - began))

@@ -1,7 +1,7 @@
 """Lambda's managed runtime on this machine: a Python environment with the packages that Lambda provides, and no others.
 
-It has the standard library, the runtime client (`awslambdaric`) and boto3 with their dependencies. It is a virtual environment of
-links to the interpreter and the packages of this process.
+It has the standard library, the runtime client (`awslambdaric`) and boto3 with their dependencies.
+It is a virtual environment of links to the interpreter and the packages of this process.
 """
 
 import hashlib

@@ -1,6 +1,7 @@
 """The Lambda Runtime API for one function process: HTTP/1.1 on a separate loopback port.
 
-There is no thread and nothing blocks: the thread that runs the invocation polls the sockets and calls this module when data arrives.
+There is no thread and nothing blocks:
+the thread that runs the invocation polls the sockets and calls this module when data arrives.
 Separate ports, and request ids that only one process knows, isolate functions from each other.
 """
 
@@ -92,7 +93,9 @@ class Connection:
         return self._call()
 
     def reply(self, status: int, body: bytes = b"", headers: Mapping[str, str] | None = None) -> None:
-        """Send a response in one call: separate calls for head and body would cause a delayed acknowledgement (40 ms)."""
+        """Send a response in one call:
+        separate calls for head and body would cause a delayed acknowledgement (40 ms).
+        """
         head = {"Content-Type": "application/json", "Content-Length": str(len(body)), **(headers or {})}
         lines = [f"HTTP/1.1 {status} {REASONS[status]}", *(f"{name}: {value}" for name, value in head.items())]
         message = ("\r\n".join(lines) + "\r\n\r\n").encode("ascii") + body

@@ -1,6 +1,7 @@
 """The module `runtime_client` of the portable runtime: awslambdaric compiles its own only on Linux.
 
-It has the four functions that awslambdaric calls. The runtime links to it, so it imports no other module of this project.
+It has the four functions that awslambdaric calls.
+The runtime links to it, so it imports no other module of this project.
 """
 
 import functools
@@ -30,7 +31,10 @@ def post_invocation_result(request_id: str, result: bytes, content_type: str, _i
 
 
 def post_error(request_id: str, error: str, _xray_fault: str, _invocation_id: str | None) -> None:
-    """Send the handler's error, which is JSON. The embedded cloud keeps no traces, so X-Ray's description is left out."""
+    """Send the handler's error, which is JSON.
+
+    The embedded cloud keeps no traces, so X-Ray's description is left out.
+    """
     _ask("POST", f"{request_id}/error", error.encode())
 
 

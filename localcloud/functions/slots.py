@@ -21,9 +21,9 @@ class Closed(Exception):
 class Slots:
     """`number` slots, in order of arrival.
 
-    A function that waits, for another one or in a sleep, holds its slot without using a core. To prevent deadlocks and delays, the
-    first in the queue may start if the running functions used almost no processor time for a second. `processor_seconds` returns their
-    total so far.
+    A function that waits, for another one or in a sleep, holds its slot without using a core. To prevent deadlocks
+    and delays, the first in the queue may start if the running functions used almost no processor time for a second.
+    `processor_seconds` returns their total so far.
     """
 
     def __init__(self, number: int, processor_seconds: Callable[[], float]) -> None:

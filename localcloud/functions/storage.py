@@ -10,7 +10,10 @@ from localcloud import system
 
 
 def measure_storage(folder: Path, pid: int) -> int:
-    """Return the bytes that the files in a folder take on disk. On Linux, deleted files count while the process has them open."""
+    """Return the bytes that the files in a folder take on disk.
+
+    On Linux, deleted files count while the process has them open.
+    """
     sizes = {}
     for path in (*_list_files(folder), *_list_open_files(folder, pid)):
         with suppress(OSError):  # the function has deleted or closed it meanwhile

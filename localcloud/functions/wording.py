@@ -92,7 +92,10 @@ def end_line(request_id: str) -> str:
 def report_line(
     request_id: str, *, seconds: float, memory_mb: int, used_bytes: int, init_seconds: float | None, status: str
 ) -> str:
-    """Return the log line with an invocation's usage. `init_seconds` is None for a warm process. As on AWS, initialisation is billed."""
+    """Return the log line with an invocation's usage.
+
+    `init_seconds` is None for a warm process. As on AWS, initialisation is billed.
+    """
     billed = math.ceil((seconds + (init_seconds or 0)) * 1000)
     fields = [
         f"REPORT RequestId: {request_id}",

@@ -22,7 +22,10 @@ def authorizer_problem(settings: Mapping[str, Any]) -> str | None:
     if version != PAYLOAD:
         return f"authorizerPayloadFormatVersion is {version}: the embedded cloud only supports {PAYLOAD}"
     if not INVOCATIONS.fullmatch(uri):
-        return f"authorizerUri is {uri!r}: expected arn:aws:apigateway:REGION:lambda:path/2015-03-31/functions/ARN/invocations"
+        return (
+            f"authorizerUri is {uri!r}: "
+            "expected arn:aws:apigateway:REGION:lambda:path/2015-03-31/functions/ARN/invocations"
+        )
     return _sources_problem(settings.get("identitySource") or [], settings.get("authorizerResultTtlInSeconds") or 0)
 
 
@@ -30,12 +33,15 @@ def _sources_problem(sources: list[str], seconds: int) -> str | None:
     for source in sources:
         if not SOURCE.fullmatch(source):
             return (
-                f"identitySource has {source!r}: expected $request.header.NAME, $request.querystring.NAME, $context.NAME or "
-                "$stageVariables.NAME"
+                f"identitySource has {source!r}: expected $request.header.NAME, $request.querystring.NAME, "
+                "$context.NAME or $stageVariables.NAME"
             )
     most = limits.HTTP_API_AUTHORIZER_TTL_SECONDS
     if not 0 <= seconds <= most:
         return f"authorizerResultTtlInSeconds is {seconds}: expected 0 to {most}"
     if seconds and not sources:
-        return f"authorizerResultTtlInSeconds is {seconds}: an authoriser without an identitySource cannot remember answers"
+        return (
+            f"authorizerResultTtlInSeconds is {seconds}: "
+            "an authoriser without an identitySource cannot remember answers"
+        )
     return None

@@ -1,7 +1,7 @@
 """The HTTP APIs of this cloud. moto stores them, and attributes on moto's objects hold what moto lacks.
 
-These are the deployments of an API (`localcloud_deployments`: id -> `Deployment`) and, for a stage, its current deployment
-(`localcloud_deployment_id`) and how often its authorizers' cache was reset (`localcloud_resets`).
+These are the deployments of an API (`localcloud_deployments`: id -> `Deployment`) and, for a stage, its current
+deployment (`localcloud_deployment_id`) and how often its authorizers' cache was reset (`localcloud_resets`).
 """
 
 import re
@@ -95,7 +95,9 @@ def deployments(api: Any) -> dict[str, Deployment]:
 
 
 def find_stage(api_id: str, path: str) -> tuple[Stage, str] | None:
-    """Return the stage for a path and the remaining path. The first part selects a stage, else `$default` serves the whole path.
+    """Return the stage for a path and the remaining path.
+
+    The first part selects a stage, else `$default` serves the whole path.
 
     The path is percent-encoded. Returns None if there is no such API or stage, or if the stage has no deployment.
     """

@@ -1,4 +1,6 @@
-"""The control plane of API Gateway: moto's, with the operations for HTTP APIs that moto lacks (deployments, stage updates, ...)."""
+"""The control plane of API Gateway: moto's, with the operations for HTTP APIs that moto lacks (deployments,
+stage updates, ...).
+"""
 
 import json
 import re

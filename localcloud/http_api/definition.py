@@ -76,8 +76,9 @@ class Authorizer:
 class LambdaAuthorizer:
     """A Lambda authorizer: its function (name or ARN), and the identity sources in a request.
 
-    `is_simple`: the function returns yes or no instead of a policy. A response is cached for `ttl_seconds`, for requests with the same
-    values of `sources`. The function is invoked with the role `role_arn`; if that is empty, the function's own policy must allow it.
+    `is_simple`: the function returns yes or no instead of a policy.
+    A response is cached for `ttl_seconds`, for requests with the same values of `sources`.
+    The function is invoked with the role `role_arn`; if that is empty, the function's own policy must allow it.
     """
 
     authorizer_id: str

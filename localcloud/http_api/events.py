@@ -132,7 +132,10 @@ def make_authorizer_event(
     route_arn: str,
     sources: Sequence[str],
 ) -> dict[str, Any]:
-    """Build the event for an authorizer's function: the route's event without the body. `sources` are the identity sources' values."""
+    """Build the event for an authorizer's function: the route's event without the body.
+
+    `sources` are the identity sources' values.
+    """
     event = make_event(call, b"", route_key=route_key, parameters=parameters, variables=variables, authorised=None)
     del event["isBase64Encoded"]
     event["headers"]["content-length"] = call.headers.get("content-length") or "0"

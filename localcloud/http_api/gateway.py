@@ -36,8 +36,8 @@ PREFIX: Final = f"{APIS}/"
 PUBLIC: Final = rf"{PREFIX}[\s\S]*"
 #: Maximum number of functions that run for requests at once, including those whose request has timed out.
 INVOCATIONS: Final = 512
-#: Maximum number of concurrent requests, like an account's limit for functions; others receive 503 immediately. Each holds one of
-#: the server's threads, and the remaining ones serve the functions' own requests.
+#: Maximum number of concurrent requests, like an account's limit for functions; others receive 503 immediately.
+#: Each holds one of the server's threads, and the remaining ones serve the functions' own requests.
 WAITING: Final = THREADS // 2
 REASON_CHARACTERS: Final = 1000
 DISCARDED_BYTES: Final = 64 * limits.MIB
@@ -106,9 +106,9 @@ class HttpApis:
     def answer_host(self, api_id: str, request: Request, path: str | None = None) -> Reply:
         """Answer a request as the API's own host does: `https://API_ID.execute-api.REGION.amazonaws.com`.
 
-        For callers that already have the request, such as a distribution with the API as its origin. `path` begins with the stage and
-        is percent-encoded, as clients send it (`/api/labels/objects`); the default is the request's own. Headers, query, body and the
-        client's address come from the request.
+        For callers that already have the request, such as a distribution with the API as its origin.
+        `path` begins with the stage and is percent-encoded, as clients send it (`/api/labels/objects`);
+        the default is the request's own. Headers, query, body and the client's address come from the request.
         """
         path = (request.encoded_path if path is None else path) or "/"
         stage_and_path = self._stages(api_id, path)
@@ -250,7 +250,10 @@ class HttpApis:
         return reply
 
     def _run(self, function: str, event: bytes, seconds: float) -> Result:
-        """Invoke a function and wait for the given time. Raises `InvocationError`, or `TimeoutError` while the function continues."""
+        """Invoke a function and wait for the given time.
+
+        Raises `InvocationError`, or `TimeoutError` while the function continues.
+        """
         running = self._threads.submit(self._executor.invoke, function, event)
         try:
             return running.result(seconds)
@@ -284,8 +287,8 @@ def _check_size(call: Call, request: Request) -> None:
 def _read(request: Request) -> bytes:
     """Read the whole body.
 
-    A body above the limit is also read, up to a point: a client that is still sending when the connection closes does not see the
-    response.
+    A body above the limit is also read, up to a point:
+    a client that is still sending when the connection closes does not see the response.
 
     Raises:
         _Ended: 413, if the body is too large.

@@ -42,7 +42,9 @@ RequireRole = Callable[[str, str], None]
 
 @dataclass(frozen=True, kw_only=True)
 class Asked:
-    """A request after routing. `path` is percent-encoded and without the stage; `about` has the context for policies."""
+    """A request after routing. `path` is percent-encoded and without the stage;
+    `about` has the context for policies.
+    """
 
     call: Call
     stage: Stage
@@ -58,7 +60,9 @@ class Asked:
 
 @dataclass(frozen=True)
 class Answer:
-    """The response of an authorizer's function: yes, no or a policy, and information about the caller. See `Admitted`."""
+    """The response of an authorizer's function: yes, no or a policy, and information about the caller.
+    See `Admitted`.
+    """
 
     verdict: bool | Policy
     context: Mapping[str, Any]
@@ -96,7 +100,8 @@ class LambdaAuthorizers:
         """Authorise a request.
 
         Raises:
-            Refused: 401 if an identity source is missing, 403 if the function denies the request, 500 if the function fails.
+            Refused: 401 if an identity source is missing, 403 if the function denies the request,
+                500 if the function fails.
         """
         sources = tuple(source_value(source, asked) for source in authorizer.sources)
         if not all(sources):
@@ -185,7 +190,8 @@ def read_answer(payload: bytes, *, is_simple: bool) -> Answer:
     """Parse the response of an authorizer's function: `{"isAuthorized": true}`, or a policy with a principal.
 
     Raises:
-        Malformed: the response does not fit the authorizer's format; `ValueError` if it is not JSON or has an invalid policy.
+        Malformed: the response does not fit the authorizer's format;
+            `ValueError` if it is not JSON or has an invalid policy.
     """
     answer = json.loads(payload)
     if not isinstance(answer, dict):

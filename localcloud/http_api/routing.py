@@ -18,9 +18,9 @@ class Match:
 def select(definition: Definition, method: str, path: str) -> Match | None:
     """Return the most specific route for a request, else `$default`, else None.
 
-    `path` is percent-encoded, without the stage, and begins with a slash; its parts are decoded separately. A final slash is
-    significant: `/labels/` is not `/labels`. Text takes precedence over `{name}`, and that over `{name+}`, from left to right. After
-    that, the request's method takes precedence over ANY.
+    `path` is percent-encoded, without the stage, and begins with a slash; its parts are decoded separately.
+    A final slash is significant: `/labels/` is not `/labels`. Text takes precedence over `{name}`,
+    and that over `{name+}`, from left to right. After that, the request's method takes precedence over ANY.
     """
     parts = path[1:].split("/")
     best = min(_matches(definition.routes, method, parts), key=lambda match: match[0], default=None)

@@ -41,7 +41,8 @@ class Authorised:
 class Refused(Exception):
     """The request is rejected. `status` is 401 or 403, or 500 if the decision failed.
 
-    `challenge` is the value of www-authenticate. `known` has information about the caller for the access log (see `Admitted`).
+    `challenge` is the value of www-authenticate.
+    `known` has information about the caller for the access log (see `Admitted`).
     """
 
     def __init__(self, status: int, challenge: str, reason: str, known: Mapping[str, Any] | None = None) -> None:

@@ -1,7 +1,7 @@
 """Authorise requests before they reach a service, according to the caller's policies.
 
-The signatures of sessions and of IAM's users are verified. Any unknown key belongs to the account's administrator, because the cloud has a
-single user. docs/security.md describes the consequences.
+The signatures of sessions and of IAM's users are verified. Any unknown key belongs to the account's administrator,
+because the cloud has a single user. docs/security.md describes the consequences.
 """
 
 import time
@@ -33,7 +33,9 @@ class NotAuthorised(Exception):
 
 @dataclass(frozen=True)
 class Observed:
-    """A decision: the caller (`role_arn` for a role), the action, the resource, the result, and the matching statements (`Grants[2]`)."""
+    """A decision: the caller (`role_arn` for a role), the action, the resource, the result,
+    and the matching statements (`Grants[2]`).
+    """
 
     principal: str
     role_arn: str
@@ -65,7 +67,10 @@ class Authoriser:
     # --- requests
 
     def refuse(self, service: str, request: Request) -> Reply | None:
-        """Return an error response if the request is not allowed, else None. `service` is the service's name in signatures."""
+        """Return an error response if the request is not allowed, else None.
+
+        `service` is the service's name in signatures.
+        """
         if request.method == "OPTIONS":
             return None  # browsers send preflight requests without a signature
         try:
@@ -93,7 +98,9 @@ class Authoriser:
             self._taken = {}
 
     def caller_of(self, request: Request) -> Caller:
-        """Return the caller. Raises `credentials.Rejected` if the credentials are unknown or expired, or the signature is wrong."""
+        """Return the caller. Raises `credentials.Rejected` if the credentials are unknown or expired,
+        or the signature is wrong.
+        """
         internal: Caller | None = request.environ.get(CALLER)
         if internal is not None:
             return internal
@@ -178,7 +185,10 @@ class Authoriser:
         return self._sessions.create(session_principal(self._take(role_arn, service), name), seconds)
 
     def _take(self, role_arn: str, service: str, source_arn: str = "") -> Role:
-        """Return the role if it trusts the service. The result is cached until IAM changes. Raises as `role_of_service`."""
+        """Return the role if it trusts the service.
+
+        The result is cached until IAM changes. Raises as `role_of_service`.
+        """
         taken = self._taken
         key = (role_arn, service, source_arn)
         if key not in taken:
@@ -216,7 +226,10 @@ def denial(caller: Caller, need: Need, decision: Decision) -> str:
 
 
 def _denial_without_policies(caller: Caller, need: Need) -> str:
-    """Format the denial that a caller gets while no policy has an effect. It is not observed, as no policy has decided it."""
+    """Format the denial that a caller gets while no policy has an effect.
+
+    It is not observed, as no policy has decided it.
+    """
     return denial(caller, need, decide(Question(need.action, need.resource, {}, None), caller.principal, Permissions()))
 
 
@@ -237,7 +250,10 @@ def session_principal(role: Role, name: str, tags: Mapping[str, str] | None = No
 
 
 def _about_resource(need: Need) -> dict[str, str]:
-    """Return the condition keys that describe where the resource is. Only functions are looked for in other accounts here."""
+    """Return the condition keys that describe where the resource is.
+
+    Only functions are looked for in other accounts here.
+    """
     place = function_place(need.resource) if need.action.startswith("lambda:") else HERE
     return {"aws:requestedregion": place.region, "aws:resourceaccount": place.account}
 

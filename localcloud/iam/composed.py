@@ -20,7 +20,9 @@ CLOCK_KEYS: Final = frozenset({"aws:currenttime", "aws:epochtime", "s3:signature
 
 
 class Iam:
-    """A cloud's identities, sessions and authoriser. `machine_of_token` returns the state machine that issued a task token."""
+    """A cloud's identities, sessions and authoriser.
+    `machine_of_token` returns the state machine that issued a task token.
+    """
 
     def __init__(
         self, machine_of_token: Callable[[str], str | None], observe: Callable[[Observed], None] | None = None
@@ -91,7 +93,9 @@ def _describe_inputs(question: Question, permissions: Permissions) -> dict[str, 
 
 
 def read_lines(path: Path, having: str) -> list[dict[str, Any]]:
-    """Read the complete lines of an `ObservationFile` that have a field: "action" for decisions, "operation" for DynamoDB."""
+    """Read the complete lines of an `ObservationFile` that have a field:
+    "action" for decisions, "operation" for DynamoDB.
+    """
     with path.open() as file:
         lines = (json.loads(text) for text in file if text.endswith("\n"))
         return [line for line in lines if having in line]

@@ -1,7 +1,7 @@
 """The time that a new or changed role takes to have an effect, for the functions of custom resources.
 
-On AWS it passes while the deployment continues. Here it begins with the function's first request, so that every deployment
-meets it, however slow the machine is.
+On AWS it passes while the deployment continues. Here it begins with the function's first request,
+so that every deployment meets it, however slow the machine is.
 """
 
 import time

@@ -33,7 +33,8 @@ class Permissions:
 class Question:
     """An action on a resource. `resource_policy` is the resource's own policy, if it has one.
 
-    `needs_resource_policy`: access requires the resource's policy, as with a role's trust policy. Identity policies can only add to it.
+    `needs_resource_policy`: access requires the resource's policy, as with a role's trust policy.
+    Identity policies can only add to it.
     `across_accounts`: the principal belongs to another account than the resource, so both sides must allow the action.
     """
 
@@ -111,8 +112,8 @@ def _applying(policy: Policy, question: Question) -> tuple[Statement, ...]:
 class _Granted:
     """The statements of the resource's policy that apply to the principal.
 
-    A role named there remains limited by its boundary; a session or a user does not. Naming the account delegates the decision to its
-    identity policies.
+    A role named there remains limited by its boundary; a session or a user does not.
+    Naming the account delegates the decision to its identity policies.
     """
 
     statements: tuple[Statement, ...]

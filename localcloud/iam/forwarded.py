@@ -15,8 +15,8 @@ from localcloud.iam.principals import Principal
 from localcloud.wsgi import Request
 
 HEADER: Final = "x-localcloud-caller"
-#: The beginning of a forwarded request's Authorization header. Only this machine's processes can send it (`nearby/doors.py`), and they
-#: could act as the administrator anyway.
+#: The beginning of a forwarded request's Authorization header.
+#: Only this machine's processes can send it (`nearby/doors.py`), and they could act as the administrator anyway.
 SIGNED: Final = "AWS4-HMAC-SHA256 Credential=localcloud-forwarded/"
 
 

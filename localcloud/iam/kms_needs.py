@@ -40,7 +40,9 @@ def _key(asked: Mapping[str, Any], parameter: str) -> str:
 
 
 def table_key_needs(needs: list[Need]) -> Iterator[Need]:
-    """Yield the permission to decrypt for each table with a customer-managed key whose items these DynamoDB actions use."""
+    """Yield the permission to decrypt for each table with a customer-managed key whose items these
+    DynamoDB actions use.
+    """
     from localcloud.kms import find_key, use_of
     from localcloud.moto_internals import dynamodb_backends
 

@@ -10,7 +10,9 @@ Values = Mapping[str, str | tuple[str, ...]]
 
 @dataclass(frozen=True)
 class Need:
-    """An action (`s3:GetObject`) on a resource (an ARN, or `*`). `context` maps condition keys in lower case to values."""
+    """An action (`s3:GetObject`) on a resource (an ARN, or `*`).
+    `context` maps condition keys in lower case to values.
+    """
 
     action: str
     resource: str = "*"

@@ -78,7 +78,10 @@ def _cbor(body: bytes) -> dict[str, Any]:
 
 @lru_cache(maxsize=32)
 def without_signature(service: str) -> frozenset[str]:
-    """Return a service's operations that need no signature, such as Cognito's InitiateAuth. Policies do not apply to them."""
+    """Return a service's operations that need no signature, such as Cognito's InitiateAuth.
+
+    Policies do not apply to them.
+    """
     return frozenset(
         operation.name for operation in _described(MODELS.get(service, service)) if operation.auth_type == "none"
     )
@@ -96,7 +99,9 @@ def _routes(model: str) -> tuple[tuple[str, "re.Pattern[str]", str], ...]:
 
 
 def _described(model: str) -> list[Any]:
-    """Return the operations in botocore's model of a service, or none if the service is unknown. moto loads the same model."""
+    """Return the operations in botocore's model of a service, or none if the service is unknown.
+    moto loads the same model.
+    """
     from botocore.exceptions import UnknownServiceError
 
     from localcloud.moto_internals import get_service_model

@@ -12,7 +12,8 @@ Context = Mapping[str, str | tuple[str, ...]]
 VARIABLE: Final = re.compile(r"\$\{\s*([^},\s]*)\s*(?:,\s*'([^']*)'\s*)?\}")
 #: Variables that stand for a special character.
 LITERALS: Final = frozenset({"*", "?", "$"})
-#: Special characters of patterns -> their replacement while they are part of a value. No text contains the replacements.
+#: Special characters of patterns -> their replacement while they are part of a value.
+#: No text contains the replacements.
 MASKS: Final = {"*": "\ue000", "?": "\ue001", ":": "\ue002"}
 MASKED: Final = str.maketrans(MASKS)
 UNMASKED: Final = str.maketrans({mask: character for character, mask in MASKS.items()})
@@ -36,7 +37,9 @@ def has_variable(pattern: str) -> bool:
 
 
 def filled(pattern: str, context: Context) -> str | None:
-    """Replace the variables of a pattern by the request's values. Special characters in the values are matched literally.
+    """Replace the variables of a pattern by the request's values.
+
+    Special characters in the values are matched literally.
 
     Returns None if the request lacks a single value for a variable; such a pattern never matches.
     """

@@ -46,7 +46,8 @@ class Patterns:
 
 @dataclass(frozen=True, eq=False)
 class Statement:
-    """A statement. `policy` is the name of its policy, and `index` its position there, from 0. Without `resources`, it applies to all.
+    """A statement. `policy` is the name of its policy, and `index` its position there, from 0.
+    Without `resources`, it applies to all.
 
     `written` is its JSON, and `with_variables` whether the policy's version has variables.
     """
@@ -93,8 +94,8 @@ class Policy:
     def parse(cls, document: str | Mapping[str, Any], name: str = "", *, strictly: bool = True) -> "Policy":
         """Parse a policy called `name`.
 
-        `strictly` rejects condition keys that no request has here. Otherwise, such a key counts as absent; AWS's managed policies have
-        many of them.
+        `strictly` rejects condition keys that no request has here. Otherwise, such a key counts as absent;
+        AWS's managed policies have many of them.
 
         Raises:
             PolicyMalformed: the document is invalid, or the embedded cloud cannot evaluate it.

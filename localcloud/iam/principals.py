@@ -15,8 +15,8 @@ class Principal:
     """The sender of a request.
 
     `arn` is that of the session or user, and `role_arn` that of the session's role. `service` is set if an AWS service
-    (`states.amazonaws.com`) acts for itself. `tags` are those of role and session; the session's take precedence. Anonymous if all are
-    empty.
+    (`states.amazonaws.com`) acts for itself. `tags` are those of role and session; the session's take precedence.
+    Anonymous if all are empty.
     """
 
     arn: str = ""
@@ -45,7 +45,9 @@ class PrincipalPattern:
     is_negated: bool
 
     def reach(self, who: Principal) -> str:
-        """Return how the statement names a principal: "direct" (by ARN, or `*`), "role", "account", or empty if it does not."""
+        """Return how the statement names a principal: "direct" (by ARN, or `*`), "role", "account",
+        or empty if it does not.
+        """
         reached = self._reach(who)
         if self.is_negated:
             return "" if reached else "direct"

@@ -44,7 +44,8 @@ def wrong_token() -> Refusal:
 def wrong_signature(canonical: str, signed: str) -> Refusal:
     """Return the refusal of a signature. As on AWS, it quotes the canonical request, and so the session's token."""
     message = (
-        f"{MISMATCH} Check your AWS Secret Access Key and signing method. Consult the service documentation for details.\n\n"
+        f"{MISMATCH} Check your AWS Secret Access Key and signing method. "
+        "Consult the service documentation for details.\n\n"
         f"The Canonical String for this request should have been\n'{canonical}'\n\n"
         f"The String-to-Sign should have been\n'{signed}'\n"
     )

@@ -1,6 +1,7 @@
 """Derive the permissions that a request needs: actions, resources and condition keys.
 
-https://docs.aws.amazon.com/service-authorization/latest/reference/. An action without a mapping to a resource needs permission on `*`:
+https://docs.aws.amazon.com/service-authorization/latest/reference/.
+An action without a mapping to a resource needs permission on `*`:
 a role that has it for single resources only is denied, and the error message says so.
 """
 
@@ -87,8 +88,8 @@ class Requests:
         }
 
     def needs(self, service: str, request: Request) -> list[Need]:
-        """Return all permissions that a request to a service (by its name in signatures) needs; none if the service never denies
-        requests.
+        """Return all permissions that a request to a service (by its name in signatures) needs;
+        none if the service never denies requests.
         """
         reader = self._readers.get(service)
         return self._of_operation(service, request) if reader is None else reader(request)

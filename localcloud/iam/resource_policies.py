@@ -19,7 +19,10 @@ KMS: Final = "kms:"
 
 
 def is_opened_by_resource(need: Need, policy: Policy | None) -> bool:
-    """Return whether the resource's own policy must allow the action. A key's policy usually does so by naming the account."""
+    """Return whether the resource's own policy must allow the action.
+
+    A key's policy usually does so by naming the account.
+    """
     return need.action in NEEDED or (need.action.startswith(KMS) and policy is not None)
 
 
@@ -48,7 +51,10 @@ def _of_bucket(name: str) -> Policy | None:
 
 
 def function_policy(function: str) -> Policy | None:
-    """Return a function's policy as built by AddPermission, given its name or ARN. None if it has none in this account."""
+    """Return a function's policy as built by AddPermission, given its name or ARN.
+
+    None if it has none in this account.
+    """
     if function_place(function) != HERE:
         return None
     name = function.split("function:", 1)[-1].partition(":")[0]

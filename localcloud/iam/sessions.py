@@ -23,8 +23,8 @@ REMEMBERED_SECONDS: Final = 3600.0
 class Session:
     """Temporary credentials and their owner. Times are in seconds since the epoch.
 
-    `principal` has the tags of role and session, `tags` only the session's. `transitive` tags are passed on to the next session in a
-    chain. `policies` restrict the session. A user's session has no role.
+    `principal` has the tags of role and session, `tags` only the session's. `transitive` tags are passed on to the next
+    session in a chain. `policies` restrict the session. A user's session has no role.
     """
 
     access_key: str

@@ -1,8 +1,8 @@
 """Verify the signature of a request, in its Authorization header or in a presigned URL.
 
-This is Signature Version 4, and version 2 for S3's URLs, which is boto3's default there. It does not use botocore's signers, so that a
-client and the cloud cannot agree on a mistake. S3 differs from all other services in two ways: its paths are encoded once instead of twice,
-and the client states the body's hash, or that the body is unsigned.
+This is Signature Version 4, and version 2 for S3's URLs, which is boto3's default there. It does not use botocore's
+signers, so that a client and the cloud cannot agree on a mistake. S3 differs from all other services in two ways:
+its paths are encoded once instead of twice, and the client states the body's hash, or that the body is unsigned.
 """
 
 import base64
@@ -99,7 +99,9 @@ def _read_signature(request: Request) -> Signature:
 
 
 def _check_rules_of_s3(request: Request, signature: Signature) -> None:
-    """Raise `Rejected` for unsigned `x-amz-` headers, for a URL's wrong region or lifetime, and for a missing or wrong body hash."""
+    """Raise `Rejected` for unsigned `x-amz-` headers, for a URL's wrong region or lifetime,
+    and for a missing or wrong body hash.
+    """
     if request.headers("x-amz-").keys() - {*signature.headers, BODY_HASH}:
         raise Rejected(refusals.access_denied("There were headers present in the request which were not signed"))
     if signature.is_presigned:

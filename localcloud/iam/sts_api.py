@@ -1,6 +1,7 @@
 """STS: sessions of roles, with the tags and policies that moto ignores.
 
-https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRole.html. The permission to assume the role is checked before.
+https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRole.html.
+The permission to assume the role is checked before.
 """
 
 import re

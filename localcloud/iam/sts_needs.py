@@ -11,7 +11,10 @@ ASSUMING: Final = "AssumeRole"
 
 
 def sts_needs(operation: str, asked: Mapping[str, Any]) -> list[Need]:
-    """Return the permissions for a request, given its form fields. AssumeRole with tags also needs permission to set them."""
+    """Return the permissions for a request, given its form fields.
+
+    AssumeRole with tags also needs permission to set them.
+    """
     if operation in FREE:
         return []
     if operation != ASSUMING:

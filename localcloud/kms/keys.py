@@ -48,7 +48,10 @@ def key_policy(name: str) -> Policy | None:
 
 
 def use_of(key: Any, action: str, service: str, **encryption_context: str) -> Need:
-    """Return the permission for a service (`s3`) to use a key on somebody's behalf. Names in `context` have `_` for `:`."""
+    """Return the permission for a service (`s3`) to use a key on somebody's behalf.
+
+    Names in `context` have `_` for `:`.
+    """
     context = {f"kms:encryptioncontext:{name.replace('_', ':')}": value for name, value in encryption_context.items()}
     return Need(action, key.arn, {**_through(service), **context})
 

@@ -1,7 +1,7 @@
 """Save moto's back ends as rows of the store, and update the rows that a request changes.
 
-Each back end is a row. Numerous records (users, keys, log groups) have their own rows, so that the cost of a request does not grow with
-the amount of data. Objects and items are saved elsewhere (`s3/keeping.py`, `dynamodb_keeping.py`).
+Each back end is a row. Numerous records (users, keys, log groups) have their own rows, so that the cost of a request
+does not grow with the amount of data. Objects and items are saved elsewhere (`s3/keeping.py`, `dynamodb_keeping.py`).
 """
 
 from localcloud.moto_keeping.backends import backends, reset

@@ -32,7 +32,10 @@ class Bodies:
         return sha256
 
     def read(self, sha256: str, named: set[str]) -> bytes | mmap:
-        """Return a body by its name: a view of its file, so that layers of functions take no memory. Raises `StoreUnreadable`."""
+        """Return a body by its name: a view of its file, so that layers of functions take no memory.
+
+        Raises `StoreUnreadable`.
+        """
         if sha256 in self._buffers:
             named.add(sha256)
             return next(body for body, name in self._known.values() if name == sha256)

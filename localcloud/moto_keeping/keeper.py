@@ -1,7 +1,7 @@
 """Save moto's back ends across restarts.
 
-During a deployment, only keys and user pools are written immediately. Other services are written in one transaction with the stack, so
-that the store is always consistent.
+During a deployment, only keys and user pools are written immediately.
+Other services are written in one transaction with the stack, so that the store is always consistent.
 """
 
 import logging
@@ -26,8 +26,8 @@ from localcloud.wsgi import Request
 
 logger = logging.getLogger(__name__)
 
-#: The row with the versions that wrote the other rows: moto's, and the version of this project's own types in moto's records. Increment
-#: `OURS` when one of these types changes.
+#: The row with the versions that wrote the other rows: moto's,
+#: and the version of this project's own types in moto's records. Increment `OURS` when one of these types changes.
 WRITTEN_BY: Final = "written by"
 OURS: Final = 1
 WRITER: Final = f"moto {version('moto')}, localcloud {OURS}"
@@ -56,7 +56,10 @@ class MotoKeeper:
 
     @staticmethod
     def is_changed_by(service: str, request: Request) -> bool:
-        """Return whether a request may change a row. `service` is its name in signatures. Call this before the body is read."""
+        """Return whether a request may change a row.
+
+        `service` is its name in signatures. Call this before the body is read.
+        """
         return may_change(service, request)
 
     def keep(self, service: str) -> None:

@@ -14,16 +14,17 @@ SERVICES: Final = {
 }
 #: Services that are written immediately and can be read across versions of moto, because their data is irreplaceable.
 DATA: Final = frozenset({"cognito-idp", "kms"})
-#: Services that have their own rows, are created again by their stacks, or need no saving. (`apigateway` has REST APIs, which this
-#: cloud does not run.)
+#: Services that have their own rows, are created again by their stacks, or need no saving.
+#: (`apigateway` has REST APIs, which this cloud does not run.)
 NOT_KEPT: Final = frozenset(
     {
         *("apigateway", "cloudformation", "cloudfront", "dynamodb", "dynamodb_v20111205", "dynamodbstreams"),
         *("account", "instance_metadata", "moto_api", "s3", "s3bucket_path", "sts"),
     }
 )
-#: Fields whose records have separate rows, by the type that has the field. A request that changes such a record looks it up in its
-#: field, and the record shares no mutable object with other rows. Everything else is in the row of its back end.
+#: Fields whose records have separate rows, by the type that has the field. A
+#: request that changes such a record looks it up in its field, and the record shares no mutable object with other rows.
+#: Everything else is in the row of its back end.
 PARTS: Final = {
     "CognitoIdpUserPool": ("clients", "groups", "users"),
     "KmsBackend": ("keys",),
@@ -58,7 +59,10 @@ READS: Final = (
 
 
 def may_change(service: str, request: Request) -> bool:
-    """Return whether a request may change a row. `service` is its name in signatures. Call this before the body is read."""
+    """Return whether a request may change a row.
+
+    `service` is its name in signatures. Call this before the body is read.
+    """
     if SERVICES.get(service, service) in NOT_KEPT:
         return False
     operation = operation_of(service, request)
@@ -68,7 +72,9 @@ def may_change(service: str, request: Request) -> bool:
 
 
 def fields_with_parts(backend: Any) -> Iterator[tuple[str, Any, str]]:
-    """Yield the path in the back end, the record with the field, and the field's name, for each field that has parts."""
+    """Yield the path in the back end, the record with the field, and the field's name,
+    for each field that has parts.
+    """
     kind = type(backend).__name__
     for field in PARTS.get(kind, ()):
         yield field, backend, field

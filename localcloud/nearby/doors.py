@@ -48,8 +48,8 @@ Allowed = Callable[[Request], bool]
 def is_for_the_page(request: Request) -> bool:
     """Return whether a request from the network may reach the cloud's endpoint.
 
-    The endpoint treats any unknown access key as the administrator's. Therefore, only presigned URLs of temporary sessions are
-    forwarded, because the cloud verifies their signatures.
+    The endpoint treats any unknown access key as the administrator's.
+    Therefore, only presigned URLs of temporary sessions are forwarded, because the cloud verifies their signatures.
     """
     if request.header("authorization").startswith("AWS") or request.header("x-amz-target"):
         return False
@@ -60,7 +60,9 @@ def is_for_the_page(request: Request) -> bool:
 
 
 class Door:
-    """A WSGI application in front of `inside`, an origin of the cloud. `outside` maps origins of the cloud to their public URLs."""
+    """A WSGI application in front of `inside`, an origin of the cloud.
+    `outside` maps origins of the cloud to their public URLs.
+    """
 
     def __init__(self, inside: str, outside: Mapping[str, str], allowed: Allowed) -> None:
         parts = urlsplit(inside)
@@ -127,7 +129,10 @@ def _with_origins(text: str, names: Mapping[str, str]) -> str:
 
 @contextmanager
 def open_doors(endpoint: str, web: str, host: str) -> Iterator[str]:
-    """Serve the web app at `web`, and the cloud's endpoint, to devices on the network. Yield the web app's URL for them."""
+    """Serve the web app at `web`, and the cloud's endpoint, to devices on the network.
+
+    Yield the web app's URL for them.
+    """
     with TemporaryDirectory() as folder:
         certificate = make_certificate(host, Path(folder))
         servers = [any_server(port, host=host, certificate=certificate) for port in PORTS]

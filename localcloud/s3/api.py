@@ -31,7 +31,10 @@ class S3Api:
     """Answers requests to S3. All writes of objects go through this class."""
 
     def __init__(self, moto: Application, folder: Path, store: Store) -> None:
-        """Bodies are files in `folder`. Everything else about objects and buckets is in rows of `store`; see `restore`."""
+        """Bodies are files in `folder`.
+
+        Everything else about objects and buckets is in rows of `store`; see `restore`.
+        """
         self.blobs = BlobStore(folder, store.files)
         self._keeper = ObjectKeeper(store, self.blobs)
         self._moto = moto
@@ -210,7 +213,10 @@ class S3Api:
                 )
         if writes.is_quiet(body):
             lines = [line for line in lines if line.startswith("<Error>")]
-        xml = f'<?xml version="1.0" encoding="UTF-8"?>\n<DeleteResult xmlns="{writes.NAMESPACE}">{"".join(lines)}</DeleteResult>'
+        xml = (
+            '<?xml version="1.0" encoding="UTF-8"?>\n'
+            f'<DeleteResult xmlns="{writes.NAMESPACE}">{"".join(lines)}</DeleteResult>'
+        )
         return Reply.of(200, xml.encode(), writes.XML)
 
     def _copy(self, request: Request, address: Address) -> Reply:

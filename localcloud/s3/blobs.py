@@ -33,7 +33,10 @@ class Blob:
     md5: bytes
 
     def read(self, start: int = 0, length: int | None = None) -> Iterator[bytes]:
-        """Return `length` bytes from `start` in pieces. The file is opened immediately, because it may be deleted later."""
+        """Return `length` bytes from `start` in pieces.
+
+        The file is opened immediately, because it may be deleted later.
+        """
         return _pieces(self.path, start, self.size - start if length is None else length)
 
     def content(self) -> bytes:
@@ -136,7 +139,10 @@ class BlobStore:
         return self._owned(blob, replaces=False)
 
     def own_lastingly(self, blob: Blob) -> DiskBuffer:
-        """Add a reference to a received blob that survives restarts. The body is on disk under its name when this returns."""
+        """Add a reference to a received blob that survives restarts.
+
+        The body is on disk under its name when this returns.
+        """
         self._files.sync(blob.path)
         # An existing file may belong to a reference without this guarantee, so the synced file replaces it.
         buffer = self._owned(blob, replaces=True)

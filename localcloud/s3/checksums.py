@@ -76,7 +76,8 @@ ALGORITHMS: Final[dict[str, Callable[[], Hash]]] = {
     "SHA1": _sha1,
     "SHA256": hashlib.sha256,
 }
-#: The only checksum of a multipart object that covers the whole content. The others are checksums of the parts' checksums.
+#: The only checksum of a multipart object that covers the whole content.
+#: The others are checksums of the parts' checksums.
 ALWAYS_WHOLE: Final = "CRC64NVME"
 PREFIX: Final = "x-amz-checksum-"
 #: Headers with the same prefix that are not checksums.
@@ -95,8 +96,10 @@ def algorithm_named(name: str) -> str:
     """Return S3's spelling of an algorithm. Raises `S3Error` if it is unknown."""
     algorithm = name.upper()
     if algorithm not in ALGORITHMS:
-        raise invalid_request("Checksum algorithm provided is unsupported. Please try again with any of the valid types: "
-                              f"[{', '.join(sorted(ALGORITHMS))}]")  # fmt: skip
+        raise invalid_request(
+            "Checksum algorithm provided is unsupported. Please try again with any of the valid types: "
+            f"[{', '.join(sorted(ALGORITHMS))}]"
+        )
     return algorithm
 
 

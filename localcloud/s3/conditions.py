@@ -12,7 +12,8 @@ def check_write(request: Request, current: Any) -> None:
     """Check the conditions of a write against the current object (None if there is none).
 
     Raises:
-        S3Error: PreconditionFailed; NoSuchKey for `If-Match` without an object; NotImplemented for `If-None-Match` with an ETag.
+        S3Error: PreconditionFailed; NoSuchKey for `If-Match` without an object;
+            NotImplemented for `If-None-Match` with an ETag.
     """
     unless = request.header("if-none-match")
     if unless and unless != "*":

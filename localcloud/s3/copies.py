@@ -72,8 +72,8 @@ def copy_object(request: Request, address: Address, taken: Taken, store: BlobSto
     changes = replaces or about.storage_class != source.storage_class or request.header("x-amz-server-side-encryption")
     if is_same and not changes and source is objects.current_object(bucket, address.key):
         raise invalid_request(
-            "This copy request is illegal because it is trying to copy an object to itself without changing the object's "
-            "metadata, storage class, website redirect location or encryption attributes."
+            "This copy request is illegal because it is trying to copy an object to itself without changing the "
+            "object's metadata, storage class, website redirect location or encryption attributes."
         )
     encrypted = about.encrypted or encryption.of_bucket(bucket)
     encryption.require_key(request, encrypted, encryption.WRITES, address.bucket, address.key)

@@ -15,7 +15,9 @@ VARY = "Origin, Access-Control-Request-Headers, Access-Control-Request-Method"
 
 @dataclass(frozen=True)
 class Rule:
-    """A CORS rule. Origins and headers may have one `*` as a wildcard. `seconds` is the lifetime of a preflight response."""
+    """A CORS rule. Origins and headers may have one `*` as a wildcard.
+    `seconds` is the lifetime of a preflight response.
+    """
 
     methods: tuple[str, ...]
     origins: tuple[str, ...]
@@ -68,8 +70,9 @@ def preflight(request: Request, address: Address) -> Reply:
         raise S3Error(
             403,
             "AccessForbidden",
-            "CORSResponse: This CORS request is not allowed. This is usually because the evaluation of Origin, request method "
-            "/ Access-Control-Request-Method or Access-Control-Request-Headers are not whitelisted by the resource's CORS spec.",
+            "CORSResponse: This CORS request is not allowed. This is usually because the evaluation of Origin, "
+            "request method / Access-Control-Request-Method or Access-Control-Request-Headers are not whitelisted by "
+            "the resource's CORS spec.",
         )
     return Reply(200, {**rule.answer(origin, headers), "Content-Length": "0"})
 

@@ -1,6 +1,7 @@
 """Objects encrypted with KMS keys. Reading or writing one requires permission to use its key.
 
-Bodies are stored unencrypted on this machine. The permissions that AWS would check are checked here with the same policies.
+Bodies are stored unencrypted on this machine.
+The permissions that AWS would check are checked here with the same policies.
 """
 
 from collections.abc import Iterator

@@ -44,7 +44,8 @@ def no_such_upload() -> S3Error:
     return S3Error(
         404,
         "NoSuchUpload",
-        "The specified upload does not exist. The upload ID may be invalid, or the upload may have been aborted or completed.",
+        "The specified upload does not exist. "
+        "The upload ID may be invalid, or the upload may have been aborted or completed.",
     )
 
 

@@ -1,7 +1,7 @@
 """Objects and their versions in moto's buckets, with S3's exact rules for the list of versions.
 
-moto's `put_object` keeps bodies in memory, and drops versions in buckets without (or with suspended) versioning. moto's buckets and
-lists are used unchanged.
+moto's `put_object` keeps bodies in memory, and drops versions in buckets without (or with suspended) versioning.
+moto's buckets and lists are used unchanged.
 """
 
 import uuid

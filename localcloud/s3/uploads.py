@@ -1,4 +1,6 @@
-"""Multipart uploads: UploadPart and CompleteMultipartUpload, called under the key's lock. moto handles CreateMultipartUpload."""
+"""Multipart uploads: UploadPart and CompleteMultipartUpload, called under the key's lock.
+moto handles CreateMultipartUpload.
+"""
 
 import hashlib
 from bisect import insort
@@ -101,12 +103,21 @@ def _chosen_parts(upload: Any, body: bytes) -> list[Any]:
         number = _part_number(listed.get("PartNumber", ""))
         etag = listed.get("ETag", "").strip('"')
         if number <= last:
-            raise S3Error(400, "InvalidPartOrder", "The list of parts was not in ascending order. The parts list must be "
-                          "specified in order by part number.")  # fmt: skip
+            raise S3Error(
+                400,
+                "InvalidPartOrder",
+                "The list of parts was not in ascending order. The parts list must be "
+                "specified in order by part number.",
+            )
         part = upload.parts.get(number)
         if part is None or part.etag.strip('"') != etag:
-            raise S3Error(400, "InvalidPart", "One or more of the specified parts could not be found. The part may not have "
-                          "been uploaded, or the specified entity tag may not match the part's entity tag.")  # fmt: skip
+            raise S3Error(
+                400,
+                "InvalidPart",
+                "One or more of the specified parts could not be found. The part may not have "
+                # fmt: skip.
+                "been uploaded, or the specified entity tag may not match the part's entity tag.",
+            )
         if chosen and chosen[-1].size < S3_UPLOAD_PART_MIN_SIZE:
             raise S3Error(
                 400, "EntityTooSmall", "Your proposed upload is smaller than the minimum allowed object size."

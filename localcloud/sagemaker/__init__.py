@@ -1,4 +1,6 @@
-"""SageMaker endpoints and training jobs: moto stores their configuration, and programs of container images run as processes."""
+"""SageMaker endpoints and training jobs: moto stores their configuration,
+and programs of container images run as processes.
+"""
 
 from localcloud.sagemaker.api import SageMakerApi
 from localcloud.sagemaker.endpoints import Endpoints

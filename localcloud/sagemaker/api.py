@@ -49,8 +49,8 @@ JOB_ARN: Final = re.compile(r"arn:[^/]*:training-job/(?P<name>[^/]+)")
 #: The status in InvokeEndpoint's error message if the container did not answer.
 NO_ANSWER: Final = 0
 TIMED_OUT: Final = (
-    "Your invocation timed out while waiting for a response from container primary. Review the latency metrics for each "
-    "container in Amazon CloudWatch, resolve the issue, and try again."
+    "Your invocation timed out while waiting for a response from container primary. "
+    "Review the latency metrics for each container in Amazon CloudWatch, resolve the issue, and try again."
 )
 BROKEN: Final = "Amazon SageMaker could not get a response from the primary endpoint."
 
@@ -223,7 +223,8 @@ def _model_error(name: str, status: int, message: str) -> Refused:
     group = log_group(name)
     console = f"https://{REGION}.console.aws.amazon.com/cloudwatch/home?region={REGION}#logEventViewer:group={group}"
     text = (
-        f'Received {side} error ({status}) from primary with message "{message}". See {console} in account {ACCOUNT} for '
+        f'Received {side} error ({status}) from primary with message "{message}". '
+        f"See {console} in account {ACCOUNT} for "
         "more information."
     )
     return Refused(

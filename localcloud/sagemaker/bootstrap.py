@@ -1,7 +1,9 @@
-"""The main program of a serving process. It imports no other module of this project, and then runs the image's own program.
+"""The main program of a serving process.
 
-Arguments: a pipe's descriptor (see `die_with_parent` in functions/bootstrap.py), then the program in the form of Python's own
-arguments: `-m MODULE ...` or `FILE ...`.
+It imports no other module of this project, and then runs the image's own program.
+
+Arguments: a pipe's descriptor (see `die_with_parent` in functions/bootstrap.py),
+then the program in the form of Python's own arguments: `-m MODULE ...` or `FILE ...`.
 """
 
 import os

@@ -96,7 +96,10 @@ def await_ready(container: Container, seconds: float, is_wanted: Callable[[], bo
         if container.is_ready():
             return None
         if time.monotonic() > deadline:
-            return f"it does not respond to /ping after {seconds:g} seconds: {container.last_words or 'it printed nothing'}"
+            return (
+                f"it does not respond to /ping after {seconds:g} seconds: "
+                f"{container.last_words or 'it printed nothing'}"
+            )
         time.sleep(LOOK_SECONDS)
     return "the endpoint was stopped"
 

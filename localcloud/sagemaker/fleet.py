@@ -1,4 +1,6 @@
-"""The containers of one endpoint configuration: restarts them, distributes requests, and drains them when they are replaced."""
+"""The containers of one endpoint configuration: restarts them, distributes requests,
+and drains them when they are replaced.
+"""
 
 import logging
 import threading
@@ -21,7 +23,8 @@ from localcloud.sagemaker.container import (
 
 logger = logging.getLogger(__name__)
 
-#: Timeout for a container's start in seconds, and number of attempts for its first start (its port may have been taken).
+#: Timeout for a container's start in seconds, and number of attempts for its first start (its port may
+#: have been taken).
 START_SECONDS: Final = 120.0
 FIRST_STARTS: Final = 2
 #: Seconds between restarts of a container that ends repeatedly.

@@ -24,7 +24,9 @@ class CannotRun(Exception):
 
 @dataclass(frozen=True)
 class ImageProgram:
-    """The program that `docker run IMAGE` would start: Python's arguments, the build context, and the variables of ENV."""
+    """The program that `docker run IMAGE` would start: Python's arguments, the build context,
+    and the variables of ENV.
+    """
 
     arguments: tuple[str, ...]
     context: Path
@@ -33,7 +35,9 @@ class ImageProgram:
     sets_modes: bool = False
 
     def check_readable(self) -> None:
-        """Raise `CannotRun` if a user who is not the files' owner, such as that of a serverless container, cannot read the program."""
+        """Raise `CannotRun` if a user who is not the files' owner, such as that of a serverless container,
+        cannot read the program.
+        """
         for path in () if self.sets_modes else self.context.rglob("*"):
             needed = 0o005 if path.is_dir() else 0o004
             if path.stat().st_mode & needed != needed:
@@ -50,7 +54,8 @@ class ImageProgram:
         credentials: Credentials | None,
         endpoint_url: str,
     ) -> Program:
-        """Return the program for `docker run IMAGE word`, as SageMaker runs it, and create the folders `ml` and `tmp` in `scratch`.
+        """Return the program for `docker run IMAGE word`, as SageMaker runs it,
+        and create the folders `ml` and `tmp` in `scratch`.
 
         Without credentials, the program cannot access the cloud.
         """

@@ -84,7 +84,10 @@ class ImageProcess:
         return True
 
     def wait(self) -> int:
-        """Wait until it has ended and all output was read. Return its exit status (for a signal: the negative number)."""
+        """Wait until it has ended and all output was read.
+
+        Return its exit status (for a signal: the negative number).
+        """
         status = self._process.wait()
         self._reader.join()
         return status
@@ -120,7 +123,9 @@ class ImageProcess:
             self.kill()
 
     def _read(self) -> None:
-        """Read the output until the process ends, then end its child processes: a container does not outlive its first process."""
+        """Read the output until the process ends, then end its child processes:
+        a container does not outlive its first process.
+        """
         poll = select.poll()
         for stream in (self._log, self._ending):
             poll.register(stream, select.POLLIN)

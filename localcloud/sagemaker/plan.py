@@ -1,4 +1,6 @@
-"""Convert an endpoint configuration to a program with the image's command, the model data and the role's credentials."""
+"""Convert an endpoint configuration to a program with the image's command,
+the model data and the role's credentials.
+"""
 
 import tarfile
 from collections.abc import Callable, Mapping

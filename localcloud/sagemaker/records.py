@@ -1,4 +1,6 @@
-"""Access moto's records of models, configurations and endpoints. test_moto_hooks.py tests the internals that this module uses."""
+"""Access moto's records of models, configurations and endpoints.
+test_moto_hooks.py tests the internals that this module uses.
+"""
 
 from collections.abc import Iterable, Mapping
 from types import SimpleNamespace

@@ -94,7 +94,8 @@ class Pass(Working):
 
 @dataclass(frozen=True)
 class Resource:
-    """The target of a task: a service action such as `arn:aws:states:::dynamodb:putItem`, or the `arn` of a function or an activity.
+    """The target of a task: a service action such as `arn:aws:states:::dynamodb:putItem`,
+    or the `arn` of a function or an activity.
 
     `pattern` is "" (the response is the result), "sync", "sync:2" or "waitForTaskToken".
     """

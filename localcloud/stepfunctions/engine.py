@@ -1,4 +1,6 @@
-"""The engine: runs executions of state machines in one event loop thread, and calls into the cloud in worker threads."""
+"""The engine: runs executions of state machines in one event loop thread,
+and calls into the cloud in worker threads.
+"""
 
 import asyncio
 import random
@@ -47,8 +49,8 @@ def check_definition(definition: str) -> None:
 class Engine:
     """Runs executions. All methods are thread-safe.
 
-    `clock` returns epoch seconds, `wait` waits for a future or a timeout, and `calls` is the maximum number of concurrent calls into
-    the cloud.
+    `clock` returns epoch seconds, `wait` waits for a future or a timeout,
+    and `calls` is the maximum number of concurrent calls into the cloud.
     """
 
     def __init__(
@@ -65,9 +67,9 @@ class Engine:
     ) -> None:
         """Open or create the journal.
 
-        Interrupted executions continue immediately, or, without `resume`, when `resume()` is called after the services that they need
-        are available. `changed` is called in the loop's thread for executions that start, end or are redriven, except for items of map
-        runs.
+        Interrupted executions continue immediately, or, without `resume`, when `resume()` is called after
+        the services that they need are available. `changed` is called in the loop's thread for executions that start,
+        end or are redriven, except for items of map runs.
 
         Raises:
             JournalUnreadable: another version of this program wrote the journal.
@@ -108,7 +110,8 @@ class Engine:
     ) -> tuple[str, float]:
         """Start an execution of the current version of `machine`. Return its ARN and its start in epoch seconds.
 
-        With `name` None, a name is generated. If an execution with the same name and input is still running, it is returned.
+        With `name` None, a name is generated. If an execution with the same name and input is still running,
+        it is returned.
 
         Raises:
             Refused: InvalidName, InvalidExecutionInput, ValidationException (too long), ExecutionAlreadyExists.
@@ -125,7 +128,8 @@ class Engine:
         """Abort an execution, and return its end in epoch seconds. If it has already ended, nothing changes.
 
         Raises:
-            Refused: ExecutionDoesNotExist; ValidationException for an item of a map run, which only its map run can stop.
+            Refused: ExecutionDoesNotExist; ValidationException for an item of a map run,
+                which only its map run can stop.
         """
         return self._on_loop(lambda: self._stop(arn, error, cause))
 
@@ -146,7 +150,10 @@ class Engine:
         return self.ask(lambda queries: queries.execution(arn))
 
     def list(self, arn: str, **choices: Any) -> ExecutionPage:
-        """Return executions of a state machine or a map run, and a token for the next page. See `Queries.executions`."""
+        """Return executions of a state machine or a map run, and a token for the next page.
+
+        See `Queries.executions`.
+        """
         return self.ask(lambda queries: queries.executions(arn, **choices))
 
     def history(self, arn: str, **choices: Any) -> EventPage:
@@ -156,8 +163,9 @@ class Engine:
     def resume(self) -> None:
         """Resume the interrupted executions. Further calls have no effect.
 
-        A running function is called again with the same payload and a new timeout. A Wait state ends at its original time. A task with
-        a token continues to wait, with a new heartbeat timeout. Completed items of map runs are not repeated.
+        A running function is called again with the same payload and a new timeout.
+        A Wait state ends at its original time. A task with a token continues to wait, with a new heartbeat timeout.
+        Completed items of map runs are not repeated.
         """
         self._on_loop(self._resume)
 
@@ -170,7 +178,10 @@ class Engine:
         return self._on_loop(lambda: self._redrive(arn))
 
     def task_success(self, token: str, output: str) -> None:
-        """Complete the task that waits for `token` with an output (JSON text). Raises as `Tokens.beat`, and Refused InvalidOutput."""
+        """Complete the task that waits for `token` with an output (JSON text).
+
+        Raises as `Tokens.beat`, and Refused InvalidOutput.
+        """
         _check_json("output", output, "InvalidOutput", "Invalid Output")
         self._on_loop(lambda: self._around.tokens.succeed(token, output))
 

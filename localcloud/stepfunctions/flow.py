@@ -42,7 +42,8 @@ def plays(kind: type[State]) -> Callable[[Played], Played]:
 
 
 async def run_flow(run: Run, flow: Flow, lane: Lane, data: Document, context: dict[str, Any]) -> Document:
-    """Run a flow from its first state, or from the position of its lane with the data recorded there. Return the last state's output.
+    """Run a flow from its first state, or from the position of its lane with the data recorded there.
+    Return the last state's output.
 
     Raises:
         StateFailed: a state failed.

@@ -1,4 +1,7 @@
-"""Generate ids and ARNs. The random generator is seeded once, because the system's generator is too slow for map items."""
+"""Generate ids and ARNs.
+
+The random generator is seeded once, because the system's generator is too slow for map items.
+"""
 
 import random
 import uuid

@@ -1,6 +1,7 @@
 """The intrinsic functions of the States Language, on plain JSON values.
 
-A function raises `ArgumentsWrong` with a reason (or `ValueError` for invalid JSON), which becomes `States.IntrinsicFailure`.
+A function raises `ArgumentsWrong` with a reason (or `ValueError` for invalid JSON),
+which becomes `States.IntrinsicFailure`.
 """
 
 import base64
@@ -167,7 +168,9 @@ def format_template(pieces: tuple[str, ...], values: tuple[Any, ...]) -> str:
 
 
 def shown(value: Any) -> str:
-    """Format a value for `States.Format`: as JSON, but strings without quotation marks, and objects as `{key=value, ...}`."""
+    """Format a value for `States.Format`: as JSON, but strings without quotation marks,
+    and objects as `{key=value, ...}`.
+    """
     if isinstance(value, str):
         return value
     if isinstance(value, dict):

@@ -1,12 +1,12 @@
 """The journal of executions, histories and map runs in SQLite. Used by the engine's loop thread only.
 
-Rows are collected and written in batches. `flush` is called before a read, before the response to a start, at the end of an execution,
-and shortly after any other change. A flushed row survives the end of the process (write-ahead log). With `synchronous=NORMAL`, a power
-failure can lose the most recent rows.
+Rows are collected and written in batches. `flush` is called before a read, before the response to a start, at the end
+of an execution, and shortly after any other change. A flushed row survives the end of the process (write-ahead log).
+With `synchronous=NORMAL`, a power failure can lose the most recent rows.
 
-The journal has everything that an execution needs to continue: its definition, its input, the positions of its flows (`places.Place`),
-and the results of map items. Executions that were RUNNING when the process ended continue after the journal is opened again. An event
-and the position that belongs to it are always written together.
+The journal has everything that an execution needs to continue: its definition, its input, the positions of its flows
+(`places.Place`), and the results of map items. Executions that were RUNNING when the process ended continue after the
+journal is opened again. An event and the position that belongs to it are always written together.
 """
 
 import hashlib
@@ -82,8 +82,9 @@ class Journal:
         #: Positions that changed since the last write, and the executions that have saved positions.
         self._moved: dict[int, dict[str, Place]] = {}
         self._placed: set[int] = {row[0] for row in self._database.execute("select distinct execution from places")}
-        #: Called when there are rows to write, and when there are many (True). The receiver calls `flush` soon, or immediately for
-        #: True, but not within this call, because rows that belong together are collected one after the other.
+        #: Called when there are rows to write, and when there are many (True).
+        #: The receiver calls `flush` soon, or immediately for True, but not within this call,
+        #: because rows that belong together are collected one after the other.
         self.on_waiting: Callable[[bool], None] = _nothing
         self._waiting = 0
         self._frozen = False

@@ -15,7 +15,9 @@ from localcloud.stepfunctions.tables import ExecutionRow
 
 
 class Live:
-    """The running executions, except for items of map runs, which their map runs manage. Used in the loop's thread only."""
+    """The running executions, except for items of map runs, which their map runs manage.
+    Used in the loop's thread only.
+    """
 
     def __init__(
         self, loop: asyncio.AbstractEventLoop, journal: Journal, ended: Callable[[ExecutionRow], None]

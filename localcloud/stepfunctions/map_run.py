@@ -41,7 +41,10 @@ class Tolerance:
     by_percentage: bool
 
     def exceeded(self, failed: int, total: int) -> bool:
-        """Return whether a map run with this number of failed items has failed. Without any tolerance, one failure is enough."""
+        """Return whether a map run with this number of failed items has failed.
+
+        Without any tolerance, one failure is enough.
+        """
         if not (self.by_count or self.by_percentage):
             return failed > 0
         return (self.by_count and failed > self.count) or (
@@ -159,7 +162,8 @@ class MapRun:
         )
 
     async def play(self, items: list[Any] | None) -> list[Any]:
-        """Run the items, and return the outputs of the successful ones in order. With `items` None, they are read first.
+        """Run the items, and return the outputs of the successful ones in order.
+        With `items` None, they are read first.
 
         Raises:
             StateFailed: the items cannot be read, or more of them failed than is tolerated.

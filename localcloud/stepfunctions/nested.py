@@ -16,7 +16,10 @@ from localcloud.stepfunctions.task_calls import TaskCall
 
 
 def nested_call(step: Step[definition.Task], parameters: Document) -> TaskCall:
-    """Return the call that starts the other execution. If it is repeated after an interruption, it does not start another one."""
+    """Return the call that starts the other execution.
+
+    If it is repeated after an interruption, it does not start another one.
+    """
     arguments = dict(parameters.value)
     started_with = arguments.get("Input", {})
     arguments["Input"] = started_with if isinstance(started_with, str) else to_text(started_with)
@@ -37,7 +40,8 @@ def nested_call(step: Step[definition.Task], parameters: Document) -> TaskCall:
 
 
 async def nested_ended(step: Step[definition.Task], arn: str) -> Document:
-    """Return the result of the other execution after its end: with `.sync`, its output is a text, with `.sync:2` it is JSON.
+    """Return the result of the other execution after its end: with `.sync`, its output is a text,
+    with `.sync:2` it is JSON.
 
     Raises:
         StateFailed: the execution did not succeed; the cause describes it.

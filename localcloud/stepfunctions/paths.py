@@ -1,10 +1,11 @@
-"""JSONPath as Step Functions implements it: compiled once, then applied to a state's data or to the context object (`$$`).
+"""JSONPath as Step Functions implements it:
+compiled once, then applied to a state's data or to the context object (`$$`).
 
-Existing libraries differ from Step Functions in important details: jsonpath-ng wraps a scalar in a list before it indexes it, so that
-`$.a[0]` of `{"a": 7}` is 7, and supports neither `=~` nor `in`.
+Existing libraries differ from Step Functions in important details: jsonpath-ng wraps a scalar in a list before it
+indexes it, so that `$.a[0]` of `{"a": 7}` is 7, and supports neither `=~` nor `in`.
 
-A path of names and single indexes is *definite*: it has one value or fails. Any other path (`*`, `..`, slices, filters, several
-indexes) returns a list of matches, which may be empty.
+A path of names and single indexes is *definite*: it has one value or fails.
+Any other path (`*`, `..`, slices, filters, several indexes) returns a list of matches, which may be empty.
 """
 
 from collections.abc import Iterator

@@ -1,7 +1,7 @@
 """The position of a flow, which the journal saves to continue it after a crash or a redrive.
 
-The history is not sufficient: the number of attempts, the end of a wait and random values are not part of any event. A position is
-written together with its events, replaces the previous one, and is removed when the flow ends.
+The history is not sufficient: the number of attempts, the end of a wait and random values are not part of any event.
+A position is written together with its events, replaces the previous one, and is removed when the flow ends.
 """
 
 from dataclasses import dataclass, field
@@ -17,9 +17,9 @@ _REDRIVEN_KEEPS: Final = {"entered_at", "given", "map_run", "started"}
 class Place:
     """A flow's current state and its data. With `state` None, the flow has ended and `data` is its output.
 
-    `path` identifies the flow within its execution: empty for the main flow, `/0` for the first branch or iteration of its current
-    state, `/0/2` for one within that. `entered` and `last` are events: the state's entry, and the flow's last one. `notes` (JSON) has
-    the progress of the state's attempt, and is removed with the state.
+    `path` identifies the flow within its execution: empty for the main flow, `/0` for the first branch
+    or iteration of its current state, `/0/2` for one within that. `entered` and `last` are events: the state's entry,
+    and the flow's last one. `notes` (JSON) has the progress of the state's attempt, and is removed with the state.
     """
 
     execution: int

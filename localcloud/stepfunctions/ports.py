@@ -30,7 +30,9 @@ class Unreachable(Exception):
 
 @dataclass(frozen=True)
 class MachineRole:
-    """The role with which a state machine calls services. Its trust policy may have a condition on the state machine."""
+    """The role with which a state machine calls services.
+    Its trust policy may have a condition on the state machine.
+    """
 
     arn: str
     machine_arn: str
@@ -58,8 +60,9 @@ class Integrations(Protocol):
     def call(self, service: str, action: str, parameters: dict[str, Any], *, role: MachineRole) -> dict[str, Any]:
         """Call an action (`putItem`) of a service (`dynamodb`; a key of `services.SERVICES`).
 
-        `parameters` and the response use the names of Step Functions: `TableName`, `StateMachineArn`. If the API expects a string, the
-        parameter may be any JSON value. In the response, times are `datetime`s and content is text.
+        `parameters` and the response use the names of Step Functions: `TableName`, `StateMachineArn`.
+        If the API expects a string, the parameter may be any JSON value.
+        In the response, times are `datetime`s and content is text.
 
         Raises:
             ServiceError: the service rejected the call.
@@ -78,7 +81,9 @@ class Integrations(Protocol):
 
 @dataclass(frozen=True)
 class StateMachine:
-    """The current version of a state machine. `definition` is JSON text. An execution keeps the version that it started with."""
+    """The current version of a state machine. `definition` is JSON text.
+    An execution keeps the version that it started with.
+    """
 
     arn: str
     name: str

@@ -30,7 +30,9 @@ _MOMENT = "coalesce(stopped, started)"
 
 
 class Queries:
-    """Read-only queries, for the loop's thread. A page has at most `limit` rows, and a token for the next page or None."""
+    """Read-only queries, for the loop's thread.
+    A page has at most `limit` rows, and a token for the next page or None.
+    """
 
     def __init__(self, journal: Journal) -> None:
         self._journal = journal

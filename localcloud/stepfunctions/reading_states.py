@@ -28,7 +28,8 @@ def read_definition(text: str) -> Machine:
     problems = Problems()
     if len(text.encode()) > limits.STATE_MACHINE_DEFINITION_BYTES:
         raise InvalidDefinition(
-            f"Invalid State Machine Definition: 'MAXIMUM_SIZE: longer than {limits.STATE_MACHINE_DEFINITION_BYTES} bytes at /'"
+            "Invalid State Machine Definition: 'MAXIMUM_SIZE: "
+            f"longer than {limits.STATE_MACHINE_DEFINITION_BYTES} bytes at /'"
         )
     try:
         value = from_text(text)
@@ -108,7 +109,10 @@ def _common(name: str, fields: Fields, *, ends: bool = False) -> dict[str, Any]:
 
 
 def working(name: str, fields: Fields, *, selects: bool = True, fails: bool = True) -> dict[str, Any]:
-    """Return the common fields of states with a result. `selects`: it has a ResultSelector; `fails`: it has Retry and Catch."""
+    """Return the common fields of states with a result.
+
+    `selects`: it has a ResultSelector; `fails`: it has Retry and Catch.
+    """
     return {
         **_common(name, fields),
         "result_path": fields.reference_path("ResultPath"),

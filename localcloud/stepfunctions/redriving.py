@@ -24,7 +24,10 @@ def why_not(row: ExecutionRow, events: int, now: float) -> str | None:
 
 
 def redriven(around: Surroundings, row: ExecutionRow) -> Run:
-    """Return a run for an execution that had ended. The redrive event is written, and its flows are ready to continue."""
+    """Return a run for an execution that had ended.
+
+    The redrive event is written, and its flows are ready to continue.
+    """
     at = around.clock()
     run = run_of_row(around, row)
     run.row = replace(

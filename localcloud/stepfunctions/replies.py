@@ -64,7 +64,10 @@ def describe(row: ExecutionRow, not_redrivable: str | None, *, with_data: bool) 
 
 
 def status_change(row: ExecutionRow) -> Reply:
-    """Format an execution for an EventBridge event; times are epoch milliseconds. Input and output are omitted if they are too long."""
+    """Format an execution for an EventBridge event; times are epoch milliseconds.
+
+    Input and output are omitted if they are too long.
+    """
     written = {"input": len(json.dumps(row.input)), "output": len(json.dumps(row.output))}
     has_output = row.output is not None and written["output"] <= EVENT_DATA_BYTES
     has_input = sum(written.values()) <= EVENT_DATA_BYTES

@@ -42,7 +42,9 @@ class Executions(Protocol):
 
 @dataclass(frozen=True, kw_only=True)
 class Surroundings:
-    """Objects that all executions share. `clock` returns epoch seconds, and `wait` waits for a future or a timeout (`calls.until`)."""
+    """Objects that all executions share.
+    `clock` returns epoch seconds, and `wait` waits for a future or a timeout (`calls.until`).
+    """
 
     journal: Journal
     integrations: Integrations

@@ -40,7 +40,10 @@ class Step(Generic[Kind]):
         try:
             yield
         except EvaluationFailed as failed:
-            place = f"An error occurred while executing the state '{self.state.name}' (entered at the event id #{self.entered})."
+            place = (
+                f"An error occurred while executing the state '{self.state.name}' (entered at the event id "
+                f"#{self.entered})."
+            )
             raise StateFailed(failed.error, f"{place} {failed.cause}") from failed
 
     def found(self, path: Path | None, data: Any) -> Any:

@@ -14,7 +14,8 @@ from localcloud.stepfunctions.ports import ServiceError
 class TaskCall:
     """A call. `perform` blocks and runs in a worker thread. The other functions convert its result for the state.
 
-    `name` is used in the error for a response that is too large. `answer` raises StateFailed if the response is an error.
+    `name` is used in the error for a response that is too large.
+    `answer` raises StateFailed if the response is an error.
     """
 
     name: str

@@ -93,7 +93,8 @@ def _compile_fields(value: dict[str, Any]) -> Template:
             parts.append((name, Computed(field, compile_expression(inner))))
         except SyntaxProblem as problem:
             raise SyntaxProblem(
-                f"The value for the field '{field}' must be a valid JSONPath or a valid intrinsic function call ({problem})"
+                f"The value for the field '{field}' must be a valid JSONPath or a valid intrinsic function "
+                f"call ({problem})"
             ) from None
     return Constant(value) if _constant(tuple(part for _, part in parts)) else Fields(tuple(parts))
 

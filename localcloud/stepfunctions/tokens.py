@@ -77,7 +77,8 @@ class Tokens:
         """Record a heartbeat.
 
         Raises:
-            Refused: InvalidToken for a malformed token, TaskDoesNotExist for an unknown one, TaskTimedOut if the task no longer waits.
+            Refused: InvalidToken for a malformed token, TaskDoesNotExist for an unknown one,
+                TaskTimedOut if the task no longer waits.
         """
         self._found(token).beat = self._clock()
 

@@ -19,8 +19,8 @@ from localcloud.stepfunctions.steps import Step
 def matches(names: tuple[str, ...], error: str | None) -> bool:
     """Return whether the error names of a retrier or a catcher match an error.
 
-    Nothing matches `States.Runtime`. The wildcards exclude `States.DataLimitExceeded`, which ends an execution, and `States.TaskFailed`
-    also excludes `States.Timeout`, which includes missed heartbeats.
+    Nothing matches `States.Runtime`. The wildcards exclude `States.DataLimitExceeded`, which ends an execution,
+    and `States.TaskFailed` also excludes `States.Timeout`, which includes missed heartbeats.
     """
     if error == RUNTIME:
         return False
@@ -71,7 +71,10 @@ def with_retry_count(step: Step[Working], count: int) -> dict[str, object]:
 
 
 def _delay(step: Step[Working], retriers: tuple[Retrier, ...], used: list[int], error: str | None) -> float | None:
-    """Return the seconds until the next attempt, or None. The first retrier that matches the error applies, with its own count."""
+    """Return the seconds until the next attempt, or None.
+
+    The first retrier that matches the error applies, with its own count.
+    """
     for index, retrier in enumerate(retriers):
         if matches(retrier.errors, error):
             if used[index] >= retrier.attempts:

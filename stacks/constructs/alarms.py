@@ -29,7 +29,8 @@ REFUSED_PERIOD: Final = Duration.minutes(15)
 NEAR_TIMEOUT_PERCENT: Final = 90
 #: Failed invocations in one period. Single failures are retried.
 FUNCTION_ERRORS: Final = 3
-#: Functions of which a single failure is too many: nothing retries FailRun and FailTraining, and the caller of DetectObjects waits.
+#: Functions of which a single failure is too many: nothing retries FailRun and FailTraining,
+#: and the caller of DetectObjects waits.
 NOT_RETRIED: Final = ("FailRun", "FailTraining", "DetectObjects")
 #: 5xx responses in one period. A single one may come from an endpoint that has just started.
 SERVER_ERRORS: Final = 5
@@ -38,16 +39,19 @@ SLOW_MS: Final = 10_000
 #: Microseconds in the endpoint's container. Callers give up after 25 s.
 SLOW_MODEL_US: Final = 5_000_000
 SLOW_PERIODS: Final = 3
-#: Percentage of the devices' reports, and the number of hours. A single device with a full disk is not a stalled roll-out.
+#: Percentage of the devices' reports, and the number of hours.
+#: A single device with a full disk is not a stalled roll-out.
 STALLED_PERCENT: Final = 5
 STALLED_HOURS: Final = 3
 
 
 @dataclass(frozen=True, kw_only=True)
 class AlarmSpec:
-    """One alarm, which is raised if `metric` reaches `threshold` in `periods` consecutive periods. Missing data do not raise it.
+    """One alarm, which is raised if `metric` reaches `threshold` in `periods` consecutive periods.
+    Missing data do not raise it.
 
-    `about` and the runbook's `section` go into its description. With `below`, values at or under the threshold raise it.
+    `about` and the runbook's `section` go into its description.
+    With `below`, values at or under the threshold raise it.
     """
 
     metric: cloudwatch.IMetric
@@ -102,7 +106,9 @@ class Alarms(Construct):
 
 
 def _define_run_alarms(federation: FederationMetrics) -> Mapping[str, AlarmSpec]:
-    """Return the alarms, by name, for a failed run, a quorum that was nearly missed, and a high share of refused updates."""
+    """Return the alarms, by name, for a failed run, a quorum that was nearly missed,
+    and a high share of refused updates.
+    """
     return {
         "RunFailed": AlarmSpec(
             metric=federation.get_execution_metric("ExecutionsFailed"),
@@ -184,7 +190,10 @@ def _define_function_alarms(watched: MonitoredResources) -> Mapping[str, AlarmSp
 
 
 def _define_api_alarms(api: ApiMetrics) -> Mapping[str, AlarmSpec]:
-    """Return the API's alarms. The small routes have none of their own: if one fails, API Gateway's 5xx is counted here."""
+    """Return the API's alarms.
+
+    The small routes have none of their own: if one fails, API Gateway's 5xx is counted here.
+    """
     return {
         "ApiServerErrors": AlarmSpec(
             metric=api.get_gateway_metric("5xx", "Sum"),
@@ -208,7 +217,10 @@ def _define_fleet_alarms(api: ApiMetrics) -> Mapping[str, AlarmSpec]:
         "ModelNeedsAttention": AlarmSpec(
             metric=api.get_state_metric("WatchFleetAlarming", statistic="Maximum"),
             threshold=1,
-            about="a version in use has faulty input or measures worse, a device does not do its job, or a schedule has failed",
+            about=(
+                "a version in use has faulty input or measures worse, a device does not do its job, "
+                "or a schedule has failed"
+            ),
             section="scores-drift",
             notifies=False,
         ),
@@ -235,7 +247,10 @@ def _define_fleet_alarms(api: ApiMetrics) -> Mapping[str, AlarmSpec]:
 
 
 def _define_endpoint_alarms(name: str, description: str, endpoint: EndpointMetrics) -> Mapping[str, AlarmSpec]:
-    """Return an endpoint's alarms, whose ids begin with `name`. They do not count 4xx responses, which are the caller's mistakes."""
+    """Return an endpoint's alarms, whose ids begin with `name`.
+
+    They do not count 4xx responses, which are the caller's mistakes.
+    """
     return {
         f"{name}EndpointErrors": AlarmSpec(
             metric=endpoint.metric("Invocation5XXErrors", "Sum"),

@@ -1,6 +1,7 @@
 """The state machine `CentralTraining`: train on SageMaker, measure, register, promote (docs/central.md).
 
-Only ids are passed on: the steps store their results in RunsBucket. A task passes on its function's reply, as in `FederatedTraining`.
+Only ids are passed on: the steps store their results in RunsBucket.
+A task passes on its function's reply, as in `FederatedTraining`.
 """
 
 import json
@@ -90,7 +91,9 @@ class CentralWorkflow(Construct):
     # --- the definition
 
     def _build_definition(self) -> sfn.IChainable:
-        """Build a central training's state machine: if it is due, train, score and register a version, then promote or reject it."""
+        """Build a central training's state machine: if it is due, train, score and register a version,
+        then promote or reject it.
+        """
         functions = self._functions
         start = create_invoke_state(self, "StartTraining", functions.start_training, START_REQUEST)
         train = create_job_state(self, "TrainModel", TRAIN_STATE_FIELDS)
@@ -142,7 +145,10 @@ class CentralWorkflow(Construct):
         return write.next(ended)
 
     def _fail_training(self, report: sfn.IChainable) -> tasks.LambdaInvoke:
-        """Record the error, write the report, and end FAILED with one error and one message. If recording fails, use the caught error."""
+        """Record the error, write the report, and end FAILED with one error and one message.
+
+        If recording fails, use the caught error.
+        """
         record = create_invoke_state(
             self,
             "FailTraining",
@@ -159,7 +165,9 @@ class CentralWorkflow(Construct):
     # --- the role
 
     def _create_role(self, job_role: iam.Role) -> iam.Role:
-        """Create the state machine's role, which invokes its functions and runs SageMaker training jobs with `job_role`."""
+        """Create the state machine's role, which invokes its functions and runs SageMaker training jobs
+        with `job_role`.
+        """
         role = iam.Role(
             self,
             "Role",

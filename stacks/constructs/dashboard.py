@@ -42,7 +42,9 @@ class Dashboard(Construct):
 
 
 def _build_runs_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
-    """Return the graphs of runs: their outcomes, the duration of rounds, updates beyond the quorum, and failures by error."""
+    """Return the graphs of runs: their outcomes, the duration of rounds, updates beyond the quorum,
+    and failures by error.
+    """
     federation = watched.federation
     ended = [
         federation.get_execution_metric(f"Executions{status}")
@@ -62,7 +64,9 @@ def _build_runs_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
 
 
 def _build_clients_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
-    """Return the graphs of clients: their outcomes, refusals by reason, training time, and the bytes of their updates."""
+    """Return the graphs of clients: their outcomes, refusals by reason, training time,
+    and the bytes of their updates.
+    """
     federation = watched.federation
     trained = [
         federation.get_state_metric("TrainClientTrained", label="trained"),
@@ -86,7 +90,9 @@ def _build_clients_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
 
 
 def _build_trainings_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
-    """Return the graphs of central trainings: their outcomes and versions, rejections by reason, and failures by error."""
+    """Return the graphs of central trainings: their outcomes and versions, rejections by reason,
+    and failures by error.
+    """
     central = watched.central
     ended = [
         central.get_execution_metric(f"Executions{status}") for status in ("Started", "Succeeded", "Failed", "Aborted")
@@ -174,5 +180,7 @@ def _build_graph(title: str, metrics: Sequence[cloudwatch.IMetric]) -> cloudwatc
 
 
 def _build_row(*widgets: cloudwatch.GraphWidget | None) -> list[cloudwatch.IWidget]:
-    """Return one row of the dashboard: the given graphs, without those that are None because the deployment lacks their metrics."""
+    """Return one row of the dashboard:
+    the given graphs, without those that are None because the deployment lacks their metrics.
+    """
     return [widget for widget in widgets if widget is not None]

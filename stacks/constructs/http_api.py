@@ -49,7 +49,9 @@ CORS_MAX_AGE: Final = Duration.hours(1)
 
 @dataclass(frozen=True, kw_only=True)
 class Route:
-    """One route. A person's token must have one of `scopes`. If that is empty, the route is for devices (`for_devices`) or public."""
+    """One route. A person's token must have one of `scopes`.
+    If that is empty, the route is for devices (`for_devices`) or public.
+    """
 
     method: apigateway.HttpMethod
     path: str
@@ -105,7 +107,10 @@ class HttpApi(Construct):
     def add_routes(
         self, routes: Mapping[str, Route], *, issuer: str, audience: Sequence[str], devices: lambda_.Function
     ) -> authorizers.HttpJwtAuthorizer:
-        """Add the routes by name. People's tokens must be from `issuer` and for one of `audience`; `devices` checks those of devices."""
+        """Add the routes by name.
+
+        People's tokens must be from `issuer` and for one of `audience`; `devices` checks those of devices.
+        """
         authorizer = authorizers.HttpJwtAuthorizer("SignIn", issuer, jwt_audience=list(audience))
         by_device = authorizers.HttpLambdaAuthorizer(
             "Device",
@@ -126,7 +131,10 @@ class HttpApi(Construct):
     def _add_route(
         self, construct_id: str, route: Route, authorizer: apigateway.IHttpRouteAuthorizer
     ) -> apigateway.HttpRoute:
-        """Add a route to its Lambda function. It is behind `authorizer` if it has scopes or is for devices, and public otherwise."""
+        """Add a route to its Lambda function.
+
+        It is behind `authorizer` if it has scopes or is for devices, and public otherwise.
+        """
         protected = bool(route.scopes) or route.for_devices
         added = apigateway.HttpRoute(
             self,

@@ -1,4 +1,6 @@
-"""The metrics of the alarms and the dashboard: AWS's own, and those that the functions write (`edgetrain.common.telemetry`)."""
+"""The metrics of the alarms and the dashboard:
+AWS's own, and those that the functions write (`edgetrain.common.telemetry`).
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -26,7 +28,9 @@ class MonitoredFunction:
 
 @dataclass(frozen=True, kw_only=True)
 class FunctionMetrics:
-    """The metrics of one stack's functions, keyed by their state or route. `namespace` contains the custom metrics that they write."""
+    """The metrics of one stack's functions, keyed by their state or route.
+    `namespace` contains the custom metrics that they write.
+    """
 
     namespace: str
     functions: Mapping[str, MonitoredFunction]
@@ -57,7 +61,9 @@ class FunctionMetrics:
     def get_state_metric(
         self, name: str, *, statistic: str = "Sum", label: str | None = None, period: Duration = PERIOD
     ) -> cloudwatch.Metric:
-        """Return a custom metric of `edgetrain.common.telemetry.KINDS`. Its `name` begins with that of the function that writes it.
+        """Return a custom metric of `edgetrain.common.telemetry.KINDS`.
+
+        Its `name` begins with that of the function that writes it.
 
         Raises:
             KeyError: there is no such metric.
@@ -67,7 +73,9 @@ class FunctionMetrics:
         return self._get_custom_metric(name, state, statistic, label, period)
 
     def by_reason(self, name: str) -> cloudwatch.MathExpression:
-        """Return a metric that has reasons, with one line for each reason (for a dashboard: alarms do not support searches)."""
+        """Return a metric that has reasons, with one line for each reason (for a dashboard:
+        alarms do not support searches).
+        """
         assert KINDS[name].by_reason  # noqa: S101
         return self._search_metric(name, REASON, "Sum")
 
@@ -125,7 +133,9 @@ class WorkflowMetrics(FunctionMetrics):
         return [self._build_duration_percent(names[start : start + limits.ALARM_METRICS]) for start in starts]
 
     def _build_duration_percent(self, names: Sequence[str]) -> cloudwatch.MathExpression:
-        """Return a metric of the highest percentage of its timeout that an invocation of any of these functions took."""
+        """Return a metric of the highest percentage of its timeout that an invocation of any of these
+        functions took.
+        """
         metrics = {f"{name[0].lower()}{name[1:]}": name for name in names}
         parts = ", ".join(f"{key} / {self.functions[name].timeout_seconds * 1000:g}" for key, name in metrics.items())
         return cloudwatch.MathExpression(
@@ -176,7 +186,9 @@ class ApiMetrics(FunctionMetrics):
         return self._get_custom_metric("AddDeviceReportStalled", "AddDeviceReport", "Average", None, HOUR)
 
     def get_rollout_metrics(self) -> dict[str, cloudwatch.IMetric]:
-        """Return two metrics: `failed` counts devices on which a version failed, and `halted` the roll-outs that have halted."""
+        """Return two metrics: `failed` counts devices on which a version failed,
+        and `halted` the roll-outs that have halted.
+        """
         causes = {"failures": "AddDeviceReportHalted", "stages": "WatchFleetHalted"}
         halted = cloudwatch.MathExpression(
             expression="failures + stages",  # a missing value counts as 0

@@ -1,4 +1,7 @@
-"""A notebook instance of SageMaker with this project. It costs money while it exists, so it is only created if a setting asks for it."""
+"""A notebook instance of SageMaker with this project.
+
+It costs money while it exists, so it is only created if a setting asks for it.
+"""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -51,8 +54,12 @@ ACCESS: Final = Access(
     ),
 )
 NO_VPC_REASONS: Final = {
-    "AwsSolutions-SM1": "a VPC would have to be the account's; the instance only accepts connections that SageMaker authenticates",
-    "AwsSolutions-SM3": "it installs the project's packages from the internet; its role limits its access to the account",
+    "AwsSolutions-SM1": (
+        "a VPC would have to be the account's; the instance only accepts connections that SageMaker authenticates"
+    ),
+    "AwsSolutions-SM3": (
+        "it installs the project's packages from the internet; its role limits its access to the account"
+    ),
 }
 GENERATED_IDS_REASON: Final = (
     "the ids of stacks, executions and log streams are generated at creation; their names belong to this application"

@@ -1,6 +1,7 @@
 """The state machine `Promotion`: test a version that an operator has chosen, and make it the live one.
 
-A request to the API ends after seconds, and a cold endpoint may need longer. The execution finishes the work even if the page is closed.
+A request to the API ends after seconds, and a cold endpoint may need longer.
+The execution finishes the work even if the page is closed.
 """
 
 from pathlib import Path
@@ -57,7 +58,10 @@ class PromotionWorkflow(Construct):
             self,
             function,
             serve.next(sfn.Succeed(self, "VersionPromoted")),
-            comment="Edgetrain: the API starts this state machine to let an endpoint serve a version. Do not start it yourself.",
+            comment=(
+                "Edgetrain: the API starts this state machine to let an endpoint serve a version. "
+                "Do not start it yourself."
+            ),
             timeout=Duration.seconds(3 * limits.PROMOTION_SECONDS),
             storage=storage,
         )

@@ -1,4 +1,7 @@
-"""The two functions RunSchedules, and their grants (ADR 86). Neither reads an example's input, or writes a version's files."""
+"""The two functions RunSchedules, and their grants (ADR 86).
+
+Neither reads an example's input, or writes a version's files.
+"""
 
 import json
 from dataclasses import replace
@@ -38,7 +41,10 @@ COMMON: Final = Access(
 
 
 def create_edge_schedules(routes: RouteFunctions) -> LeastPrivilegeFunction:
-    """Create the function for federated attempts and all roll-outs. It signs only if the API may; the output `SchedulesRollOut` says so."""
+    """Create the function for federated attempts and all roll-outs.
+
+    It signs only if the API may; the output `SchedulesRollOut` says so.
+    """
     runs = routes.machines["FederatedTraining"]
     promotions = routes.machines["Promotion"]
     signing = Access(models=Objects(reads=(patterns.SERVED, *patterns.INTERFACES)))
@@ -91,7 +97,9 @@ def create_central_schedules(
     layers: Layers,
     lambdas: Path,
 ) -> LeastPrivilegeFunction:
-    """Create the function for central attempts, and the rule of `-c retrain`, which calls it with the time that is due."""
+    """Create the function for central attempts, and the rule of `-c retrain`,
+    which calls it with the time that is due.
+    """
     executions = stack.format_arn(
         service="states",
         resource="execution",
@@ -129,7 +137,10 @@ def create_central_schedules(
 
 
 def _create_delivery(stack: Stack, tick: LeastPrivilegeFunction, storage: Storage) -> sfn.StateMachine:
-    """Create the state machine that delivers a time of `-c retrain`. That comes only once, and Lambda does not retry ticks."""
+    """Create the state machine that delivers a time of `-c retrain`.
+
+    That comes only once, and Lambda does not retry ticks.
+    """
     scope = Construct(stack, "RetrainDelivery")
     deliver = tasks.LambdaInvoke(scope, "DeliverTime", lambda_function=tick.function, retry_on_service_exceptions=False)
     deliver.add_retry(

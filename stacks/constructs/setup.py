@@ -1,7 +1,7 @@
 """The custom resources that fill a deployment and invite its operator, with their function (docs/adr/0011).
 
-Nothing here refers to a value that other stacks export only for it: an export cannot be removed while it is in use, so a
-deployment without these resources would fail.
+Nothing here refers to a value that other stacks export only for it: an export cannot be removed while it is in use,
+so a deployment without these resources would fail.
 """
 
 from collections.abc import Mapping, Sequence
@@ -60,7 +60,8 @@ INVITATION_ACTIONS: Final = (
 
 
 class Setup(Construct):
-    """`Setup` if there are `files`, and `Operator` if there is an `operator`. `results` has their sentences, by the names of outputs.
+    """`Setup` if there are `files`, and `Operator` if there is an `operator`.
+    `results` has their sentences, by the names of outputs.
 
     They are created `after` what the web app needs, so that a failed update has not replaced the page yet.
     """
@@ -133,13 +134,17 @@ class Setup(Construct):
             }
             after = [self._create_resource("Setup", SETUP_TYPE, properties, after)]
         if operator is not None:
-            # A resource of its own gets an event only if the address changes, so an operator who was removed does not return.
+            # A resource of its own gets an event only if the address changes,
+            # so an operator who was removed does not return.
             remedy = make_setup_command(prefix, operator=operator, has_coco=False)
             properties = {"address": operator, "user_pool": identity.pool.user_pool_id, "remedy": remedy}
             self._create_resource("Operator", OPERATOR_TYPE, properties, after)
 
     def _add_asset(self, part: str, archive: Path) -> assets.Asset:
-        """Add an archive to the assembly. Its name has the hash of its content, which spares the CDK from reading it."""
+        """Add an archive to the assembly.
+
+        Its name has the hash of its content, which spares the CDK from reading it.
+        """
         return assets.Asset(self, f"{part.title()}Archive", path=str(archive), asset_hash=archive.stem)
 
     def _list_site_grants(self, site: WebSite) -> list[iam.PolicyStatement]:
@@ -156,7 +161,9 @@ class Setup(Construct):
         return grants
 
     def _create_provider(self, function: LeastPrivilegeFunction, storage: Storage) -> custom.Provider:
-        """Create the CDK's provider framework, which calls the function and answers CloudFormation, with a role and a log of ours."""
+        """Create the CDK's provider framework, which calls the function and answers CloudFormation,
+        with a role and a log of ours.
+        """
         log_group = logs.LogGroup(
             self,
             "ProviderLogs",
@@ -188,7 +195,9 @@ class Setup(Construct):
         acknowledge(
             provider,
             {
-                "AwsSolutions-L1": "the CDK chooses the runtime of its provider framework, and raises it with its releases"
+                "AwsSolutions-L1": (
+                    "the CDK chooses the runtime of its provider framework, and raises it with its releases"
+                )
             },
         )
         return provider

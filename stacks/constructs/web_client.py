@@ -9,7 +9,8 @@ from constructs import Construct
 
 from stacks.identity import Identity
 
-#: The scopes that the web app requests on behalf of a person. The others are for machine users: people get those rights by groups.
+#: The scopes that the web app requests on behalf of a person. The others are for machine users:
+#: people get those rights by groups.
 WEB_SCOPES: Final = ("detect", "contribute")
 ACCESS_TOKEN_VALIDITY: Final = Duration.minutes(60)
 #: Maximum time that an open page can be used without signing in again.

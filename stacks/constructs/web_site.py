@@ -48,13 +48,14 @@ REASONS: Final = {
         "has its own throttling and authoriser. If you need one, attach it to the distribution."
     ),
     "AwsSolutions-CFR3": (
-        "access logs would need a bucket with ACLs that grows forever. CloudFront has metrics without it, and the API's "
-        "calls are in the functions' logs."
+        "access logs would need a bucket with ACLs that grows forever. "
+        "CloudFront has metrics without it, and the API's calls are in the functions' logs."
     ),
 }
 DEFAULT_CERTIFICATE_REASON: Final = (
-    "without the user's own domain (-c web_domain=... -c web_certificate=...) the site has CloudFront's own certificate, for which "
-    "CloudFront chooses the oldest protocol itself; browsers negotiate TLS 1.3, and HSTS keeps them on TLS."
+    "without the user's own domain (-c web_domain=... "
+    "-c web_certificate=...) the site has CloudFront's own certificate, "
+    "for which CloudFront chooses the oldest protocol itself; browsers negotiate TLS 1.3, and HSTS keeps them on TLS."
 )
 
 
@@ -95,7 +96,10 @@ class WebSettings:
 
 
 def _read_local_port(node: Node) -> int | None:
-    """Return the port of `edgetrain web serve`, or None with CloudFront. Raise `UsageError` for a setting that would have no effect."""
+    """Return the port of `edgetrain web serve`, or None with CloudFront.
+
+    Raise `UsageError` for a setting that would have no effect.
+    """
     cloudfront_setting = read_matching_setting(node, "cloudfront", re.compile("yes|no"), "yes or no") or "yes"
     unused = ("web_port",) if cloudfront_setting == "yes" else ("web_domain", "web_price_class")
     for name in unused:
@@ -151,7 +155,10 @@ class WebSite(Construct):
         self.url = f"https://{settings.domain or self.distribution.distribution_domain_name}"
 
     def _create_bucket(self) -> s3.Bucket:
-        """Create the private bucket. It is deleted with the stack, whose resource `Setup` empties it: its content can be rebuilt."""
+        """Create the private bucket.
+
+        It is deleted with the stack, whose resource `Setup` empties it: its content can be rebuilt.
+        """
         bucket = s3.Bucket(
             self,
             "Bucket",
@@ -171,7 +178,9 @@ class WebSite(Construct):
     def _create_distribution(
         self, settings: WebSettings, api_host: str, headers: cloudfront.ResponseHeadersPolicy
     ) -> cloudfront.Distribution:
-        """Create the CloudFront distribution, which serves the web app from its bucket, and passes the API's paths on without caching."""
+        """Create the CloudFront distribution, which serves the web app from its bucket,
+        and passes the API's paths on without caching.
+        """
         access = cloudfront.S3OriginAccessControl(
             self, "AccessControl", origin_access_control_name=_make_account_wide_name("site")
         )
@@ -192,7 +201,8 @@ class WebSite(Construct):
             error_responses=[
                 cloudfront.ErrorResponse(http_status=status, ttl=Duration.seconds(0)) for status in UNCACHED_STATUSES
             ],
-            # The file's own Cache-Control header defines how long it may be cached (edgetrain/server/setup/web_site.py).
+            # The file's own Cache-Control header defines how long it may be cached
+            # (edgetrain/server/setup/web_site.py).
             default_behavior=cloudfront.BehaviorOptions(
                 origin=origins.S3BucketOrigin.with_origin_access_control(self.bucket, origin_access_control=access),
                 viewer_protocol_policy=cloudfront.ViewerProtocolPolicy.REDIRECT_TO_HTTPS,
@@ -224,7 +234,10 @@ class WebSite(Construct):
         return distribution
 
     def _create_headers_policy(self, *, connects_to: list[str], shows: list[str]) -> cloudfront.ResponseHeadersPolicy:
-        """Create the security headers of every response. The page may fetch from `connects_to`, and show images from `shows`."""
+        """Create the security headers of every response.
+
+        The page may fetch from `connects_to`, and show images from `shows`.
+        """
         header = cloudfront.ResponseCustomHeader
         return cloudfront.ResponseHeadersPolicy(
             self,
@@ -256,5 +269,7 @@ def _list_bucket_origins(bucket: s3.IBucket) -> list[str]:
 
 
 def _make_account_wide_name(what: str) -> str:
-    """Return a name that is unique in the account, for resources of CloudFront, which are neither regional nor tied to a stack."""
+    """Return a name that is unique in the account, for resources of CloudFront,
+    which are neither regional nor tied to a stack.
+    """
     return Fn.join("-", [Aws.STACK_NAME, Aws.REGION, what])

@@ -1,4 +1,7 @@
-"""The project's files for a notebook instance. They are part of the deployment, because no package index has this project."""
+"""The project's files for a notebook instance.
+
+They are part of the deployment, because no package index has this project.
+"""
 
 from pathlib import Path
 from typing import Final

@@ -1,4 +1,6 @@
-"""The archives with which a deployment fills itself: the web app, the sample digits and the detectors, in a cache by their sources."""
+"""The archives with which a deployment fills itself: the web app, the sample digits and the detectors,
+in a cache by their sources.
+"""
 
 import subprocess
 import sys
@@ -28,7 +30,10 @@ class SetupArchives:
 
 
 def build_setup_archives(parts: Iterable[Part], cache: Path = CACHE, project: Path = PROJECT) -> SetupArchives:
-    """Return the archives of these parts, from the cache if possible. A failure is printed, because all else can be deployed."""
+    """Return the archives of these parts, from the cache if possible.
+
+    A failure is printed, because all else can be deployed.
+    """
     wanted = tuple(parts)
     if not wanted:
         return SetupArchives()

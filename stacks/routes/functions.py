@@ -44,7 +44,9 @@ FUNCTIONS: Final = {name: _ROUTES[name] for name in (*ORDER, *_ROUTES)}
 
 @dataclass(frozen=True, kw_only=True)
 class RouteFunctions:
-    """Creates the routes' functions in `stack`, with the resources that they refer to. `urls` are added to their possible variables."""
+    """Creates the routes' functions in `stack`, with the resources that they refer to.
+    `urls` are added to their possible variables.
+    """
 
     stack: Stack
     target: Target
@@ -61,7 +63,9 @@ class RouteFunctions:
     idle_poll_seconds: int | None
 
     def create(self, name: str) -> LeastPrivilegeFunction:
-        """Create the function `name`, a key of `FUNCTIONS`, with the grants and environment variables that its routes declare."""
+        """Create the function `name`, a key of `FUNCTIONS`,
+        with the grants and environment variables that its routes declare.
+        """
         spec = next(iter(FUNCTIONS[name].values())).function
         if "Sign" in spec.publisher and not self.signs_rollouts:
             spec = replace(spec, access=Access(), publisher=())
@@ -137,7 +141,9 @@ class RouteFunctions:
 
     @cached_property
     def _variables(self) -> dict[str, str | None]:
-        """Return the variables that `edgetrain.deployment.handlers` reads for routes; None for one that this deployment does not set."""
+        """Return the variables that `edgetrain.deployment.handlers` reads for routes;
+        None for one that this deployment does not set.
+        """
         storage = self.storage
         endpoints = self.inference.endpoints
         return {

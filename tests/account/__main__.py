@@ -1,7 +1,9 @@
-"""`make test-aws`: deploy with a separate prefix, run the tests marked `account`, delete everything, and update the documentation.
+"""`make test-aws`: deploy with a separate prefix, run the tests marked `account`, delete everything,
+and update the documentation.
 
-The AWS account is that of the usual settings. The maximum cost is printed and must be confirmed before anything is deployed. If the
-process is killed, `--tear-down PREFIX` deletes its stacks. With a second account, the tests also deploy a site there.
+The AWS account is that of the usual settings. The maximum cost is printed
+and must be confirmed before anything is deployed. If the process is killed, `--tear-down PREFIX` deletes its stacks.
+With a second account, the tests also deploy a site there.
 """
 
 import argparse
@@ -52,7 +54,9 @@ INTERRUPTED = 130
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Return 0 if all tests passed and everything was deleted, 1 if not, 2 if nothing was deployed, and 130 after Ctrl-C."""
+    """Return 0 if all tests passed and everything was deleted, 1 if not, 2 if nothing was deployed,
+    and 130 after Ctrl-C.
+    """
     options = _options(arguments)
     connection = account()
     os.environ |= {SITE_PROFILE_VARIABLE: options.site_profile or "", SITE_REGION_VARIABLE: options.site_region or ""}
@@ -117,12 +121,16 @@ def _check_second(owner: Connection, first: Connection) -> None:
 def _agreed(
     connection: Connection, owner: Connection | None, where: str, prefix: str, options: argparse.Namespace
 ) -> bool:
-    """Print the planned resources and the maximum cost. Return whether it is within the limit and confirmed by the user."""
+    """Print the planned resources and the maximum cost.
+
+    Return whether it is within the limit and confirmed by the user.
+    """
     who = connection.client("sts").get_caller_identity()
     at = f" ({connection.endpoint})" if connection.endpoint else ""
     say(f"account {who['Account']}{at}, region {where}, as {who['Arn']}")
     say(
-        f"stacks with the prefixes {prefix} and {arm_prefix(prefix)}: made for the tests, deleted after them with all their data\n"
+        f"stacks with the prefixes {prefix} and {arm_prefix(prefix)}: "
+        "made for the tests, deleted after them with all their data\n"
     )
     if owner is not None:
         say(f"second {owner.account_and_region()}: a site and two buckets with the prefix {prefix}, deleted likewise\n")
@@ -131,8 +139,10 @@ def _agreed(
         say(f"  {line.what:36} {line.dollars:8.4f} $   {line.arithmetic}")
     dollars = total(lines)
     say(
-        f"  {'at most':36} {dollars:8.4f} $   by the list prices of {prices.REGION}, {prices.DATE}, without the free tier.\n"
-        "  Not counted: logs and traces, and the files that stay in the bootstrap's bucket (a few cents a month). More runs than\n"
+        f"  {'at most':36} {dollars:8.4f} $   by the list prices of {prices.REGION}, {prices.DATE}, "
+        "without the free tier.\n"
+        "  Not counted: logs and traces, and the files that stay in the bootstrap's bucket (a few cents a month). "
+        "More runs than\n"
         "  these are not started.\n"
     )
     if dollars > options.most_dollars:

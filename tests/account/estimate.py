@@ -7,7 +7,8 @@ from tests.helpers.cloud.target import Allowance
 
 #: Duration of an invocation in seconds, including a cold start. These models need far less.
 SECONDS = 5
-#: Invocations and state transitions of a round, without those of its clients, and of an execution, without those of its rounds.
+#: Invocations and state transitions of a round, without those of its clients, and of an execution,
+#: without those of its rounds.
 ROUND_INVOCATIONS = 6
 ROUND_TRANSITIONS = STATES_OF_A_ROUND + 1
 EXECUTION_INVOCATIONS = 4

@@ -21,7 +21,8 @@ def arm_prefix(prefix: str) -> str:
 
 
 def deploy(connection: Connection, prefix: str, *, with_site: bool, with_endpoints: bool) -> None:
-    """Deploy the stacks for the tests twice, as a user would: with this prefix on x86-64, and with `arm_prefix` on arm64.
+    """Deploy the stacks for the tests twice, as a user would: with this prefix on x86-64,
+    and with `arm_prefix` on arm64.
 
     Raises:
         subprocess.CalledProcessError: the deployment failed; `remove` deletes its remains.
@@ -49,7 +50,10 @@ def cdk_deploy(connection: Connection, prefix: str, stack: str, context: Mapping
 
 
 def environment_of(connection: Connection) -> dict[str, str]:
-    """Return the environment of a command for this account. A connection's own credentials replace those of the user's settings."""
+    """Return the environment of a command for this account.
+
+    A connection's own credentials replace those of the user's settings.
+    """
     replaced = ("AWS_PROFILE", "AWS_DEFAULT_PROFILE", "AWS_SESSION_TOKEN") if connection.access_key else ()
     return {
         name: value for name, value in node_environment().items() if name not in replaced

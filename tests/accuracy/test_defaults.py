@@ -1,4 +1,7 @@
-"""The default model for each kind of input learns real data. Its answers are scored here, on examples that the command never saw."""
+"""The default model for each kind of input learns real data.
+
+Its answers are scored here, on examples that the command never saw.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass

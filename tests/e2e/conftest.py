@@ -129,7 +129,8 @@ def new_context(seeing: Browser, watch: Watch) -> Iterator[NewContext]:
     made: list[BrowserContext] = []
 
     def new(on: Browser = seeing, **options: Any) -> BrowserContext:
-        # Playwright's routes do not see requests of service workers, so they are blocked, except in tests of the offline page.
+        # Playwright's routes do not see requests of service workers, so they are blocked,
+        # except in tests of the offline page.
         usual = {"viewport": DESKTOP, "permissions": ["camera"], "service_workers": "block"}
         usual["reduced_motion"] = (
             "reduce"  # a page that waits would be painted 60 times a second, without a graphics card
@@ -174,7 +175,9 @@ def tokens_of(site: Site, seeing: Browser) -> Callable[[str], str]:
 
 @pytest.fixture
 def visit(site: Site, watch: Watch, new_context: NewContext) -> Open:
-    """Return a function that opens the page without signing in, in an existing context or a new one with these options."""
+    """Return a function that opens the page without signing in,
+    in an existing context or a new one with these options.
+    """
 
     def go(context: BrowserContext | None = None, **options: Any) -> TestedPage:
         page = TestedPage((context or new_context(**options)).new_page(), site.url, watch)

@@ -13,11 +13,14 @@ def scheme(request):
 
 
 def test_everything_by_keyboard(site, visit, image_files):
-    """Sign in, take an image, choose a file, change the score, switch to the device and back, and sign out, without a mouse."""
+    """Sign in, take an image, choose a file, change the score, switch to the device and back, and sign out,
+    without a mouse.
+    """
     page = visit()
     tab = page.page
     keys = page.page.keyboard
-    # Playwright intercepts file dialogs some time after the first listener is added. A key press could come before that.
+    # Playwright intercepts file dialogs some time after the first listener is added.
+    # A key press could come before that.
     tab.on("filechooser", lambda _: None)
     tab_to(tab, tab.get_by_role("button", name="Sign in", exact=True))
     keys.press("Enter")
@@ -83,7 +86,9 @@ def test_drawing_and_learning_by_keyboard(learner, see):
 
 
 def test_starting_a_run_by_keyboard(site, see, player):
-    """The focus moves to the heading of each new view, and a dialog returns it. (test_fleet.py revokes a device by keyboard.)"""
+    """The focus moves to the heading of each new view, and a dialog returns it.
+    (test_fleet.py revokes a device by keyboard.)
+    """
     assert player.federation
     tab = see(person=site.admin).page
     keys = tab.keyboard
@@ -118,7 +123,9 @@ def test_the_focus_can_be_seen(visit, scheme):
 
 
 def test_a_screen_reader_announces_changes(see, image_files):
-    """Progress and results are in a polite live region, errors in an assertive one, and the image has an alternative text."""
+    """Progress and results are in a polite live region, errors in an assertive one,
+    and the image has an alternative text.
+    """
     page = see()
     page.choose(image_files["chelsea"])
     page.wait_until_found()

@@ -1,4 +1,6 @@
-"""Once a task exists, an operator takes three real devices from a code to a second version and a schedule, in the browser."""
+"""Once a task exists, an operator takes three real devices from a code to a second version and a schedule,
+in the browser.
+"""
 
 import os
 import re

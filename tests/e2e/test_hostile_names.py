@@ -1,4 +1,7 @@
-"""Whatever the service returns stays text in the console. The responses are replaced, because the service refuses such names."""
+"""Whatever the service returns stays text in the console.
+
+The responses are replaced, because the service refuses such names.
+"""
 
 from typing import Any
 from urllib.parse import parse_qs, quote, urlsplit

@@ -97,7 +97,9 @@ def test_two_browsers_a_device_and_six_functions(
 
 
 def sends_an_update_and_nothing_else(requests: list[Request], base: Mapping[str, Any]) -> None:
-    """Check that each round sends an offer, the update with a number for each weight, and the offer again, but nothing else."""
+    """Check that each round sends an offer, the update with a number for each weight, and the offer again,
+    but nothing else.
+    """
     offers = [request for request in requests if request.url.endswith("/updates")]
     uploads = [request.post_data_buffer or b"" for request in requests if request.method == "PUT"]
     assert len(offers) == 2 * len(uploads) == 2 * ROUNDS

@@ -27,7 +27,8 @@ from tests.helpers.cloud.player import Player
 from tests.helpers.fakes import leaf
 
 TASK = "femnist"
-#: The first steps allocate memory that later ones reuse. The later ones must not add any; each step computes megabytes of data.
+#: The first steps allocate memory that later ones reuse. The later ones must not add any;
+#: each step computes megabytes of data.
 FIRST_STEPS = 10
 STEPS = 60
 MORE_BYTES = 25e6

@@ -66,7 +66,10 @@ def test_drawing_continues_without_a_network(learner: str, see: Open, watch: Wat
 def test_a_session_that_ends_while_one_draws(
     site: Site, learner: str, visit: Open, player: Player, watch: Watch
 ) -> None:
-    """A session can end because of a suspended laptop or a revoked refresh token. After signing in again, the user can continue."""
+    """A session can end because of a suspended laptop or a revoked refresh token.
+
+    After signing in again, the user can continue.
+    """
     watch.expect("400")
     tab = visit()
     tab.sign_in(learner, PASSWORD)

@@ -15,8 +15,8 @@ from tests.helpers.models.layer_table import CLASSES, RANDOM, TRAINED, bounded, 
 from tests.helpers.models.networks import exported_of
 from tests.helpers.models.recurrent_table import LOOPED
 
-#: Recurrent layers in one loop and in nested ones, attention, layer and batch normalisation, random numbers, weight constraints, and a
-#: deep network, whose signatures share their operators.
+#: Recurrent layers in one loop and in nested ones, attention, layer and batch normalisation, random numbers,
+#: weight constraints, and a deep network, whose signatures share their operators.
 SAMPLE = (
     "recurrent",
     "stacked cells",

@@ -1,4 +1,7 @@
-"""The tab Predict on a phone: the service and the device answer as Python's predictor does. Screenshots are in build/e2e/."""
+"""The tab Predict on a phone: the service and the device answer as Python's predictor does.
+
+Screenshots are in build/e2e/.
+"""
 
 import re
 from pathlib import Path
@@ -106,7 +109,10 @@ def test_arrays_and_images(phone, image_files, tmp_path, where):
 
 
 def saved_files(folder):
-    """Write seeded tables and images as people save them. Yield each with its task, and what all entrances say if they refuse it."""
+    """Write seeded tables and images as people save them.
+
+    Yield each with its task, and what all entrances say if they refuse it.
+    """
     draws = np.random.default_rng(64)
     rows = [
         f"{heat:.3f};{'AB'[at % 2]};{at or 'None'};0{at + 1}.02.2024"

@@ -1,4 +1,7 @@
-"""Run reports in a real browser: no findings from axe, no requests, no overflow on a small screen. Screenshots are in build/e2e/."""
+"""Run reports in a real browser: no findings from axe, no requests, no overflow on a small screen.
+
+Screenshots are in build/e2e/.
+"""
 
 from dataclasses import replace
 from pathlib import Path

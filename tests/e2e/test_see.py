@@ -65,7 +65,10 @@ def test_a_chosen_file(see, image_files, name):
 
 
 def test_service_and_device_agree(see, image_files):
-    """The same model processes the same pixels in Python behind the API and in the browser. Labels and boxes must agree."""
+    """The same model processes the same pixels in Python behind the API and in the browser.
+
+    Labels and boxes must agree.
+    """
     page = see()
     page.choose(image_files["chelsea"])
     page.wait_until_found()

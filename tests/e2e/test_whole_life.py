@@ -29,7 +29,7 @@ CLOSE = 2e-4
 CORNERS = """boxes => boxes.map((box) => {
     const [left, top, width, height] = ["left", "top", "width", "height"].map((side) => parseFloat(box.style[side]) / 100);
     return [left, top, left + width, top + height];
-})"""
+})"""  # noqa: E501
 
 
 def command(*words, stream="stdout"):

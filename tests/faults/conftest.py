@@ -14,8 +14,8 @@ from tests.helpers.faults.cloud import FaultyCloud, faulty_cloud
 from tests.helpers.faults.players import BROKEN, Case, Player, Verdict
 from tests.helpers.faults.table import show_table, write_table
 
-#: Numbers of concurrent runs, in a sample and in the full test. Only the full test has cases that wait for long. The others need the
-#: processors, and start fewer function processes if few of them run at once.
+#: Numbers of concurrent runs, in a sample and in the full test. Only the full test has cases that wait for long.
+#: The others need the processors, and start fewer function processes if few of them run at once.
 FEW_RUNS = 3
 MANY_RUNS = 12
 #: Numbers of concurrent trainings. Each place needs an initial training.

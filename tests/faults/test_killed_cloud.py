@@ -1,4 +1,6 @@
-"""Kill the whole cloud with SIGKILL at random times, and restart it on the same data directory: runs continue automatically."""
+"""Kill the whole cloud with SIGKILL at random times, and restart it on the same data directory:
+runs continue automatically.
+"""
 
 import os
 import random

@@ -1,7 +1,7 @@
 """Every permission of central training is necessary: without any single statement, a training that uses it fails.
 
-This corresponds to tests/integration/grants, but runs here because a training takes seconds in this cloud. `make test-all` checks a
-sample (`--grant-seed`), `make test-grants` all statements.
+This corresponds to tests/integration/grants, but runs here because a training takes seconds in this cloud.
+`make test-all` checks a sample (`--grant-seed`), `make test-grants` all statements.
 """
 
 import hashlib

@@ -13,7 +13,8 @@ INSERTS = (
 HEAD_BYTES = 128
 MAX_GROWTH = 2**20
 
-#: Hypothesis prefers small and equal values, but large inputs need many different ones. These come from a seed that it draws.
+#: Hypothesis prefers small and equal values, but large inputs need many different ones.
+#: These come from a seed that it draws.
 RANDOMS = st.integers(0, 2**64).map(Random)
 
 

@@ -1,4 +1,6 @@
-"""Make JSON documents that are almost right: wrong types, extreme numbers, missing and repeated names, and long tokens."""
+"""Make JSON documents that are almost right: wrong types, extreme numbers, missing and repeated names,
+and long tokens.
+"""
 
 import copy
 import json
@@ -103,7 +105,10 @@ def encode_text(text: str, random: Random) -> bytes:
 
 
 def add_fields(document: dict[str, Any], schema: dict[str, Any], random: Random) -> dict[str, Any]:
-    """Return a document with some further fields of its JSON schema. Their values fit the schema, often at its bounds."""
+    """Return a document with some further fields of its JSON schema.
+
+    Their values fit the schema, often at its bounds.
+    """
     return document | _make_value(schema | {"required": []}, schema, random, depth=0)
 
 

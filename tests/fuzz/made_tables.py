@@ -1,4 +1,6 @@
-"""Make tables and logs as programs and people write them, with a few odd cells and lines, at sizes beyond each buffer."""
+"""Make tables and logs as programs and people write them, with a few odd cells and lines,
+at sizes beyond each buffer.
+"""
 
 import json
 from collections.abc import Callable, Mapping
@@ -85,7 +87,8 @@ EXTREME_NUMBERS = ("", "0", "1e308", "-1e308", "1e200", "3e38", "-3e38", "1e18",
 EXTREME_TIMES = ("", "0001-01-01 00:00", "1970-01-01 00:00", "2024-01-31 24:00", "9999-12-31 23:59:59.999999")
 ODD_CELLS = (ODD_NUMBERS, ODD_TIMES, ODD_TEXTS)
 ODD_VALUES = (None, True, 0, -0.0, 2**63, -(2**64), 10**400, 1e308, 5e-324, [], [1], {}, {"data": ""})
-#: Around the sizes at which NumPy is used for times (8) and for lines (256), releases the lock (500), and buffers (8,192).
+#: Around the sizes at which NumPy is used for times (8) and for lines (256), releases the lock (500),
+#: and buffers (8,192).
 ROW_COUNTS = (0, 1, 2, 7, 9, 30, 60, 101, 101, 150, 150, 257, 300, 300, 501, 501, 700, 1_025, 1_500)
 RARE_ROW_COUNTS = (8_193, 10_001, 66_000)
 

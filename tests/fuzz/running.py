@@ -21,7 +21,9 @@ MAX_DEATHS = 5
 
 @dataclass(frozen=True)
 class Result:
-    """`outcomes` counts the inputs as read, refused or failed. `faults` are files that describe a fault, each next to its input."""
+    """`outcomes` counts the inputs as read, refused or failed.
+    `faults` are files that describe a fault, each next to its input.
+    """
 
     outcomes: Counter[str]
     faults: list[Path]

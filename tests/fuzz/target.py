@@ -8,7 +8,8 @@ from hypothesis.strategies import SearchStrategy
 
 @dataclass(frozen=True)
 class Target:
-    """`read` gives one of the `inputs` to a reader. It may return, or raise one of Edgetrain's errors; all else is a fault.
+    """`read` gives one of the `inputs` to a reader. It may return, or raise one of Edgetrain's errors;
+    all else is a fault.
 
     `examples` is the number of inputs in CI.
     """

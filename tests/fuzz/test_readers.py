@@ -1,4 +1,6 @@
-"""Every reader gives a result or one of our errors: for a seeded sample of inputs, and for all on which it once failed."""
+"""Every reader gives a result or one of our errors: for a seeded sample of inputs,
+and for all on which it once failed.
+"""
 
 from multiprocessing import forkserver
 

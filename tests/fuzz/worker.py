@@ -1,4 +1,7 @@
-"""Read inputs in this process, and record each kind of fault. The folder keeps the last input, in case the process dies."""
+"""Read inputs in this process, and record each kind of fault.
+
+The folder keeps the last input, in case the process dies.
+"""
 
 import faulthandler
 import os

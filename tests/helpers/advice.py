@@ -60,7 +60,7 @@ FOLLOWED: Final = {
         "following.py: models rollout {} {}",
         "device.py: device run --task TASK --train DIR --input DIR{}",
     ),
-    "integration/devices/test_left_out_examples.py::test_the_interval_has_the_score_on_untouched_rows_before_and_after_the_advice": (
+    "integration/devices/test_left_out_examples.py::test_the_interval_has_the_score_on_untouched_rows_before_and_after_the_advice": (  # noqa: E501
         "omissions.py: --max-device-examples",
         "omissions.py: tasks update {} --categories COLUMN=A,B",
         "omissions.py: tasks update {} --classes A,B",

@@ -1,4 +1,6 @@
-"""Watch each change that this process makes below a folder, so that a test can fill the disk, interrupt or kill at that step."""
+"""Watch each change that this process makes below a folder, so that a test can fill the disk,
+interrupt or kill at that step.
+"""
 
 import os
 import resource
@@ -24,7 +26,10 @@ ROOM_BYTES = 4
 
 @cache
 def _get_watchers() -> list[tuple[Path, Callable[[str], None]]]:
-    """Return the folders that are being watched, with their callbacks. An audit hook cannot be removed, so there is only one."""
+    """Return the folders that are being watched, with their callbacks.
+
+    An audit hook cannot be removed, so there is only one.
+    """
     watchers: list[tuple[Path, Callable[[str], None]]] = []
 
     def hear(event: str, arguments: tuple[Any, ...]) -> None:

@@ -1,7 +1,9 @@
-"""Twenty of keras.io's examples in small form, with generated data and each one's kind of layers, loss, optimizer, metrics and labels.
+"""Twenty of keras.io's examples in small form, with generated data and each one's kind of layers, loss, optimizer,
+metrics and labels.
 
 Dropout has the rate 0 and random augmentation is left out, because Keras draws other random numbers than a client.
-`fit` gets dense gradients: with TensorFlow, Keras's Adam squares each occurrence of an embedding's row instead of their sum.
+`fit` gets dense gradients: with TensorFlow, Keras's Adam squares each occurrence of an embedding's row
+instead of their sum.
 """
 
 from collections.abc import Callable
@@ -372,7 +374,10 @@ def build_example(name: str) -> Example:
 
 
 def measure_distance_to_fit(one: Example) -> float:
-    """Take one step in a simulation and one with `fit`. Return how far they end apart, as a share of the length of Keras's step."""
+    """Take one step in a simulation and one with `fit`.
+
+    Return how far they end apart, as a share of the length of Keras's step.
+    """
     import edgetrain
 
     def flatten(model: Any) -> Any:

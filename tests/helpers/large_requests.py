@@ -1,4 +1,7 @@
-"""Requests at and beyond each limit. `python -m tests.helpers.large_requests` prints their outcomes, under a cap on memory and time."""
+"""Requests at and beyond each limit.
+
+`python -m tests.helpers.large_requests` prints their outcomes, under a cap on memory and time.
+"""
 
 import base64
 import io

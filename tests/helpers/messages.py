@@ -15,7 +15,9 @@ MAY_ADVISE = re.compile(r"edgetrain |--[a-z{]|Next|option\(|flag\(")
 
 
 class Message(NamedTuple):
-    """A text in a file. Comments, docstrings and the help of options and fields describe, and are not said by a call."""
+    """A text in a file. Comments, docstrings and the help of options and fields describe,
+    and are not said by a call.
+    """
 
     file: str
     text: str

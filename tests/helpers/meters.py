@@ -28,7 +28,9 @@ def describe_forecaster(settings=FORECAST):
 
 
 def make_forecaster(settings=FORECAST):
-    """Return the files of a `MatrixModel` that adds a window's first reading, its last one, and any hour of the week."""
+    """Return the files of a `MatrixModel` that adds a window's first reading, its last one,
+    and any hour of the week.
+    """
     spec = describe_forecaster(settings)
     weights = np.zeros(settings.shape)
     weights[0, 0] = weights[-1, 0] = weights[-1, -1] = 1
@@ -48,7 +50,9 @@ def expect_forecasts(meter, length=12, ahead=2):
 
 
 def make_long_table(hours):
-    """Return two meters' rows in the order of their times, and each one's name with each result of `expect_forecasts`."""
+    """Return two meters' rows in the order of their times,
+    and each one's name with each result of `expect_forecasts`.
+    """
     meters = {7: make_meter(hours), 12: make_meter(hours, seed=1, level=100)}
     table = pd.concat(meter.assign(meter=name) for name, meter in meters.items()).sort_values("time", kind="stable")
     return table, [(str(name), one) for name, meter in meters.items() for one in expect_forecasts(meter)]

@@ -1,6 +1,7 @@
 """People with unmistakable values in each kind of input, and a search for those values in any bytes.
 
-Their numbers are large and negative, unlike sizes, times and weights. All belong to the client `PLANTED`, except for the caller's.
+Their numbers are large and negative, unlike sizes, times and weights.
+All belong to the client `PLANTED`, except for the caller's.
 """
 
 import io
@@ -108,7 +109,9 @@ def write_classes(encode, ending: str, folder: Path, client: str) -> None:
 
 
 class Search:
-    """Finds the planted values. `scales` are the means and deviations by which a task may have standardised the extreme ones."""
+    """Finds the planted values.
+    `scales` are the means and deviations by which a task may have standardised the extreme ones.
+    """
 
     def __init__(self, scales: Iterable[tuple[float, float]] = ()) -> None:
         scales = [*scales]
@@ -119,7 +122,9 @@ class Search:
         }
 
     def find(self, body: bytes) -> set[str]:
-        """Return the kinds of values that the bytes have, also in the archives, tensors, images and sounds within them."""
+        """Return the kinds of values that the bytes have, also in the archives, tensors,
+        images and sounds within them.
+        """
         found = set()
         for part in unpack_all(body):
             words = {"words": WORD, "categories": CATEGORY, "a request": CALLERS_WORD}
@@ -173,7 +178,9 @@ def _has_number(values: np.ndarray, marks: np.ndarray) -> bool:
 
 @np.errstate(all="ignore")
 def _has_pattern(values: np.ndarray, pattern: np.ndarray) -> bool:
-    """Return whether the values have the pattern eight times in a row, at any scale, and as roughly as JPEG keeps it."""
+    """Return whether the values have the pattern eight times in a row, at any scale,
+    and as roughly as JPEG keeps it.
+    """
     ratios = np.tile(pattern / pattern[0], 8)
     starts = np.flatnonzero(values[: -len(ratios)] > 0)
     for offset, ratio in enumerate(ratios[1:], 1):

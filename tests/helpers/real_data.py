@@ -1,4 +1,7 @@
-"""Real data from locked packages. Each `write_…` saves training data as users have them, and returns other examples for a test."""
+"""Real data from locked packages.
+
+Each `write_…` saves training data as users have them, and returns other examples for a test.
+"""
 
 import pickletools
 import shutil
@@ -54,7 +57,9 @@ def write_digit_table(folder):
 
 
 def write_diabetes(folder):
-    """The progress of 442 patients from scikit-learn, in the original units: Efron, Hastie, Johnstone and Tibshirani (2004)."""
+    """The progress of 442 patients from scikit-learn, in the original units:
+    Efron, Hastie, Johnstone and Tibshirani (2004).
+    """
     return write_table(folder, datasets.load_diabetes(scaled=False))
 
 
@@ -92,7 +97,10 @@ def write_photographs(folder):
 
 
 def write_drums(folder):
-    """Single beats from Sonic Pi's samples (CC0; the package's PROVENANCE.md has their sources). Some drums are electronic."""
+    """Single beats from Sonic Pi's samples (CC0; the package's PROVENANCE.md has their sources).
+
+    Some drums are electronic.
+    """
     installed = install_node_project(ROOT / "tests/accuracy/sounds", folder.with_name("package"))
     samples = installed / "node_modules/supersonic-scsynth-samples/samples"
     tests = {}
@@ -134,7 +142,10 @@ def write_readings(folder):
 
 
 def read_exercises(file: Path):
-    """Return each log with its exercise and person. Loading the file would run code, so this only picks out its arrays' bytes."""
+    """Return each log with its exercise and person.
+
+    Loading the file would run code, so this only picks out its arrays' bytes.
+    """
     with file.open("rb") as stream:
         stream.readline()  # NumPy's header
         texts = [value for code, value, _ in pickletools.genops(stream) if code.name == "BINUNICODE"]

@@ -31,7 +31,9 @@ def make_table_spec(**changes) -> TaskSpec:
 
 
 def draw_houses(count: int, seed: int = 0) -> tuple[np.ndarray, np.ndarray]:
-    """Return encoded rows that fill a small part of their bounds, of which a tenth lack their area, and their prices."""
+    """Return encoded rows that fill a small part of their bounds, of which a tenth lack their area,
+    and their prices.
+    """
     rng = np.random.default_rng(seed)
     area = rng.normal(90, 20, count)
     age = rng.normal(30, 10, count)

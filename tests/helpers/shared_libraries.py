@@ -71,7 +71,8 @@ def list_libraries(package: Distribution) -> list[Path]:
 
 
 def find_outside_needs(files: Iterable[Path]) -> dict[str, list[Path]]:
-    """Return the libraries that are neither among `files` nor on the search path of a file that needs them, with those files.
+    """Return the libraries that are neither among `files` nor on the search path of a file that needs them,
+    with those files.
 
     A package's own libraries count wherever they are, because it loads them before the modules that use them.
     """

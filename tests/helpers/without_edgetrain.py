@@ -47,7 +47,9 @@ print(json.dumps(answers))
 
 
 def read_programs(folder: Path, runtime: str) -> list[str]:
-    """Return the page's whole programs for a runtime: perhaps a first call, and then the shared code with the runtime's."""
+    """Return the page's whole programs for a runtime:
+    perhaps a first call, and then the shared code with the runtime's.
+    """
     page = (folder / "USAGE.md").read_text()
     blocks = dict(
         re.findall(r"^#+ ([^\n]+)\n\n(?:[^#`\n][^\n]*\n\n)?```python\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)

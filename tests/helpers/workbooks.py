@@ -4,7 +4,10 @@ import zipfile
 from pathlib import Path
 from xml.sax.saxutils import escape
 
-NAMES = 'xmlns="http://schemas.openxmlformats.org/spreadsheetml/2006/main" xmlns:r="http://schemas.openxmlformats.org/officeDocument/2006/relationships"'
+NAMES = (
+    'xmlns="http://schemas.openxmlformats.org/spreadsheetml/2006/main" '
+    'xmlns:r="http://schemas.openxmlformats.org/officeDocument/2006/relationships"'
+)
 OFFICE = "http://schemas.openxmlformats.org/officeDocument/2006/relationships"
 PACKAGE = "http://schemas.openxmlformats.org/package/2006"
 TYPES = "application/vnd.openxmlformats-officedocument.spreadsheetml"
@@ -19,8 +22,10 @@ def write_workbook(path: Path, **sheets: list[list[object]]) -> None:
         )
         book.writestr(
             "[Content_Types].xml",
-            f'<Types xmlns="{PACKAGE}/content-types"><Default Extension="rels" ContentType="application/vnd.openxmlformats-package.'
-            f'relationships+xml"/><Override PartName="/xl/workbook.xml" ContentType="{TYPES}.sheet.main+xml"/>{parts}</Types>',
+            f'<Types xmlns="{PACKAGE}/content-types"><Default Extension="rels" '
+            'ContentType="application/vnd.openxmlformats-package.'
+            'relationships+xml"/><Override PartName="/xl/workbook.xml" '
+            f'ContentType="{TYPES}.sheet.main+xml"/>{parts}</Types>',
         )
         book.writestr("_rels/.rels", _relations([("officeDocument", "xl/workbook.xml")]))
         book.writestr(
@@ -50,8 +55,10 @@ def write_open_document(path: Path, rows: list[list[object]]) -> None:
         )
         book.writestr(
             "content.xml",
-            f'<office:document-content xmlns:office="{names}:office:1.0" xmlns:table="{names}:table:1.0" xmlns:text="{names}:text:1.0">'
-            f'<office:body><office:spreadsheet><table:table table:name="porch">{lines}</table:table></office:spreadsheet></office:body>'
+            f'<office:document-content xmlns:office="{names}:office:1.0" xmlns:table="{names}:table:1.0" '
+            f'xmlns:text="{names}:text:1.0">'
+            "<office:body><office:spreadsheet><table:table "
+            f'table:name="porch">{lines}</table:table></office:spreadsheet></office:body>'
             "</office:document-content>",
         )
 

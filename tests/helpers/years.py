@@ -1,4 +1,7 @@
-"""Play a year on a fake clock, with a month offline, and measure what grows. `EDGETRAIN_DENSE_YEAR=1` plays every day."""
+"""Play a year on a fake clock, with a month offline, and measure what grows.
+
+`EDGETRAIN_DENSE_YEAR=1` plays every day.
+"""
 
 import cProfile
 import gc
@@ -22,7 +25,8 @@ BUSY = range(0, 366, 1 if IS_DENSE else 5)
 #: After these days, sizes are measured.
 EARLY = 125
 LATE = 365
-#: The pauses after which the clock skips the rest of a day. Those of the month offline exceed a float's largest exponent.
+#: The pauses after which the clock skips the rest of a day.
+#: Those of the month offline exceed a float's largest exponent.
 PAUSES_ONLINE, PAUSES_OFFLINE = (24, DAY) if IS_DENSE else (1, 35)
 #: What may be added between the two days. Each is less than the smallest leak on each busy day would add.
 SLACK = {"files": 0, "file bytes": 40, "references": 20, "memory bytes": 1_000, "calls": 40}
@@ -51,7 +55,9 @@ def measure_memory(roots: list[object]) -> dict[str, int]:
 
 @dataclass
 class Year:
-    """The clock of a client whose files are below `folder`, and whose objects the `roots` reach. Its loop pauses with `sleep`."""
+    """The clock of a client whose files are below `folder`, and whose objects the `roots` reach.
+    Its loop pauses with `sleep`.
+    """
 
     cloud: Deployment
     folder: Path

@@ -29,7 +29,9 @@ def host(tmp_path_factory: pytest.TempPathFactory) -> Assembly:
 
 @pytest.fixture(scope="session")
 def settled(tmp_path_factory: pytest.TempPathFactory) -> Assembly:
-    """Synthesise an application with every setting of the API, a topic for its alarms, a mask keeper, and training on GPUs."""
+    """Synthesise an application with every setting of the API, a topic for its alarms, a mask keeper,
+    and training on GPUs.
+    """
     return synthesise(
         aws_target("x86_64"),
         tmp_path_factory.mktemp("assembly-settled"),

@@ -58,7 +58,9 @@ def test_a_state_sends_the_fields_that_its_function_expects(played: dict[str, di
 
 
 def test_however_it_ends_the_report_changes_nothing(played: dict[str, dict[str, Any]]) -> None:
-    """The state passes on its input, whether or not the report was written, and only that input decides how the execution ends."""
+    """The state passes on its input, whether or not the report was written,
+    and only that input decides how the execution ends.
+    """
     write = played["WriteTrainingReport"]
     ended = played["HowItEnded?"]
     assert write["ResultPath"] is None

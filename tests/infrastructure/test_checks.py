@@ -1,4 +1,6 @@
-"""The synthesis refuses what AWS would refuse: each rule has a template that breaks it, and the deployed templates break none."""
+"""The synthesis refuses what AWS would refuse: each rule has a template that breaks it,
+and the deployed templates break none.
+"""
 
 import copy
 import json

@@ -1,4 +1,6 @@
-"""The deployed API: its routes with their authorisation and rate limits, and the functions with their grants and alarms."""
+"""The deployed API: its routes with their authorisation and rate limits,
+and the functions with their grants and alarms.
+"""
 
 import json
 from typing import Any
@@ -172,7 +174,8 @@ SHOWS_FLEET = {
     *rows("Query", "DEVICE-REPORTS", "ROLLOUTS", "SITE-WORK#*"),
     *rows("BatchGetItem", "CHECK-INS#*", "SOURCES"),
 }
-#: Function -> the purpose of its role, except for log and traces. Listing a prefix finds the newest version, and tells missing keys.
+#: Function -> the purpose of its role, except for log and traces.
+#: Listing a prefix finds the newest version, and tells missing keys.
 GRANTS = {
     "MakePredictions": ENDPOINTS,  # no bucket and no table: it cannot store an input
     "DetectObjects": {
@@ -663,7 +666,8 @@ def test_the_outputs_name_what_a_client_needs(aws: Assembly) -> None:
         "WebBucket": "${SiteBucket}",
         "DistributionId": "${SiteDistribution}",
         "SetupResult": "${Setup.Result}",
-        "StartRound": "aws stepfunctions start-execution --region ${AWS::Region} --state-machine-arn ${TrainingFederatedTraining} "
+        "StartRound": "aws stepfunctions start-execution --region ${AWS::Region} "
+        "--state-machine-arn ${TrainingFederatedTraining} "
         """--input '{"task": "digits", "rounds": 3}'""",
         "NextStep": "edgetrain setup --operator NAME --cloud aws  # to sign in, you need an account",
     }

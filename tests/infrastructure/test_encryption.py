@@ -1,4 +1,7 @@
-"""`-c encryption=kms`: everything with data or logs is encrypted with a customer-managed key. Templates contain no secrets."""
+"""`-c encryption=kms`: everything with data or logs is encrypted with a customer-managed key.
+
+Templates contain no secrets.
+"""
 
 import json
 import re
@@ -77,7 +80,9 @@ def test_the_key_is_kept_and_turned_over(own: Assembly) -> None:
 
 
 def test_who_may_use_the_key(own: Assembly) -> None:
-    """The key's users are the account's administrators, CloudWatch Logs for log groups, and DynamoDB for users of the table."""
+    """The key's users are the account's administrators, CloudWatch Logs for log groups,
+    and DynamoDB for users of the table.
+    """
     key = own.resources(STORAGE, "AWS::KMS::Key")["EncryptionKey"]
     account, logs, dynamodb = key["Properties"]["KeyPolicy"]["Statement"]
     assert text(account["Principal"]["AWS"]) == "arn:${AWS::Partition}:iam::${AWS::AccountId}:root"

@@ -1,6 +1,8 @@
-"""Every moment of an update of the endpoints stays within a new account's quotas, or `edgetrain deploy` names steps that do.
+"""Every moment of an update of the endpoints stays within a new account's quotas,
+or `edgetrain deploy` names steps that do.
 
-The simulation here reads only templates, and tries every order that their dependencies allow, with a failure at every moment.
+The simulation here reads only templates, and tries every order that their dependencies allow,
+with a failure at every moment.
 """
 
 import re
@@ -63,7 +65,9 @@ EARLIER = {
 
 @pytest.fixture(scope="module")
 def template_of(tmp_path_factory):
-    """Return a function from settings to the endpoints of their template, by their logical ids without the common end."""
+    """Return a function from settings to the endpoints of their template,
+    by their logical ids without the common end.
+    """
     from stacks.application import make_app
     from stacks.inference import InferenceStack
     from stacks.serving import read_serving_settings
@@ -102,7 +106,10 @@ def template_of(tmp_path_factory):
 
 
 def list_moments(start, goal):
-    """Return the shares at every moment at which CloudFormation may be on its way to `goal`. It deletes nothing before the end."""
+    """Return the shares at every moment at which CloudFormation may be on its way to `goal`.
+
+    It deletes nothing before the end.
+    """
     reached = frontier = {frozenset()}
     while frontier:
         frontier = {done | {name} for done in frontier for name in goal.keys() - done if goal[name].waits_for <= done}

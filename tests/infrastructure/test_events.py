@@ -1,4 +1,7 @@
-"""The golden events of tests/events have exactly the fields that the deployed state machine sends. Each of a route belongs to a route."""
+"""The golden events of tests/events have exactly the fields that the deployed state machine sends.
+
+Each of a route belongs to a route.
+"""
 
 import json
 from pathlib import Path

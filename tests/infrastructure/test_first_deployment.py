@@ -64,7 +64,8 @@ def test_a_stack_reads_parameters_of_stacks_that_are_deployed_before_it(aws: Ass
     del parameters["BootstrapVersion"]
     assert parameters
     for logical_id, parameter in parameters.items():
-        # The stack's name keeps two deployments apart. A new name needs a new logical id, or `cdk deploy` keeps the previous one.
+        # The stack's name keeps two deployments apart.
+        # A new name needs a new logical id, or `cdk deploy` keeps the previous one.
         assert parameter["Default"] == f"/edgetrain/{earlier[parameter['Default']]}/{logical_id[-8:]}"
 
 
@@ -144,7 +145,10 @@ SMALL = {
 
 @pytest.fixture(scope="module")
 def small(tmp_path_factory: pytest.TempPathFactory) -> Assembly:
-    """A deployment for a new account, with all optional functions. Every other setting is empty, which selects its default."""
+    """A deployment for a new account, with all optional functions.
+
+    Every other setting is empty, which selects its default.
+    """
     context = dict.fromkeys(KEYS - {"target"}, "") | SMALL
     check_settings(context)
     return synthesise(aws_target("x86_64"), tmp_path_factory.mktemp("small"), **context)
@@ -170,7 +174,9 @@ def test_the_next_deployment_finds_the_settings(small: Assembly) -> None:
 
 
 def test_the_doctor_knows_every_function_that_runs_by_itself(small: Assembly) -> None:
-    """A function that neither a state machine, the API nor another function calls has to have a rule that the doctor examines."""
+    """A function that neither a state machine, the API nor another function calls has to have a rule that the
+    doctor examines.
+    """
     examined = []
     for file in small.folder.glob("*.template.json"):
         resources = json.loads(file.read_text())["Resources"]

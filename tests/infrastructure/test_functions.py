@@ -1,4 +1,6 @@
-"""The functions: one for each state and route, with the right name and everything that it needs to run and to be monitored."""
+"""The functions: one for each state and route, with the right name and everything that it needs to run and
+to be monitored.
+"""
 
 import re
 from pathlib import Path

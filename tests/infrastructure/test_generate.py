@@ -1,4 +1,7 @@
-"""`make generate` repairs every generated file, and changes no other. It is here because it synthesises the templates."""
+"""`make generate` repairs every generated file, and changes no other.
+
+It is here because it synthesises the templates.
+"""
 
 import json
 import shutil

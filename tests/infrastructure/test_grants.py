@@ -1,4 +1,6 @@
-"""Every function has its own role, without wildcard actions. test_steps_and_grants.py compares the grants with the steps' requests."""
+"""Every function has its own role, without wildcard actions.
+test_steps_and_grants.py compares the grants with the steps' requests.
+"""
 
 from fnmatch import fnmatchcase
 
@@ -88,7 +90,10 @@ def test_the_state_machine_may_play_its_states(aws: Assembly) -> None:
     invoked = {f"lambda:InvokeFunction ${{{state}Function.Arn}}" for state in STATES}
     without = {f"{action} *" for action, roles in WITHOUT_RESOURCE.items() if "TrainingRole" in roles}
     items = {"s3:GetObject ${RunsBucket.Arn}/runs/*/rounds/*/batches.json"}
-    rule = "${AWS::Partition}:events:${AWS::Region}:${AWS::AccountId}:rule/StepFunctionsGetEventsForStepFunctionsExecutionRule"
+    rule = (
+        "${AWS::Partition}:events:${AWS::Region}:${AWS::AccountId}:"
+        "rule/StepFunctionsGetEventsForStepFunctionsExecutionRule"
+    )
     waits = {f"events:{action} arn:{rule}" for action in ("PutTargets", "PutRule", "DescribeRule")}
     assert grants(role) == invoked | without | items | waits
     (trust,) = role["Properties"]["AssumeRolePolicyDocument"]["Statement"]

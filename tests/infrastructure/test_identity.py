@@ -1,4 +1,7 @@
-"""IdentityStack: invited accounts, which are retained, and custom scopes. The web app's client has no secret and one sign-in flow."""
+"""IdentityStack: invited accounts, which are retained, and custom scopes.
+
+The web app's client has no secret and one sign-in flow.
+"""
 
 import json
 from pathlib import Path

@@ -1,4 +1,6 @@
-"""The endpoints' stack: the endpoints of a new deployment, the replacements when settings change, and the container's grants."""
+"""The endpoints' stack: the endpoints of a new deployment, the replacements when settings change,
+and the container's grants.
+"""
 
 import json
 from operator import attrgetter
@@ -80,7 +82,10 @@ def test_instances_by_configuration(instances: Assembly) -> None:
 
 
 def test_switching_replaces_the_endpoint_and_nothing_that_it_needs_not(aws: Assembly, instances: Assembly) -> None:
-    """SageMaker cannot convert an endpoint with instances into a serverless one. A new logical id creates a new endpoint."""
+    """SageMaker cannot convert an endpoint with instances into a serverless one.
+
+    A new logical id creates a new endpoint.
+    """
     one, other = (set(assembly.template(INFERENCE)["Resources"]) for assembly in (aws, instances))
     # Only `aws` has the stacks that read the parameter `Names`.
     assert {short(name) for name in one - other} == {"Names"} | {

@@ -1,4 +1,6 @@
-"""The policies of the clients' roles, evaluated by IAM's rules: the rights of a client's session, and the functions that can create one."""
+"""The policies of the clients' roles, evaluated by IAM's rules: the rights of a client's session,
+and the functions that can create one.
+"""
 
 import json
 from typing import Any

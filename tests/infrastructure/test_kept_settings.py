@@ -1,4 +1,6 @@
-"""The CDK's own command line passes the settings that `edgetrain deploy` has kept, and leaves them when it writes their file."""
+"""The CDK's own command line passes the settings that `edgetrain deploy` has kept,
+and leaves them when it writes their file.
+"""
 
 import json
 import os

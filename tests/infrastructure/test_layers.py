@@ -27,7 +27,8 @@ OF_A_SITE = ("dependencies", *EXTRA_DEPENDENCIES["site"], "site", "code")
 #: Functions that load a predictor, or describe or count a version's columns.
 WITH_COLUMNS = ("evaluate_model", "promote_result", "register_model", "score_model", "write_training_report")
 HANDLERS = sorted(path.parent.name for path in (PROJECT / "lambdas").glob("*/*/handler.py"))
-#: Imports each requested handler in a fork, as Lambda does in a new process, and prints the origin of every module, or the error.
+#: Imports each requested handler in a fork, as Lambda does in a new process,
+#: and prints the origin of every module, or the error.
 IMPORT = """
 import json, os, sys, traceback
 sys.path[:0] = sys.argv[1:]
@@ -69,7 +70,8 @@ PACKAGES_OF = {
     **dict.fromkeys(("detect_objects", "send_feedback", "add_device_feedback"), ("numpy", "PIL")),
     **dict.fromkeys(("enrol_device", "authorise_device", "roll_out_model", "invite_to_fleet"), ("cryptography",)),
 }
-#: Processes images with only the layers: a rotated JPEG, a transparent PNG, different colour modes, a GIF, a random view.
+#: Processes images with only the layers: a rotated JPEG, a transparent PNG, different colour modes, a GIF,
+#: a random view.
 IMAGES = """
 import io, sys
 sys.path[:0] = sys.argv[1:]
@@ -132,7 +134,7 @@ write("dates/a.csv", "day,label\\n1 Mar 2024,cat\\n2 Mar 2024,dog\\n3 Mar 2024,d
 columns = {"columns": [{"kind": "date", "name": "day", "parts": ["weekday"]}], "missing": []}
 count("dates", (2,), preprocessing={"table_columns": columns})
 print("workbook", len(read_table(pathlib.Path(sys.argv[2]), Reading())) > 0)
-"""
+"""  # noqa: E501
 
 
 @pytest.fixture(scope="module")

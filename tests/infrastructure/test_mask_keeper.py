@@ -1,4 +1,6 @@
-"""The mask keeper's stack and its separation from the application: no role may read both masked updates and their seeds."""
+"""The mask keeper's stack and its separation from the application:
+no role may read both masked updates and their seeds.
+"""
 
 import json
 from collections.abc import Iterator

@@ -15,7 +15,8 @@ from tests.helpers.templates.assemblies import synthesise
 from tests.helpers.templates.reading import STACKS, Assembly
 
 LONGEST = "Blue-Green-2"
-#: Names that the CDK derives from the stack's name: those of a distribution's origins, and of the permissions of an authoriser and a rule.
+#: Names that the CDK derives from the stack's name: those of a distribution's origins,
+#: and of the permissions of an authoriser and a rule.
 ORIGIN = re.compile(
     r"(?:BlueGreen2)?(EdgetrainEdge(?:SiteDistributionOrigin\d|HttpApiDevice)|Edgetrain\w+?(?:RunSchedules|WatchFleet)Function)"
     r"[0-9A-F]{8}(?:(?:Permission)?[0-9A-F]{8})?"

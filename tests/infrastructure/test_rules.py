@@ -125,7 +125,10 @@ def test_nothing_has_a_physical_name(aws: Assembly, stack: str) -> None:
 
 
 def test_delivered_logs_need_no_line_of_their_own_in_the_regions_policy(aws: Assembly) -> None:
-    """CloudWatch keeps the entries of deleted groups, and has room for some thirty. Names with a common prefix share one entry."""
+    """CloudWatch keeps the entries of deleted groups, and has room for some thirty.
+
+    Names with a common prefix share one entry.
+    """
     groups = {}
     for stack in KINDS:
         logs = {name: resource["Properties"] for name, resource in aws.resources(stack, "AWS::Logs::LogGroup").items()}

@@ -1,4 +1,7 @@
-"""A site's stack: its walls, what it costs while idle, and how an application gets one. The fixture `sites` has passed cdk-nag."""
+"""A site's stack: its walls, what it costs while idle, and how an application gets one.
+
+The fixture `sites` has passed cdk-nag.
+"""
 
 import json
 from pathlib import Path

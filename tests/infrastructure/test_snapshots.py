@@ -1,7 +1,7 @@
 """The templates as files, which are reviewed like code. `make generate` writes them.
 
-The hashes of assets are masked, because they change with the content. The state machine's definition, which is one string in
-the template, is stored as a document.
+The hashes of assets are masked, because they change with the content.
+The state machine's definition, which is one string in the template, is stored as a document.
 """
 
 import pytest

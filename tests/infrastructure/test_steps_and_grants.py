@@ -1,7 +1,8 @@
-"""The steps, run against S3 and DynamoDB in this process, need exactly the permissions that their functions' roles grant.
+"""The steps, run against S3 and DynamoDB in this process,
+need exactly the permissions that their functions' roles grant.
 
-Each call of boto3 is recorded as the actions that IAM checks for it. So this test fails if a step needs an additional permission,
-and also if a grant is not needed by any step.
+Each call of boto3 is recorded as the actions that IAM checks for it.
+So this test fails if a step needs an additional permission, and also if a grant is not needed by any step.
 """
 
 import base64
@@ -407,7 +408,9 @@ def promote(watched: Watched) -> None:
 
 
 def measure_as_detector(watched: Watched) -> None:
-    """Record what EvaluateModel does after a detector's last round, also with a base version, and to fetch a version's export."""
+    """Record what EvaluateModel does after a detector's last round, also with a base version,
+    and to fetch a version's export.
+    """
     kept = watched.stores
     run = read_record(kept.runs, keys.run_record(RUN), RunRecord)
     as_detector(watched, run)
@@ -423,7 +426,9 @@ def measure_as_detector(watched: Watched) -> None:
 
 
 def begin_with_a_version(watched: Watched) -> None:
-    """Another run begins with the version that this one has published, and a third one with a version that does not exist."""
+    """Another run begins with the version that this one has published,
+    and a third one with a version that does not exist.
+    """
     with watched.calls.of("StartRun"):
         watched.start("next", base_version=1)
         with pytest.raises(ModelNotFound):
@@ -442,7 +447,9 @@ def begin_with_a_version(watched: Watched) -> None:
 
 
 def measure_a_version(watched: Watched) -> None:
-    """Record runs without rounds: with a worse result of a version that is not in use, of one that is, and with a good result."""
+    """Record runs without rounds: with a worse result of a version that is not in use, of one that is,
+    and with a good result.
+    """
 
     def measure(run: str, *, is_alarming: bool) -> None:
         watched.start(run, rounds=0, base_version=1)
@@ -486,15 +493,15 @@ class Fading:
         work.state = dict(trained.weights)
         return trained.update
     def own_model(self, weights, state): return state or weights
-"""
+"""  # noqa: E501
 #: A user's own rule, whose clients keep state.
 RULE = b"""
 class Mean:
     def combine(self, deltas, weights, fraction_bits): return deltas.mean(0)
     def client(self, work): return work.train().update
 """
-#: A strategy with a state, so that a state is read and written; clients' own test data, so that they are read; statistics that
-#: clients keep; a device that measures.
+#: A strategy with a state, so that a state is read and written; clients' own test data, so that they are read;
+#: statistics that clients keep; a device that measures.
 GIVEN: dict[str, Any] = {
     "clients_per_round": 7,
     "cohort": {"lambda": 6, "device": 1},
@@ -554,7 +561,10 @@ def evaluate_on_devices(watched: Watched, number: int) -> None:
 
 
 def play_with_a_site(watched: Watched) -> None:
-    """Record a run while the operator has no data. It has a target, so that a resumed run reads the metrics that the site has reported."""
+    """Record a run while the operator has no data.
+
+    It has a target, so that a resumed run reads the metrics that the site has reported.
+    """
     run = "with-sites"
     kept = watched.stores
     clock = watched.clock
@@ -715,7 +725,9 @@ OWN = re.compile(
 
 
 def test_what_is_done_in_a_clients_name_concerns_this_client(needed: dict[str, set[Need]]) -> None:
-    """Whatever the roles grant, no step uses a client's session for another client's data, or accesses clients' data without a session."""
+    """Whatever the roles grant, no step uses a client's session for another client's data,
+    or accesses clients' data without a session.
+    """
     assert "TrainClientFunctionRole" not in needed
     for name, _ in CLIENT_ROLES.values():
         asked = {

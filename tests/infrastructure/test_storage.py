@@ -60,7 +60,8 @@ def test_runs_are_written_once_by_everybody(aws: Assembly) -> None:
         "Principal": {"AWS": "*"},
         "Action": "s3:PutObject",
         "Resource": write_once["Resource"],
-        # The parts of an upload create no object and have no such header. The request that completes the upload does both.
+        # The parts of an upload create no object and have no such header.
+        # The request that completes the upload does both.
         "Condition": {"Null": {"s3:if-none-match": "true"}, "Bool": {"s3:ObjectCreationOperation": "true"}},
     }
     assert text(write_once["Resource"]) == "${RunsBucket.Arn}/*"

@@ -375,7 +375,9 @@ def test_every_task_waits_ten_minutes_for_an_inactive_function(played: dict[str,
 
 
 def test_a_batch_is_tried_again_unless_that_is_in_vain(played: dict[str, dict[str, Any]]) -> None:
-    """Step Functions uses the first matching retrier, so the permanent errors must come before the one that matches everything."""
+    """Step Functions uses the first matching retrier, so the permanent errors must come before the one that
+    matches everything.
+    """
     throttled, permanent, rest = retriers(played["TrainClient"])[4:]
     assert throttled == (THROTTLED, 2)
     assert permanent == (["DataInvalid", "ObjectNotFound", "ProgramInvalid"], 0)
@@ -399,7 +401,9 @@ def test_a_failure_anywhere_is_recorded_and_ends_the_execution(machine: dict[str
 
 
 def test_an_execution_ends_as_it_would_without_its_report(machine: dict[str, Any]) -> None:
-    """WriteReport passes on its input, whether or not the report was written, and the input determines how the run ends."""
+    """WriteReport passes on its input, whether or not the report was written,
+    and the input determines how the run ends.
+    """
     write = machine["States"]["WriteReport"]
     published = machine["States"]["Published?"]
     assert write["Catch"] == [{"ErrorEquals": ["States.ALL"], "ResultPath": None, "Next": "Published?"}]
@@ -433,7 +437,9 @@ def test_the_state_machine_is_traced_and_logs_without_data(aws: Assembly) -> Non
 
 
 def entered(machine: dict[str, Any], name: str, until: str) -> int:
-    """Return the number of states that are entered from `name` to `until` if each choice uses its default, without the items of maps."""
+    """Return the number of states that are entered from `name` to `until` if each choice uses its default,
+    without the items of maps.
+    """
     state = machine["States"][name]
     inner = sum(entered(branch, branch["StartAt"], "") for branch in state.get("Branches", ()))
     following = state.get("Next", state.get("Default"))

@@ -1,4 +1,7 @@
-"""Install the judges from their lock files into temporary folders. Each takes a list of questions, and returns its answers."""
+"""Install the judges from their lock files into temporary folders.
+
+Each takes a list of questions, and returns its answers.
+"""
 
 import json
 import shutil

@@ -1,7 +1,7 @@
 """iam-simulate decides again what the embedded cloud has decided for the part's earlier tests.
 
-It knows AWS's service authorisation reference, so it also refuses an unknown action or a resource of the wrong type, and drops condition
-keys that an action does not have.
+It knows AWS's service authorisation reference, so it also refuses an unknown action or a resource of the wrong type,
+and drops condition keys that an action does not have.
 """
 
 import json

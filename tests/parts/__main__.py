@@ -122,7 +122,9 @@ def find_files_to_record(paths: Sequence[str] | None) -> list[str]:
 
 
 def choose_parts(given: argparse.Namespace, named: list[Part]) -> tuple[list[Part], str]:
-    """Return the parts of `test-changed` that are not named anyway, with their chosen files, and a report of the choice."""
+    """Return the parts of `test-changed` that are not named anyway, with their chosen files,
+    and a report of the choice.
+    """
     change = find_change(ROOT, given.since)
     seed = given.seed or find_seed(ROOT)
     files = {file.as_posix() for file in tracked_files()} | change.files if change else set()
@@ -151,7 +153,10 @@ def choose_parts(given: argparse.Namespace, named: list[Part]) -> tuple[list[Par
 
 
 def sort_longest_first(parts: list[Part]) -> list[Part]:
-    """Return the parts in the order that leaves no processor idle for long at the end. The quick ones are already in it."""
+    """Return the parts in the order that leaves no processor idle for long at the end.
+
+    The quick ones are already in it.
+    """
     others = [part for part in parts if part not in QUICK]
     others.sort(key=lambda part: sum_offers(list_offers(part, read_costs())), reverse=True)
     return [*others, *(part for part in parts if part in QUICK)]

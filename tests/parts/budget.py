@@ -52,9 +52,12 @@ class Basket(Generic[Tests]):
 
 
 def take_turn(offers: Sequence[Offer[Tests]], turns: int, random: Random) -> list[Offer[Tests]]:
-    """Return offers with about one `turns`-th of the seconds. Each has a chance of exactly one in `turns`, whatever it costs.
+    """Return offers with about one `turns`-th of the seconds.
 
-    The offers lie on a circle in random order, each as long as its seconds. Those whose middles are on a random arc are taken.
+    Each has a chance of exactly one in `turns`, whatever it costs.
+
+    The offers lie on a circle in random order, each as long as its seconds.
+    Those whose middles are on a random arc are taken.
     Independent draws would give the same chance, but a total that varies much more.
     """
     circle = sum(offer.seconds for offer in offers)

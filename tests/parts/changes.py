@@ -5,14 +5,17 @@ import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
-#: A branch without commits of its own, such as a fresh clone, is judged by the commits of these hours before its newest one.
+#: A branch without commits of its own, such as a fresh clone,
+#: is judged by the commits of these hours before its newest one.
 RECENT_HOURS = 4
 SEED_DIGITS = 8
 
 
 @dataclass(frozen=True)
 class Change:
-    """The files that differ from the commit `base`, and those among them in which a test function was added or removed."""
+    """The files that differ from the commit `base`,
+    and those among them in which a test function was added or removed.
+    """
 
     base: str
     files: frozenset[str]
@@ -22,7 +25,9 @@ class Change:
 
 
 def find_change(root: Path, since: str | None = None) -> Change | None:
-    """Return what differs from `since`, committed or not; by default from the remote's main branch. None if git cannot tell.
+    """Return what differs from `since`, committed or not; by default from the remote's main branch.
+
+    None if git cannot tell.
 
     Raises:
         ValueError: `since` is not a commit.

@@ -82,7 +82,10 @@ def measure_reach(change: Change | None, dependencies: Dependencies, test_files:
 
 
 def choose_files(offers: Sequence[Offer[Files]], reach: Reach, seed: str, budget: float | None = None) -> Choice:
-    """Divide offers into those that run and those that do not. The same arguments give the same choice on every machine."""
+    """Divide offers into those that run and those that do not.
+
+    The same arguments give the same choice on every machine.
+    """
     random = Random(seed)
     if budget is None:
         budget = WIDE_BUDGET if reach.why_wide else BUDGET

@@ -109,7 +109,9 @@ def format_costs(costs: Costs) -> str:
 
 
 def update_costs(earlier: Costs, measurements: Iterable[Path], root: Path) -> Costs:
-    """Return the costs with those of the files that `recording.py` has written, and without tests that no longer exist."""
+    """Return the costs with those of the files that `recording.py` has written,
+    and without tests that no longer exist.
+    """
     sessions = [json.loads(file.read_text(encoding="utf-8")) for file in measurements]
     fixtures = {place: seconds for place, seconds in earlier.fixtures.items() if (root / place[0]).exists()}
     fixtures |= _merge_fixtures(sessions)

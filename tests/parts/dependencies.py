@@ -158,7 +158,9 @@ class Dependencies:
         yield from ((file, WEAK_STEP) for file in self._files_by_folder.get(beside, []) if not file.endswith(".py"))
 
     def _link_fixtures(self, file: str) -> None:
-        """Link a test file or a conftest.py to the conftest.py files above it, and to the fixtures that it takes from them."""
+        """Link a test file or a conftest.py to the conftest.py files above it,
+        and to the fixtures that it takes from them.
+        """
         if not (is_test_file(file) or file.endswith("/conftest.py")):
             return
         own = self._sources[file]
@@ -182,7 +184,10 @@ def _link(links: dict[str, dict[str, int]], used: str, user: str, steps: int) ->
 
 
 def _can_mean(user: str, used: str) -> bool:
-    """Return whether code may mean a file whose name it has. Many names are those of a user's files, or of temporary ones."""
+    """Return whether code may mean a file whose name it has.
+
+    Many names are those of a user's files, or of temporary ones.
+    """
     if is_test_file(used):
         return False
     if user.startswith(CHOOSER) and not used.startswith(TEST_FOLDERS):

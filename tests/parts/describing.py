@@ -41,7 +41,8 @@ def list_choice(reach: Reach, choice: Choice) -> str:
                 steps = reach.distances.get(file, "-")
                 lines.append(f"{name:<10}{steps:>6}{offer.seconds / len(files):>9.1f}  {file}")
     lines.append(
-        "Steps are imports or names between a changed file and a test. Files that `make test` runs whole are not listed."
+        "Steps are imports or names between a changed file and a test. "
+        "Files that `make test` runs whole are not listed."
     )
     return "\n".join(lines)
 

@@ -16,7 +16,9 @@ Files = tuple[Part, tuple[str, ...]]
 
 
 def list_offers(part: Part, costs: Costs) -> list[Offer[Files]]:
-    """Return an offer for each file that has tests beyond those of `make test`, or one for all files of an indivisible part."""
+    """Return an offer for each file that has tests beyond those of `make test`,
+    or one for all files of an indivisible part.
+    """
     files = [file for file in part.files() if part.is_indivisible or _has_more_than_quick_tests(file, costs)]
     offers = {file: _price_file(part, file, costs) for file in files if file in costs.tests}
     usual_seconds = median(offer.seconds for offer in offers.values()) if offers else _find_usual_seconds(part, costs)
@@ -57,7 +59,9 @@ def _price_file(part: Part, file: str, costs: Costs) -> Offer[Files]:
 
 
 def _find_usual_seconds(part: Part, costs: Costs) -> float:
-    """Return the median cost of the files in the folder of a part that has no recorded file, such as a new walkthrough."""
+    """Return the median cost of the files in the folder of a part that has no recorded file,
+    such as a new walkthrough.
+    """
     folder = part.tests[0].rpartition("/")[0]
     beside = [_price_file(part, file, costs).seconds for file in costs.tests if file.startswith(folder)]
     return median(beside) if beside else FILE_SECONDS

@@ -35,7 +35,10 @@ class Part:
         return "tensorflow" in self.without_marks
 
     def files(self) -> list[str]:
-        """Return the files that pytest has to collect. Importing the others would take longer than many a part's tests."""
+        """Return the files that pytest has to collect.
+
+        Importing the others would take longer than many a part's tests.
+        """
         files = [file for file in all_files() if file.startswith(self.tests) and not file.startswith(self.without)]
         if self.is_logic:
             files = [file for file in files if not ONLY_TENSORFLOW.search(read_source(file))]

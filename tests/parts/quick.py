@@ -1,4 +1,6 @@
-"""Choose the tests of `make test`: the essential ones, and the cheapest tests of logic, privacy and access that fit a budget."""
+"""Choose the tests of `make test`: the essential ones, and the cheapest tests of logic,
+privacy and access that fit a budget.
+"""
 
 import zlib
 from collections import Counter, defaultdict
@@ -48,7 +50,9 @@ def is_of_privacy_or_access(file: str) -> bool:
 
 
 def can_be_quick(file: str, *, needs_tensorflow: bool) -> bool:
-    """Return whether a test competes for the budget: it is about privacy or access, or is a unit test without TensorFlow."""
+    """Return whether a test competes for the budget: it is about privacy or access,
+    or is a unit test without TensorFlow.
+    """
     is_logic = file.startswith("tests/unit/") and not needs_tensorflow
     return is_logic or is_of_privacy_or_access(file)
 
@@ -56,7 +60,8 @@ def can_be_quick(file: str, *, needs_tensorflow: bool) -> bool:
 def count_quick_cases(costs: Costs, budget: float) -> Counter[str]:
     """Return how many cases of each recorded test function fit into the budget, after the essential ones.
 
-    A function's next case ranks by all that the function costs with it. So a long table gives a sample, and a short one runs whole.
+    A function's next case ranks by all that the function costs with it.
+    So a long table gives a sample, and a short one runs whole.
     """
     basket: Basket[str | None] = Basket()
     offers = []
@@ -82,7 +87,9 @@ def count_quick_cases(costs: Costs, budget: float) -> Counter[str]:
 
 @cache
 def find_rationed_functions() -> dict[str, int]:
-    """Return the recorded test functions of which `make test` leaves out cases, with the number that its budget covers."""
+    """Return the recorded test functions of which `make test` leaves out cases,
+    with the number that its budget covers.
+    """
     costs = read_costs()
     counts = count_quick_cases(costs, QUICK_BUDGET)
     return {

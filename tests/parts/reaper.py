@@ -1,4 +1,6 @@
-"""Run a command, and adopt its orphans on Linux, so that their processor time counts: `python reaper.py COMMAND ...`."""
+"""Run a command, and adopt its orphans on Linux, so that their processor time counts:
+`python reaper.py COMMAND ...`.
+"""
 
 import ctypes
 import os

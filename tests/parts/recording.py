@@ -1,6 +1,7 @@
 """A plugin of pytest that measures the processor time of each test, with that of all processes that it starts or calls.
 
-`-p tests.parts.recording --measurements=FOLDER` writes one file of JSON there. It needs `reaper.py` as the parent process.
+`-p tests.parts.recording --measurements=FOLDER` writes one file of JSON there.
+It needs `reaper.py` as the parent process.
 """
 
 import json

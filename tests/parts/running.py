@@ -19,7 +19,8 @@ SHARED_FOLDER_VARIABLE = "EDGETRAIN_TEST_SHARED_FOLDER"
 MAKE_SETTINGS = ("MAKEFLAGS", "MAKELEVEL", "JOBS", "SINCE", "BUDGET", "SEED", "PLATFORMS", "LIST", "FILES")
 #: An exit code of pytest.
 NO_TESTS_COLLECTED = 5
-#: Idle threads of OpenBLAS and OpenMP would spin while other parts need the cores: for a tenth of a second in each new process.
+#: Idle threads of OpenBLAS and OpenMP would spin while other parts need the cores:
+#: for a tenth of a second in each new process.
 SLEEPING_THREADS = {"OPENBLAS_THREAD_TIMEOUT": "4", "OMP_WAIT_POLICY": "PASSIVE"}
 
 

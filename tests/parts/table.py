@@ -1,4 +1,7 @@
-"""All parts, and the targets of `make` that run them. Every test is in one part, and the judges' repeats some of `cloud`."""
+"""All parts, and the targets of `make` that run them.
+
+Every test is in one part, and the judges' repeats some of `cloud`.
+"""
 
 from collections.abc import Collection, Sequence
 from dataclasses import replace

@@ -1,4 +1,6 @@
-"""A device on arm64, installed from the wheel, computes what this machine does, trains in its rounds, and verifies its runs."""
+"""A device on arm64, installed from the wheel, computes what this machine does, trains in its rounds,
+and verifies its runs.
+"""
 
 import json
 from pathlib import Path

@@ -131,7 +131,8 @@ def test_a_device_is_enrolled_and_revoked(tab: Tab, cloud: Cloud, tmp_path: Path
 def test_the_problems_of_a_page_are_noticed(tab: Tab) -> None:
     """Otherwise the other tests would pass in spite of them."""
     tab.script(
-        "reportError(new Error('on purpose')); document.head.append(Object.assign(document.createElement('script'), {text: '1'}))"
+        "reportError(new Error('on purpose')); "
+        "document.head.append(Object.assign(document.createElement('script'), {text: '1'}))"
     )
     eventually(lambda: tab.script("return window.problems.length") == 2, "both are recorded", PATIENCE_SECONDS)
     assert sorted(problem.partition(":")[0] for problem in tab.problems()) == ["script-src-elem", "uncaught"]

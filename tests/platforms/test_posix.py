@@ -1,4 +1,6 @@
-"""The product works with only what macOS has, too: in commands, the cloud, functions and containers (`without_linux`)."""
+"""The product works with only what macOS has, too:
+in commands, the cloud, functions and containers (`without_linux`).
+"""
 
 import os
 import signal

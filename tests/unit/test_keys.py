@@ -53,7 +53,10 @@ def test_no_two_clients_share_a_partition(first: tuple[str, str], second: tuple[
 
 @given(value=ids)
 def test_an_id_may_be_the_value_of_a_session_tag(value: str) -> None:
-    """STS accepts letters, digits, spaces and `_.:/=+-@`. In a policy, `*`, `?` and `$` would have a special meaning."""
+    """STS accepts letters, digits, spaces and `_.:/=+-@`.
+
+    In a policy, `*`, `?` and `$` would have a special meaning.
+    """
     assert re.fullmatch(r"[A-Za-z0-9_-]{1,64}", value)
 
 

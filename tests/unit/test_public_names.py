@@ -28,7 +28,10 @@ def test_notebooks_tutorials_and_examples_use_only_public_names():
         line.strip() for text in texts for line in re.findall(r"^ *(?:from|import) edgetrain\b.*", text, re.MULTILINE)
     }
     public = "|".join(edgetrain.__all__)
-    allowed = rf"import edgetrain|from edgetrain import ((?:{public}),? ?)+|from edgetrain\.(cdk|contracts|errors|tables) import .*"
+    allowed = (
+        rf"import edgetrain|from edgetrain import ((?:{public}),? "
+        r"?)+|from edgetrain\.(cdk|contracts|errors|tables) import .*"
+    )
     assert len(imports) > 3
     assert [line for line in imports if not re.fullmatch(allowed, line)] == []
 
@@ -36,7 +39,8 @@ def test_notebooks_tutorials_and_examples_use_only_public_names():
 def test_a_type_checker_knows_the_public_names_and_no_others(tmp_path):
     program = tmp_path / "program.py"
     program.write_text(
-        'import edgetrain\nedgetrain.simulate("digits", rounds=2).history\nedgetrain.simulat\nedgetrain.connect().federate("a", round=2)\n'
+        'import edgetrain\nedgetrain.simulate("digits", rounds=2).history\nedgetrain.simulat\n'
+        'edgetrain.connect().federate("a", round=2)\n'
     )
     done = subprocess.run(
         [sys.executable, "-m", "mypy", program], cwd=ROOT, capture_output=True, text=True, check=False

@@ -1,4 +1,6 @@
-"""Print how far the weights and metrics of Edgetrain are from those of Flower's own FedAvg, for the ClientApp of a trainer's file."""
+"""Print how far the weights and metrics of Edgetrain are from those of Flower's own FedAvg,
+for the ClientApp of a trainer's file.
+"""
 
 import json
 import runpy

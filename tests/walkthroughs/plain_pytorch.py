@@ -1,4 +1,7 @@
-"""Print how far `simulate` with the example in PyTorch ends from a plain loop, as JSON. The argument is `digits` or `mnist`."""
+"""Print how far `simulate` with the example in PyTorch ends from a plain loop, as JSON.
+
+The argument is `digits` or `mnist`.
+"""
 
 import json
 import runpy
@@ -48,7 +51,8 @@ def main(data: str, file: Path) -> None:
     if data == "mnist":
         text = text.replace("(8, 8)", "(28, 28)").replace("(1, 8)", "(1, 28)").replace("4 * 4", "14 * 14")
     else:
-        # One rounding error can flip a ReLU or a maximum, and move weights by 1e-3. In a smooth network, the test's bound can be tight.
+        # One rounding error can flip a ReLU or a maximum, and move weights by 1e-3.
+        # In a smooth network, the test's bound can be tight.
         text = text.replace("nn.ReLU", "nn.Tanh").replace("nn.MaxPool2d", "nn.AvgPool2d")
     file.write_text(f"{text}del export\n")  # each simulation would spend seconds on it
     trainer = runpy.run_path(str(file))

@@ -1,4 +1,6 @@
-"""Follow docs/tutorials/aws.md. The account is an embedded cloud that an AWS profile names, so `--cloud aws` runs as it is written.
+"""Follow docs/tutorials/aws.md.
+
+The account is an embedded cloud that an AWS profile names, so `--cloud aws` runs as it is written.
 
 On Linux on x86-64, it gets the templates and layers that AWS would get, and runs them on the functions' Python.
 """
@@ -93,7 +95,10 @@ def account(
 
 @pytest.fixture
 def reader(account: Connection, tmp_path: Path) -> Reader:
-    """Return a reader with the account's profile. Its Docker builds nothing: the embedded ECR reports that the images exist."""
+    """Return a reader with the account's profile.
+
+    Its Docker builds nothing: the embedded ECR reports that the images exist.
+    """
     made = Reader.of("aws.md", tmp_path, tmp_path / "no-cloud")
     node = f"exec {shlex.quote(sys.executable)} -m edgetrain.common.application.node"
     programs = {

@@ -1,5 +1,5 @@
-"""The complete cycle with real programs: train, serve, update a device, correct detections, train again, with a better result on the
-device.
+"""The complete cycle with real programs: train, serve, update a device, correct detections, train again,
+with a better result on the device.
 """
 
 import json

@@ -1,4 +1,6 @@
-"""Execute the tutorial's own blocks, in order, in an empty folder and an environment in which packages can be installed."""
+"""Execute the tutorial's own blocks, in order, in an empty folder and an environment in which packages
+can be installed.
+"""
 
 import json
 import re

@@ -31,7 +31,7 @@ def lifespan(context):
     calls.append("lifespan")
     yield
 initial_weights, train, evaluate = from_flower(app, lambda: {"w": np.zeros(1)}, config=lambda server_round: {"by": server_round})
-"""
+"""  # noqa: E501
 
 
 @pytest.fixture(scope="module")

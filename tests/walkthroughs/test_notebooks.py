@@ -33,7 +33,8 @@ class Account:
 @pytest.fixture(scope="module")
 def account(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Account]:
     folder = tmp_path_factory.mktemp("account")
-    # This builds the layers, which the next synthesis must not download, and the container images that the cloud can run.
+    # This builds the layers, which the next synthesis must not download,
+    # and the container images that the cloud can run.
     embedded.assembly(PROJECT / "build" / "assembly", print)
     synth = start_app(folder / "assembly", target="host", notebook_instance_type="ml.t3.medium")
     running = process.start(folder / "cloud", port=0)

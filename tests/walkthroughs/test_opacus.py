@@ -1,4 +1,6 @@
-"""A trainer's own DP-SGD with Opacus (docs/privacy.md#privacy-for-single-examples), and frozen parameters of PyTorch."""
+"""A trainer's own DP-SGD with Opacus (docs/privacy.md#privacy-for-single-examples),
+and frozen parameters of PyTorch.
+"""
 
 from pathlib import Path
 

@@ -1,4 +1,6 @@
-"""Execute the tutorial's own blocks in a separate cloud: on sections of a real photograph, and on BCCD if its files are at hand."""
+"""Execute the tutorial's own blocks in a separate cloud: on sections of a real photograph,
+and on BCCD if its files are at hand.
+"""
 
 import json
 import os

@@ -1,4 +1,6 @@
-"""What PyTorch teams use around a trainer: `torch.distributed`, Lightning, the `Trainer` of `transformers`, MLflow, timm and DETR."""
+"""What PyTorch teams use around a trainer: `torch.distributed`, Lightning, the `Trainer` of `transformers`, MLflow,
+timm and DETR.
+"""
 
 import csv
 import json
@@ -19,7 +21,7 @@ READ_MLFLOW = """import json, mlflow
 runs = mlflow.search_runs(experiment_names=["digits"], output_format="list", order_by=["start_time"])
 curves = [mlflow.MlflowClient().get_metric_history(run.info.run_id, "accuracy") for run in runs]
 print(json.dumps([[run.data.tags, run.data.params, {one.step: one.value for one in curve}] for run, curve in zip(runs, curves)]))
-"""
+"""  # noqa: E501
 
 
 @pytest.fixture(scope="module")

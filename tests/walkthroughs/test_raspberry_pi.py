@@ -73,7 +73,10 @@ def labels_in(output: str) -> set[str]:
 
 
 def installed(reader: Reader) -> Reader:
-    """Run the block that installs on the Pi, as this user and in the folder `pi`. Return a reader that cannot import the checkout."""
+    """Run the block that installs on the Pi, as this user and in the folder `pi`.
+
+    Return a reader that cannot import the checkout.
+    """
     (block,) = re.findall(r"^```sh\nsudo useradd .*?\n(.*?)^```$", reader.text, re.M | re.S)
     environment = {
         name: value for name, value in reader.environment.items() if name not in {"PYTHONPATH", "VIRTUAL_ENV"}

@@ -13,7 +13,9 @@ from tests.helpers.walkthroughs.environments import output_of, python_with_torch
 
 
 def write_play(file: Path) -> None:
-    """Write speeches of random words for two speakers: 12 test passages each, and more for training than a round takes."""
+    """Write speeches of random words for two speakers:
+    12 test passages each, and more for training than a round takes.
+    """
     rng = np.random.default_rng(0)
     words = {"KING": ["crown", "war", "my", "lord"], "FOOL": ["wine", "song", "my", "hat"]}
     file.write_text(
@@ -22,7 +24,9 @@ def write_play(file: Path) -> None:
 
 
 def draw_labs(folder: Path) -> None:
-    """Draw discs in noise: large ones for one client, and small ones for the other, so that a mean of their Dice would differ."""
+    """Draw discs in noise: large ones for one client, and small ones for the other,
+    so that a mean of their Dice would differ.
+    """
     rng = np.random.default_rng(0)
     for client, radius, count in (("north", 30, 56), ("south", 8, 64)):
         for number in range(count + 12):

@@ -1,4 +1,6 @@
-"""Execute the tutorial's own blocks with four device processes, and a cloud of their own that restarts during a stage."""
+"""Execute the tutorial's own blocks with four device processes,
+and a cloud of their own that restarts during a stage.
+"""
 
 import json
 import re

@@ -1,6 +1,8 @@
-"""Install a wheel as a user does, in an empty folder with an empty home: no lock file, and nothing from this checkout's environment.
+"""Install a wheel as a user does, in an empty folder with an empty home:
+no lock file, and nothing from this checkout's environment.
 
-The dependencies have the newest versions that pyproject.toml allows, or with `--lowest-versions` its lower bounds (`make test-lowest`).
+The dependencies have the newest versions that pyproject.toml allows,
+or with `--lowest-versions` its lower bounds (`make test-lowest`).
 """
 
 import json
@@ -39,7 +41,8 @@ import json
 from importlib.metadata import distributions
 print(json.dumps({one.name.lower().replace("_", "-"): one.version for one in distributions()}))
 """
-#: Prints the test accuracy of two models. The labels of the padding are random, so the first learns all others only if its mask is used.
+#: Prints the test accuracy of two models.
+#: The labels of the padding are random, so the first learns all others only if its mask is used.
 #: The second is fine-tuned as Keras's guide does it.
 MODELS = """
 import edgetrain, keras, numpy as np
@@ -63,7 +66,7 @@ given = keras.Input((4,))
 tuned = keras.Model(given, layers.Dense(2)(layers.Dropout(0.1)(base(given, training=False))))
 x = random.standard_normal((400, 4), np.float32)
 accuracy(tuned, x, np.int64(x[:, 0] > 0))
-"""
+"""  # noqa: E501
 
 
 @dataclass(frozen=True)
@@ -78,7 +81,10 @@ class Installation:
         return {"HOME": str(self.folder / "home"), "PATH": os.environ["PATH"], "LANG": "C.UTF-8"}
 
     def run(self, program: str, *words: str, folder: Path | None = None, code: int = 0) -> str:
-        """Run a program of the environment in the user's folder (or another one). Return its output, or its errors if it has to fail."""
+        """Run a program of the environment in the user's folder (or another one).
+
+        Return its output, or its errors if it has to fail.
+        """
         done = subprocess.run(
             [str(self.folder / "venv" / "bin" / program), *words],
             cwd=folder or self.folder / "work",

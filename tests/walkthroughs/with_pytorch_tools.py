@@ -1,6 +1,7 @@
 """Run by `test_pytorch_tools.py` with PyTorch, Lightning and `transformers`. It prints what it finds as JSON.
 
-Each trainer is the example for PyTorch with another `train`: five steps of plain SGD on all examples. So all must give the same model.
+Each trainer is the example for PyTorch with another `train`: five steps of plain SGD on all examples.
+So all must give the same model.
 """
 
 import json

@@ -1,7 +1,7 @@
 """Serve models: `python -m training_jobs.serve`, or `docker run IMAGE serve`.
 
-It reads `training_jobs.serve.settings`, and answers until SIGTERM. A container for one task loads that task's version first. If it cannot,
-it ends with exit code 1 and a line that gives the reason.
+It reads `training_jobs.serve.settings`, and answers until SIGTERM. A container for one task loads that task's version
+first. If it cannot, it ends with exit code 1 and a line that gives the reason.
 """
 
 import json
@@ -51,7 +51,10 @@ def main(arguments: list[str]) -> int:
 
 
 def _serve(settings: Settings) -> None:
-    """Serve predictions over HTTP until the server is stopped. An endpoint for a single task first loads its live version."""
+    """Serve predictions over HTTP until the server is stopped.
+
+    An endpoint for a single task first loads its live version.
+    """
     began = time.monotonic()
     task = settings.task
     registry = Registry(_open_store(settings.models_bucket), task, settings.model_dir)

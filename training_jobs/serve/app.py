@@ -40,7 +40,8 @@ RETRY_AFTER_SECONDS: Final = 1
 
 
 class ServingApplication:
-    """A WSGI application for one `task`, or for all if it is None. At most `waiting` requests are in progress, each for `seconds`.
+    """A WSGI application for one `task`, or for all if it is None.
+    At most `waiting` requests are in progress, each for `seconds`.
 
     It logs no input, and no message that might quote one. With `counts`, it counts the requests that it answers.
     """
@@ -66,7 +67,10 @@ class ServingApplication:
         return self._answer(Request(environ))(environ, start_response)
 
     def _answer(self, request: Request) -> Response:
-        """Answer a ping or an invocation, or return 404 or 405. An invocation is logged, and its response says what served it."""
+        """Answer a ping or an invocation, or return 404 or 405.
+
+        An invocation is logged, and its response says what served it.
+        """
         method = METHODS.get(request.path)
         if method is None:
             return _make_error_response(
@@ -168,7 +172,9 @@ class ServingApplication:
 def _detect_objects(
     image: bytes, options: RequestOptions, predictor: Predictor, *, count: bool
 ) -> tuple[dict[str, Any], Counts | None]:
-    """Detect the objects in one image file, and return them in SageMaker's format for object detection, with their counts."""
+    """Detect the objects in one image file, and return them in SageMaker's format for object detection,
+    with their counts.
+    """
     rgb = read_image(image).rgb
     answers = predictor.detect_objects(rgb, options.min_score, options.max_detections, count=count)
     reply: dict[str, Any] = {"prediction": [one.row() for found in answers.detections or () for one in found]}
@@ -180,7 +186,10 @@ def _detect_objects(
 def _predict(
     body: bytes, media_type: str, options: RequestOptions, predictor: Predictor, *, count: bool
 ) -> tuple[Response, Counts | None]:
-    """Parse a request's body, run the model, and return the response and its counts. Refuse a response that would be too large."""
+    """Parse a request's body, run the model, and return the response and its counts.
+
+    Refuse a response that would be too large.
+    """
     inputs = read_body(predictor, body, media_type, options.reading, options.separator, options.for_logs)
     answers = predictor.predict(inputs, min_score=options.min_score, max_detections=options.max_detections, count=count)
     reply = _make_json_response(200, answers.reply())

@@ -53,7 +53,10 @@ class CountsWriter:
         self._versions = defaultdict[Version, _Unwritten](_Unwritten)
 
     def add(self, version: Version, counts: Counts, reference: Counts | None) -> None:
-        """Add a request's counts, and write all that are due. A large request ends a day, and values far outside get their own."""
+        """Add a request's counts, and write all that are due.
+
+        A large request ends a day, and values far outside get their own.
+        """
         now = self._now()
         rows = list[ReceivedCounts]()
         with self._lock:

@@ -1,6 +1,7 @@
 """Keep each task's live version, which its pointer `served.json` names, loaded within a memory limit (docs/adr/0008).
 
-A serverless container may be frozen between requests. So nothing runs on a timer: requests start all work, and wait for it for a while.
+A serverless container may be frozen between requests. So nothing runs on a timer: requests start all work,
+and wait for it for a while.
 """
 
 import threading
@@ -135,7 +136,10 @@ class Models:
         return {task: sum(pool.memory for pool in state.pools()) for task, state in self._tasks.items()}
 
     def _mark_used(self, task: str) -> _TaskState:
-        """Return a task's state, created if necessary, and mark it as the most recently used. The caller holds the lock."""
+        """Return a task's state, created if necessary, and mark it as the most recently used.
+
+        The caller holds the lock.
+        """
         state = self._tasks.setdefault(task, _TaskState())
         self._tasks.move_to_end(task)
         return state
@@ -171,7 +175,10 @@ class Models:
             return state.loads[version]
 
     def _load_version(self, version: Version, state: _TaskState, *, is_test: bool) -> PredictorPool:
-        """Load a version, and record a failure in `state`. With `is_test`, keep the pool ready for the version's promotion."""
+        """Load a version, and record a failure in `state`.
+
+        With `is_test`, keep the pool ready for the version's promotion.
+        """
         began = time.monotonic()
         facts = {"task": version.task, "version": version.number}
         try:
@@ -194,7 +201,10 @@ class Models:
         return pool
 
     def _evict(self, keep: str) -> None:
-        """Unload the least recently used tasks until the others fit. Requests in progress keep their version until they end."""
+        """Unload the least recently used tasks until the others fit.
+
+        Requests in progress keep their version until they end.
+        """
         memory = self._sum_memory()
         total = sum(memory.values())
         for task, state in [*self._tasks.items()]:

@@ -16,8 +16,9 @@ from training_jobs.serve.versions import Registry, Version
 
 Result = TypeVar("Result")
 
-#: An interpreter holds the mapped file and a packed copy of its weights, in float32 even if the file has fewer bits; a few layers'
-#: results at a time; and its own structures. The factors are upper estimates (benchmarks/scale/serving_memory.py).
+#: An interpreter holds the mapped file and a packed copy of its weights, in float32 even if the file has fewer bits;
+#: a few layers' results at a time; and its own structures.
+#: The factors are upper estimates (benchmarks/scale/serving_memory.py).
 MEMORY_PER_FILE_BYTE: Final = 6
 #: What a weight takes in addition if the file has only one byte for it.
 MEMORY_PER_WIDENED_WEIGHT: Final = 4
@@ -30,7 +31,10 @@ class Busy(TransientError):
 
 
 def plan_interpreters(processors: int, model_bytes: int) -> tuple[int, int]:
-    """Return the number of interpreters, and the threads of each. A large model gets fewer interpreters, so that they fit into memory."""
+    """Return the number of interpreters, and the threads of each.
+
+    A large model gets fewer interpreters, so that they fit into memory.
+    """
     most = max(limits.SERVING_MODEL_BYTES // max(model_bytes, 1), 1)
     threads = math.ceil(processors / most)
     return processors // threads, threads
@@ -56,7 +60,8 @@ class PredictorPool:
         """Return the results of the calls in order. Their errors pass unchanged.
 
         Raises:
-            Busy: they have not ended at `deadline`, a time of `time.monotonic`. Calls in progress are completed, and the others dropped.
+            Busy: they have not ended at `deadline`, a time of `time.monotonic`.
+                Calls in progress are completed, and the others dropped.
         """
         futures = [self._workers.submit(self._run_call, call) for call in calls]
         try:
@@ -77,7 +82,9 @@ class PredictorPool:
 
 
 def load_pool(registry: Registry, processors: int, version: Version) -> PredictorPool:
-    """Download and load a version. Each predictor runs the self-test, which also spares the first request a slower first run.
+    """Download and load a version.
+
+    Each predictor runs the self-test, which also spares the first request a slower first run.
 
     Raises:
         SelfTestFailed: it cannot be loaded, or gives wrong answers.

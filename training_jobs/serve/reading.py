@@ -80,7 +80,10 @@ def read_images(request: Request) -> tuple[list[bytes], bool]:
 
 
 def read_bytes(request: Request, most: int, code: str = "too_large") -> bytes:
-    """Return a request's body. Raise `Refused` with 413 and `code` if it has over `most` bytes, and with 400 if it is cut off."""
+    """Return a request's body.
+
+    Raise `Refused` with 413 and `code` if it has over `most` bytes, and with 400 if it is cut off.
+    """
     length = request.content_length
     body = b"" if length is not None and length > most else request.stream.read(most + 1)
     if len(body) > most or (length or 0) > most:
@@ -152,7 +155,10 @@ def parse_options(attributes: str) -> RequestOptions:
 
 
 def _parse_score(text: str | None) -> float | None:
-    """Return the attribute `min_score` as a number from 0 to 1, or None if it is absent. Raise `Refused` if it is invalid."""
+    """Return the attribute `min_score` as a number from 0 to 1, or None if it is absent.
+
+    Raise `Refused` if it is invalid.
+    """
     if text is None:
         return None
     if not NUMBER.fullmatch(text) or float(text) > 1:
@@ -161,7 +167,10 @@ def _parse_score(text: str | None) -> float | None:
 
 
 def _parse_count(name: str, text: str | None, most: int) -> int | None:
-    """Return the attribute `name` as a whole number from 1 to `most`, or None if it is absent. Raise `Refused` if it is invalid."""
+    """Return the attribute `name` as a whole number from 1 to `most`, or None if it is absent.
+
+    Raise `Refused` if it is invalid.
+    """
     if text is None:
         return None
     if not re.fullmatch(r"\d{1,6}", text) or not 1 <= int(text) <= most:

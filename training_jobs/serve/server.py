@@ -16,14 +16,17 @@ SPARE_THREADS: Final = 4
 #: Time for requests in progress when the container is stopped. (SageMaker kills it after 30 seconds.)
 STOP_SECONDS: Final = 25
 BACKLOG: Final = 128
-#: How often the main thread wakes. A signal that another thread receives does not wake it, and only it runs the handler.
+#: How often the main thread wakes. A signal that another thread receives does not wake it,
+#: and only it runs the handler.
 SIGNAL_SECONDS: Final = 0.2
 
 
 def serve_until_stopped(
     application: Any, *, host: str, port: int, on_ready: Callable[[], None], stop: threading.Event | None = None
 ) -> None:
-    """Serve requests; on SIGTERM or SIGINT finish those in progress and return. Call it in the main thread (or pass `stop`).
+    """Serve requests; on SIGTERM or SIGINT finish those in progress and return.
+
+    Call it in the main thread (or pass `stop`).
 
     Raises:
         PortInUse: another program uses the port.

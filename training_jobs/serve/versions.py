@@ -1,7 +1,7 @@
 """Find the version of a task to serve (docs/adr/0008), and download its files.
 
-The pointer `models/<task>/served.json` names it. Without a pointer no version was ever promoted: a task's own endpoint then serves the
-first model in the model folder, which is version 1, and if that folder is empty, nothing.
+The pointer `models/<task>/served.json` names it. Without a pointer no version was ever promoted: a task's own endpoint
+then serves the first model in the model folder, which is version 1, and if that folder is empty, nothing.
 """
 
 import hashlib
@@ -32,7 +32,8 @@ class Version:
 
 @dataclass(frozen=True)
 class Registry:
-    """The published versions of `task`, or of all tasks if it is None. Without a store there is only the model in the folder `first`.
+    """The published versions of `task`, or of all tasks if it is None.
+    Without a store there is only the model in the folder `first`.
 
     The store's errors pass unchanged, so that a store that does not answer is never taken for one without a promotion.
     """
@@ -42,7 +43,8 @@ class Registry:
     first: Path
 
     def find_live_version(self, task: str) -> Version | None:
-        """Return the task's live version, or the model in `first` if none was promoted; None if there is nothing to serve.
+        """Return the task's live version, or the model in `first` if none was promoted;
+        None if there is nothing to serve.
 
         Raises:
             DataInvalid: the pointer is damaged.
@@ -73,7 +75,9 @@ class Registry:
 
     @contextmanager
     def files(self, version: Version) -> Iterator[tuple[Path, GoldenTest | None]]:
-        """Provide a folder with a version's files, and its test image's detections. Downloaded files are deleted afterwards.
+        """Provide a folder with a version's files, and its test image's detections.
+
+        Downloaded files are deleted afterwards.
 
         Raises:
             ObjectNotFound, DataInvalid: a file is missing, or has changed.

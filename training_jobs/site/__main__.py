@@ -1,7 +1,7 @@
 """Run one step of a site's work in a SageMaker job, in place of the site's Lambda function for training.
 
-SageMaker copies a job's output to its log and its failure reason. So once the job has checked its GPUs, it prints nothing, and a
-failure names only the error's class.
+SageMaker copies a job's output to its log and its failure reason.
+So once the job has checked its GPUs, it prints nothing, and a failure names only the error's class.
 """
 
 import json
@@ -20,7 +20,10 @@ from training_jobs.gpus import check_gpus, list_trainer_gpus
 
 
 def main() -> int:
-    """Run the step, and return exit code 1 if it raises. Errors of the work itself are noted for the owner, and do not fail the job."""
+    """Run the step, and return exit code 1 if it raises.
+
+    Errors of the work itself are noted for the owner, and do not fail the job.
+    """
     folders = JobFolders.from_environment()
     try:
         check_gpus(folders, list_trainer_gpus, partial(print, flush=True))

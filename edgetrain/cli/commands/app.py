@@ -28,8 +28,8 @@ def app(
 ) -> None:
     """Write the CDK application into a folder, to customise it or to deploy it to AWS.
 
-    In that folder and below it, `edgetrain` deploys and runs this application. Run the command again after an upgrade: it updates an
-    unmodified copy to the installed version.
+    In that folder and below it, `edgetrain` deploys and runs this application. Run the command again after an upgrade:
+    it updates an unmodified copy to the installed version.
     """
     write_application(folder)
     has_node = shutil.which("npm") and is_new_enough(shutil.which("node"))

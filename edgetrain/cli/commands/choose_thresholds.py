@@ -33,13 +33,14 @@ def choose_thresholds(
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
-    """Publish a classifier's weights with other thresholds, as a new version. Nothing is trained, and nothing goes live.
+    """Publish a classifier's weights with other thresholds, as a new version.
+    Nothing is trained, and nothing goes live.
 
-    The class with the largest probability / threshold is answered, so one of two classes from its threshold on. Classes that you
-    leave out share the rest of 1.
+    The class with the largest probability / threshold is answered, so one of two classes from its threshold on.
+    Classes that you leave out share the rest of 1.
 
-    `edgetrain models show` lists what each threshold finds. The new ones are measured on the imported test set, unless that would
-    cost privacy.
+    `edgetrain models show` lists what each threshold finds. The new ones are measured on the imported test set,
+    unless that would cost privacy.
     """
     document = deployment.models.choose_thresholds(task, thresholds, version=version, sites=sites, devices=devices)
     if as_json:

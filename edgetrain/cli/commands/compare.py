@@ -88,8 +88,8 @@ def compare(
 ) -> None:
     """Compare federated and central training of one model: score, time, data transfer and cost.
 
-    Starts a federated run on the imported data, or uses a finished one. Then trains the same model from the same initial weights on all
-    clients' examples in one place, once with the clients' batch size and once with a larger one.
+    Starts a federated run on the imported data, or uses a finished one. Then trains the same model from the same
+    initial weights on all clients' examples in one place, once with the clients' batch size and once with a larger one.
     """
     from edgetrain.common.whole_folders import check_folder
     from edgetrain.sdk.runs.comparing import Settings
@@ -128,7 +128,8 @@ def run_federation(deployment: "Deployment", task: str, name: str, run_options: 
         watch_to_success(started, console.stderr())
     except KeyboardInterrupt as error:
         raise Interrupted(
-            f"run {started.run_id} continues: compare it later with `edgetrain compare --task {shlex.quote(name)} --run {started.run_id}`"
+            f"run {started.run_id} continues: "
+            f"compare it later with `edgetrain compare --task {shlex.quote(name)} --run {started.run_id}`"
         ) from error
     return started.run_id
 

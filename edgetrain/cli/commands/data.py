@@ -34,8 +34,11 @@ def import_(
     model: Annotated[
         str | None,
         typer.Option(
-            help="The task's model to train (default: the current one, or the first; for detection, the one that suits the images). "
-            f"For a new task {describe_choices()}; from --csv: trees.",
+            help=(
+                "The task's model to train (default: the current one, or the first; "
+                "for detection, the one that suits the images). "
+                f"For a new task {describe_choices()}; from --csv: trees."
+            ),
             show_default=False,
         ),
     ] = None,
@@ -44,9 +47,9 @@ def import_(
 ) -> None:
     """Import the clients' data, and upload the task's training program if it is missing.
 
-    By default, splits the data that comes with the task over clients. Your own data have one file or folder per client. After the
-    import, any AWS client can start a run. With --csv or --images and a new task name, generates the task from the data and writes
-    it to NAME.py.
+    By default, splits the data that comes with the task over clients. Your own data have one file or folder per client.
+    After the import, any AWS client can start a run.
+    With --csv or --images and a new task name, generates the task from the data and writes it to NAME.py.
     """
     document = deployment.import_data(task, data=options, seed=seed, model=model)
     if as_json:
@@ -76,6 +79,7 @@ def _show(document: "ImportDocument", task: str) -> None:
     missing = [label for label, count in document.examples_per_label.items() if not count]
     if missing and not is_text:  # no text has all characters
         console.note(
-            f"No client has an example of {listed(missing)}: check that the labels have the meaning that the task gives them."
+            f"No client has an example of {listed(missing)}: "
+            "check that the labels have the meaning that the task gives them."
         )
     console.note(f"Next: `edgetrain federate --task {shlex.quote(task)}`")

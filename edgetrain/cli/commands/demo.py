@@ -29,7 +29,8 @@ for _name, _command in {"federation": federation.demo, **WITH_HYPHEN}.items():
 def demo(context: typer.Context, out: federation.Out = federation.OUT, as_json: Json = False) -> None:
     """Run a demonstration on this machine. Without a name: `federation`, which takes about a minute.
 
-    Each starts a separate embedded cloud, and does not affect one that is already running. A demonstration's options follow its name.
+    Each starts a separate embedded cloud, and does not affect one that is already running.
+    A demonstration's options follow its name.
     """
     name = context.invoked_subcommand
     if name is None:

@@ -32,7 +32,10 @@ def deploy(
         list[str] | None,
         typer.Argument(
             metavar="[STACK]...",
-            help="Add `EdgetrainCentral` (central training) or `EdgetrainObservability` (alarms). Deployed stacks are always updated.",
+            help=(
+                "Add `EdgetrainCentral` (central training) or `EdgetrainObservability` (alarms). "
+                "Deployed stacks are always updated."
+            ),
             show_default=False,
         ),
     ] = None,
@@ -69,8 +72,9 @@ def deploy(
 ) -> None:
     """Deploy the application to AWS, set it up, and check that it works.
 
-    Names the account, the region and the idle price, and asks. Then it runs the doctor, `cdk bootstrap` if needed, `cdk deploy`,
-    `edgetrain setup` and `edgetrain doctor --deployed`. It keeps the last settings: repeat it to continue, to change one, or to upgrade.
+    Names the account, the region and the idle price, and asks. Then it runs the doctor, `cdk bootstrap` if needed,
+    `cdk deploy`, `edgetrain setup` and `edgetrain doctor --deployed`. It keeps the last settings:
+    repeat it to continue, to change one, or to upgrade.
     """
     from edgetrain.cli.deploying.plan import make_plan, parse_settings
     from edgetrain.cli.deploying.steps import Steps
@@ -129,7 +133,9 @@ def deploy(
 
 
 def _find_application() -> Path:
-    """Return the application's folder. Raise `UsageError` if the user has their own application, or a copy that is too old."""
+    """Return the application's folder. Raise `UsageError` if the user has their own application,
+    or a copy that is too old.
+    """
     if stack := os.environ.get(STACK_VARIABLE):
         raise UsageError(
             f"{STACK_VARIABLE} names your own stack {stack!r}: deploy that with `cdk deploy`, or unset the variable"
@@ -137,8 +143,8 @@ def _find_application() -> Path:
     folder = application_dir()
     if not (folder / "stacks" / "recorded_settings.py").is_file():
         raise UsageError(
-            f"{folder} has the application of an earlier version: update it with `edgetrain app DIR` (docs/upgrading.md), or deploy it "
-            "as it is with `npx cdk deploy`"
+            f"{folder} has the application of an earlier version: "
+            "update it with `edgetrain app DIR` (docs/upgrading.md), or deploy it as it is with `npx cdk deploy`"
         )
     return folder
 
@@ -162,16 +168,19 @@ def _read_project_settings(folder: Path) -> dict[str, str]:
 
 
 def _warn_of_lost_settings(folder: Path, written: Mapping[str, str], typed: Mapping[str, str]) -> None:
-    """Say which settings a later deployment will not keep: `typed` ones that those `written` in cdk.json contradict, or all."""
+    """Say which settings a later deployment will not keep:
+    `typed` ones that those `written` in cdk.json contradict, or all.
+    """
     for name, value in typed.items():
         if name != "site" and written.get(name, value) != value:
             console.note(
-                f"cdk.json has {name}={written[name]}, so -c {name}={value} lasts only until the next deployment: change it there."
+                f"cdk.json has {name}={written[name]}, so -c {name}={value} lasts only until the next deployment: "
+                "change it there."
             )
     if _is_earlier_copy(folder):
         console.note(
-            f"A plain `cdk deploy` will not keep the settings, because {folder} has the application of an earlier version "
-            "(docs/upgrading.md)."
+            "A plain `cdk deploy` will not keep the settings, "
+            f"because {folder} has the application of an earlier version (docs/upgrading.md)."
         )
 
 

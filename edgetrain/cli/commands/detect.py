@@ -87,7 +87,8 @@ def detect(
 ) -> None:
     """Detect objects in an image with a live detector; print them, and draw them with --out.
 
-    Calls the endpoint with your AWS permissions, and does not store the image. With a user or a token, it calls the API instead.
+    Calls the endpoint with your AWS permissions, and does not store the image.
+    With a user or a token, it calls the API instead.
     """
     from edgetrain.contracts.detectors import PRETRAINED_TASK
     from edgetrain.inputs.images.decoding import OwnImage, read_image, read_rgb
@@ -163,8 +164,8 @@ def _token(deployment: "Deployment", token: str | None, user: str | None) -> str
         return deployment.users.token(user)
     if token is None or not token.strip():
         raise UsageError(
-            "the API requires a token: use --user NAME (`edgetrain users add NAME --scopes detect` creates a user), --token or "
-            "EDGETRAIN_TOKEN"
+            "the API requires a token: use --user NAME (`edgetrain users add NAME --scopes detect` creates a user), "
+            "--token or EDGETRAIN_TOKEN"
         )
     token = token.strip()
     if not token.isascii() or not token.isprintable() or " " in token:

@@ -68,9 +68,12 @@ def train(
         typer.Option(
             "--data",
             metavar="DIR",
-            help="Folder with your examples: .npz files with arrays x and y, tables or logs with the task's columns, images or sound "
-            "in one folder per class, images with boxes, or whatever a trainer's own `read` takes. "
-            "They stay on this machine.",
+            help=(
+                "Folder with your examples: .npz files with arrays x and y, "
+                "tables or logs with the task's columns, images or sound in one folder per class, images with boxes, "
+                "or whatever a trainer's own `read` takes. "
+                "They stay on this machine."
+            ),
             show_default=False,
         ),
     ] = None,

@@ -58,8 +58,10 @@ def run(
         typer.Option(
             "--camera",
             metavar="DIR|FILE|URL|-",
-            help="A folder that receives images, an image file, the URL of a camera's snapshot or MJPEG stream, or - for MJPEG on "
-            "standard input. Of a stream, the newest frame is answered.",
+            help=(
+                "A folder that receives images, an image file, the URL of a camera's snapshot or MJPEG stream, "
+                "or - for MJPEG on standard input. Of a stream, the newest frame is answered."
+            ),
             show_default=False,
         ),
     ] = None,
@@ -67,7 +69,10 @@ def run(
         float | None,
         typer.Option(
             metavar="N",
-            help="Answer at most this many of a camera's frames a second, such as 5 or 0.1 (default: as many as the model can).",
+            help=(
+                "Answer at most this many of a camera's frames a second, such as 5 or 0.1 (default: "
+                "as many as the model can)."
+            ),
             show_default=False,
         ),
     ] = None,
@@ -84,7 +89,10 @@ def run(
         Path | None,
         typer.Option(
             metavar="DIR",
-            help="Run this folder of `models download`, such as an int8 detector, in place of the version that is rolled out.",
+            help=(
+                "Run this folder of `models download`, such as an int8 detector, "
+                "in place of the version that is rolled out."
+            ),
             show_default=False,
         ),
     ] = None,
@@ -92,7 +100,10 @@ def run(
         str | None,
         typer.Option(
             metavar="LIBRARY",
-            help="Run --model on an accelerator, with this LiteRT delegate, such as libedgetpu.so.1. No accelerator was tried.",
+            help=(
+                "Run --model on an accelerator, with this LiteRT delegate, such as libedgetpu.so.1. "
+                "No accelerator was tried."
+            ),
             show_default=False,
         ),
     ] = None,
@@ -100,7 +111,10 @@ def run(
     send: Annotated[
         str | None,
         typer.Option(
-            help="A detector's images to upload: doubtful (uncertain detections), all, none, or a number n for every n-th image.",
+            help=(
+                "A detector's images to upload: doubtful (uncertain detections), all, none, "
+                "or a number n for every n-th image."
+            ),
             show_default="doubtful; with --keep, none",
         ),
     ] = None,
@@ -108,7 +122,10 @@ def run(
         Path | None,
         typer.Option(
             metavar="DIR",
-            help="Store doubtful images, clips of sound or windows of a log in this folder, with the model's answers, for you to correct.",
+            help=(
+                "Store doubtful images, clips of sound or windows of a log in this folder, with the model's answers, "
+                "for you to correct."
+            ),
             show_default=False,
         ),
     ] = None,
@@ -124,7 +141,10 @@ def run(
         bool,
         typer.Option(
             "--share-counts",
-            help="Send histograms of the input and the answers, so that the operator notices a change. Otherwise it only warns you.",
+            help=(
+                "Send histograms of the input and the answers, so that the operator notices a change. "
+                "Otherwise it only warns you."
+            ),
         ),
     ] = False,
     count_every: Annotated[
@@ -134,8 +154,10 @@ def run(
         float | None,
         typer.Option(
             min=1,
-            help="Polling interval for new versions, in seconds. With it, the device never sleeps, but a very large fleet is still "
-            "slowed down.",
+            help=(
+                "Polling interval for new versions, in seconds. "
+                "With it, the device never sleeps, but a very large fleet is still slowed down."
+            ),
             show_default=f"{limits.DEVICE_POLL_SECONDS}; up to {limits.MAX_SLEEP_SECONDS} in an idle fleet",
         ),
     ] = None,
@@ -147,8 +169,11 @@ def run(
         bool,
         typer.Option(
             "--personal",
-            help="Continue each version on this device's labelled examples, and answer with the result if it is clearly better. "
-            "That model never leaves the device.",
+            help=(
+                "Continue each version on this device's labelled examples, "
+                "and answer with the result if it is clearly better. "
+                "That model never leaves the device."
+            ),
         ),
     ] = False,
     examples: Annotated[
@@ -164,8 +189,10 @@ def run(
         typer.Option(
             "--train",
             metavar="DIR",
-            help="Also train the task on the examples in this folder, as `device train --data` does, with a lower priority. The "
-            "following options are for this.",
+            help=(
+                "Also train the task on the examples in this folder, as `device train --data` does, "
+                "with a lower priority. The following options are for this."
+            ),
             show_default=False,
         ),
     ] = None,
@@ -181,7 +208,9 @@ def run(
     test_recent: TestRecent = None,
     options: DataOptions,
 ) -> None:
-    """Run the newest model version, and print a line of JSON for each row, array, image or window. Continues to work offline."""
+    """Run the newest model version, and print a line of JSON for each row, array, image or window.
+    Continues to work offline.
+    """
     from edgetrain.clients.device.background import Background
     from edgetrain.clients.device.http import UrllibHttp
     from edgetrain.clients.device.keeping import KeepOptions
@@ -231,8 +260,8 @@ def run(
             allowed = allowed._replace(policy=None)
         if not resume and any(given and os.path.isdir(given) for given in (input_, camera)):  # noqa: PTH112 (may be a long URL)
             raise UsageError(
-                "with --share-counts, each start would count the folder anew, and two such counts reveal what was added "
-                "between them: add --resume"
+                "with --share-counts, each start would count the folder anew, "
+                "and two such counts reveal what was added between them: add --resume"
             )
     with ExitStack() as opened:
         take_part = trained_on = for_personal = None

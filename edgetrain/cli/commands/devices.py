@@ -59,7 +59,8 @@ def enrol(
         task_name = read_task_name(task)
         console.note(f"The code is not limited to {task_name}: an enrolled device may run and train every task.")
         console.note(
-            f"Then start it with its examples and its input: `edgetrain device run --task {task_name} --train DIR --input DIR`"
+            "Then start it with its examples and its input: "
+            f"`edgetrain device run --task {task_name} --train DIR --input DIR`"
         )
         console.note("A run asks the task's devices by default, unless the task has imported data.")
         console.note(f"Next: `edgetrain federate --task {shlex.quote(task)}`")
@@ -122,7 +123,9 @@ def revoke(
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
-    """Revoke a device, and cancel its and its fleet's codes. The API rejects it within a minute. The device keeps its downloaded models."""
+    """Revoke a device, and cancel its and its fleet's codes. The API rejects it within a minute.
+    The device keeps its downloaded models.
+    """
     from edgetrain.common.text.figures import counted
 
     done = deployment.devices.revoke(device, fleet=fleet)
@@ -139,7 +142,8 @@ def revoke(
         console.result(f"{device} is revoked.")
         if done.fleet is not None:
             console.note(
-                f"The code of its fleet no longer works. For further devices: `edgetrain devices enrol {done.fleet} --count N`"
+                "The code of its fleet no longer works. "
+                f"For further devices: `edgetrain devices enrol {done.fleet} --count N`"
             )
 
 
@@ -167,7 +171,9 @@ def clients(
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
-    """List the devices and browsers that take part in federations, with counts of their accepted and rejected updates."""
+    """List the devices and browsers that take part in federations,
+    with counts of their accepted and rejected updates.
+    """
     listed = deployment.devices.clients(task)
     if as_json:
         console.emit(listed)

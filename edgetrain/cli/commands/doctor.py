@@ -39,7 +39,10 @@ def doctor(
         bool,
         typer.Option(
             "--deployed",
-            help="Check the deployment instead: the console's routes, a prediction, a detection, a device, a round and the ticks.",
+            help=(
+                "Check the deployment instead: the console's routes, a prediction, a detection, a device, "
+                "a round and the ticks."
+            ),
         ),
     ] = False,
     target: Annotated[Target, typer.Option(help="Deployment target to check for.")] = Target.EMBEDDED,
@@ -81,8 +84,9 @@ def doctor(
     """Check whether this machine or an AWS account meets Edgetrain's requirements, and suggest fixes.
 
     Names the release that wrote a deployment, and the steps of its upgrade, which `--verbose` prints.
-    Exits with code 1 if a check fails; warnings do not count. Changes nothing, except that `--deployed` creates a machine user, a device,
-    an image and a run, and deletes them again. Its output contains no account number and no secret.
+    Exits with code 1 if a check fails; warnings do not count. Changes nothing,
+    except that `--deployed` creates a machine user, a device, an image and a run, and deletes them again.
+    Its output contains no account number and no secret.
     """
     typed = {name for name in context.params if advice.is_typed(name, context)}
     for name in REQUIREMENTS if deployed else ("stack",):

@@ -21,7 +21,10 @@ def erase(
     client: Annotated[
         str,
         typer.Option(
-            help="The client's name in the imported data, or the id of a device or browser (`edgetrain devices clients`).",
+            help=(
+                "The client's name in the imported data, "
+                "or the id of a device or browser (`edgetrain devices clients`)."
+            ),
             show_default=False,
         ),
     ],
@@ -31,8 +34,8 @@ def erase(
 ) -> None:
     """Delete one client's examples from all data sets of a task, and its updates from all runs. This cannot be undone.
 
-    Models keep what they have learned from the client. The rounds in which it took part can no longer be recomputed. If the command is
-    interrupted, run it again.
+    Models keep what they have learned from the client. The rounds in which it took part can no longer be recomputed.
+    If the command is interrupted, run it again.
     """
     document = deployment.erase(task, client, confirm=(lambda: None) if yes else partial(_ask, task, client))
     if as_json:
@@ -61,7 +64,8 @@ def _show(document: "ErasedDocument") -> None:
     from edgetrain.server.reports.numbers import counted
 
     console.result(
-        f"erased client {document.client} of task {document.task}: {counted(document.deleted_objects, 'object')} deleted"
+        f"erased client {document.client} of task {document.task}: "
+        f"{counted(document.deleted_objects, 'object')} deleted"
     )
     if document.dataset_id is not None:
         console.result(f"data set {document.dataset_id}, with {counted(document.clients, 'client')}")
@@ -73,16 +77,18 @@ def _show(document: "ErasedDocument") -> None:
         console.result(f"training {training_id} used its examples")
     for version in document.changed_versions:
         console.result(
-            f"version {version}: test examples are removed from its files, but not from copies on devices or in downloads"
+            f"version {version}: test examples are removed from its files, "
+            "but not from copies on devices or in downloads"
         )
     for path in document.stray_files:
         console.result(f"file {path}: removed from the task's archives; an earlier release had uploaded it")
     for run_id in document.runs_with_values:
         console.result(
-            f"NOT erased: run {run_id} has trees of an earlier release, whose rounds' models may list this client's exact values. "
+            f"NOT erased: run {run_id} has trees of an earlier release, "
+            "whose rounds' models may list this client's exact values. "
             f"Delete them with `edgetrain prune --run {run_id}`; its versions stay, also a live one"
         )
     console.note(
-        "Published models are unchanged, and keep what they have learned from this client. For a model without it, start a new run "
-        "without a base version (docs/privacy.md#erase-a-client)."
+        "Published models are unchanged, and keep what they have learned from this client. "
+        "For a model without it, start a new run without a base version (docs/privacy.md#erase-a-client)."
     )

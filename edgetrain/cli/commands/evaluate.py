@@ -55,9 +55,11 @@ def evaluate(
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
-    """Measure a version without training it: on labelled files of this machine, at sites, on devices, or else on the imported test set.
+    """Measure a version without training it: on labelled files of this machine, at sites, on devices,
+    or else on the imported test set.
 
-    Sites and devices measure as in a run, under their own policies and budgets. If files have their own test part, only that is used.
+    Sites and devices measure as in a run, under their own policies and budgets.
+    If files have their own test part, only that is used.
     """
     files = replace(options, files=data) if options.given() else data
     if is_model_folder(model):

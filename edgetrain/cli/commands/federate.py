@@ -46,7 +46,8 @@ def federate(
 ) -> None:
     """Start a federated run and follow it.
 
-    Ctrl-C stops following; the run continues. To train a task of your own with the latest changes, give its file as --task.
+    Ctrl-C stops following; the run continues. To train a task of your own with the latest changes,
+    give its file as --task.
     """
     from edgetrain.sdk.runs.documents import StartedDocument
 

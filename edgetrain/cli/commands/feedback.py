@@ -106,7 +106,10 @@ def accept(
     boxes: Annotated[
         Path | None,
         typer.Option(
-            help="For one ID: a JSON file with the boxes to train on instead, as rows [class or label, xmin, ymin, xmax, ymax].",
+            help=(
+                "For one ID: a JSON file with the boxes to train on instead, as rows [class or label, xmin, "
+                "ymin, xmax, ymax]."
+            ),
             show_default=False,
         ),
     ] = None,

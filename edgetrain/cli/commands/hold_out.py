@@ -28,17 +28,19 @@ def hold_out(
 ) -> None:
     """Give each client its own test set, out of its imported examples.
 
-    Clients do not train on these examples. `edgetrain federate --evaluation-clients` evaluates each round's model on them.
+    Clients do not train on these examples.
+    `edgetrain federate --evaluation-clients` evaluates each round's model on them.
     """
     document = deployment.hold_out(task, share, seed=seed)
     if as_json:
         console.emit(document)
         return
     console.result(
-        f"{document.tested_clients} of {document.clients} clients have their own test set: {document.tested_examples:,} test examples, "
-        f"{document.examples:,} training examples"
+        f"{document.tested_clients} of {document.clients} clients have their own test set: "
+        f"{document.tested_examples:,} test examples, {document.examples:,} training examples"
     )
     console.result(f"data set {document.dataset_id}")
     console.note(
-        f"Next: `edgetrain federate --task {shlex.quote(document.task)} --evaluation-clients {min(10, document.tested_clients)}`"
+        f"Next: `edgetrain federate --task {shlex.quote(document.task)} --evaluation-clients "
+        f"{min(10, document.tested_clients)}`"
     )

@@ -37,8 +37,10 @@ def import_pretrained(
         Model | None,
         typer.Option(
             "--model",
-            help="`ssd-mobilenet-v2`: 23 classes, 10 MB; it becomes version 1. `detr-resnet-50`: COCO's 80 classes, downloaded from the "
-            "Hugging Face hub (167 MB); it is too large for browsers and small devices.",
+            help=(
+                "`ssd-mobilenet-v2`: 23 classes, 10 MB; it becomes version 1. `detr-resnet-50`: COCO's 80 classes, "
+                "downloaded from the Hugging Face hub (167 MB); it is too large for browsers and small devices."
+            ),
             show_default="ssd-mobilenet-v2",
         ),
     ] = None,
@@ -58,7 +60,8 @@ def import_pretrained(
         raise UsageError("a folder cannot be combined with --model: expected one of them")
     if folder is not None and promote:
         raise UsageError(
-            "--promote is for pretrained detectors: leave it out. `edgetrain models promote` then compares the version with the live one"
+            "--promote is for pretrained detectors: leave it out. "
+            "`edgetrain models promote` then compares the version with the live one"
         )
     document = deployment.models.import_pretrained(folder or (model or Model.SSD).value, task=task)
     if not as_json:

@@ -33,7 +33,8 @@ class Format(StrEnum):
 
 group = new_group(
     "List, show, download and verify published models, and choose where they run.\n\n"
-    "`promote` changes the version that the endpoint serves. `rollout` and `rollback` change the version that devices run."
+    "`promote` changes the version that the endpoint serves. "
+    "`rollout` and `rollback` change the version that devices run."
 )
 
 
@@ -54,8 +55,8 @@ def list_(
         return
     if not versions:
         console.note(
-            "No models are published yet: train one with `edgetrain federate --task digits`, or register the pretrained detector with "
-            "`edgetrain models import-pretrained`."
+            "No models are published yet: train one with `edgetrain federate --task digits`, "
+            "or register the pretrained detector with `edgetrain models import-pretrained`."
         )
         return
     rows = [
@@ -141,7 +142,8 @@ def show(
         console.result(" ".join(printable(document.monitoring.summary).split()))
         if document.monitoring.drift:
             console.note(
-                f"{BLIND_SPOT}. `edgetrain schedule {document.task} --rounds 0 --every 7d --monthly-dollars 1` repeats one."
+                f"{BLIND_SPOT}. "
+                f"`edgetrain schedule {document.task} --rounds 0 --every 7d --monthly-dollars 1` repeats one."
             )
 
 
@@ -203,16 +205,19 @@ def download(
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
-    """Download a version, or give a saved folder another format without a cloud. Every file is checked against the manifest.
+    """Download a version, or give a saved folder another format without a cloud.
+    Every file is checked against the manifest.
 
-    A task with its own trainer also gets state_dict.safetensors. Give the trainer's file, and its export writes the subfolder export.
+    A task with its own trainer also gets state_dict.safetensors.
+    Give the trainer's file, and its export writes the subfolder export.
     """
     if _names_saved_folder(model):
         from edgetrain.sdk.models.converting import export
 
         if version is not None or client is not None:
             raise UsageError(
-                f"--version and --client are for a task, and {model} is a folder: leave them out, or name its subfolder clients/CLIENT"
+                f"--version and --client are for a task, and {model} is a folder: "
+                "leave them out, or name its subfolder clients/CLIENT"
             )
         done = export(model, out, format=format_.value, columns=columns, images=pictures, task=task, progress=console)
     elif task is not None:
@@ -234,7 +239,9 @@ def download(
 
 
 def _names_saved_folder(model: str) -> bool:
-    """Return whether a `ModelArgument` is a saved folder. A name means the task if its folder has that task's earlier download."""
+    """Return whether a `ModelArgument` is a saved folder.
+    A name means the task if its folder has that task's earlier download.
+    """
     from edgetrain.sdk.models.saved_files import read_task_name
 
     return is_model_folder(model) and ("/" in model or read_task_name(from_home(model)) not in (model, None))

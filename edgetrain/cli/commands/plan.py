@@ -61,7 +61,8 @@ def show(found: "PlanDocument", *, is_on_aws: bool) -> None:
         console.result(
             f"Privacy: {describe_example_epsilon(examples.epsilon, examples.delta)}{why}, "
             f"with noise of {examples.noise_multiplier:.3g} times the "
-            f"clip norm in {numbers.counted(examples.steps, 'step')} a round at sampling rate {examples.sampling_rate:g}."
+            f"clip norm in {numbers.counted(examples.steps, 'step')} a round at sampling rate "
+            f"{examples.sampling_rate:g}."
         )
     for sentence in (*found.carried, *(() if found.site_needs is None else found.site_needs.sentences())):
         console.result(sentence)
@@ -69,8 +70,8 @@ def show(found: "PlanDocument", *, is_on_aws: bool) -> None:
         console.note(f"An update contains {found.sent:,} sums over the client's examples.")
     elif found.frozen:
         console.note(
-            f"An update contains the {found.sent:,} trainable parameters. The {found.frozen:,} frozen ones are part of the program, "
-            "which each function downloads once."
+            f"An update contains the {found.sent:,} trainable parameters. "
+            f"The {found.frozen:,} frozen ones are part of the program, which each function downloads once."
         )
     console.note(f"The cost uses AWS list prices of {found.prices_of}; the embedded cloud is free.")
     for warning in found.warnings:

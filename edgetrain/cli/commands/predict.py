@@ -52,8 +52,9 @@ def predict(
 ) -> None:
     """Apply a model to new rows, images, logs or sounds, on this machine.
 
-    Writes CSV: each row's line, each image's file, or each window's start and end; the predicted class, and each class's probability;
-    for a regression the predicted numbers, and for a detector a row for each object. A forecast is for the time `at`.
+    Writes CSV: each row's line, each image's file, or each window's start and end; the predicted class,
+    and each class's probability; for a regression the predicted numbers, and for a detector a row for each object.
+    A forecast is for the time `at`.
     The answers for a long table begin with their `series`.
 
     MODEL may also be a device's folder, whose running version answers. If it runs several tasks, add /tasks/TASK.

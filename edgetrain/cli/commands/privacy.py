@@ -78,7 +78,9 @@ def budget(
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
-    """Set a privacy budget for a task's data. From then on, only private runs can use the data, until the budget is spent."""
+    """Set a privacy budget for a task's data. From then on, only private runs can use the data,
+    until the budget is spent.
+    """
     sets_limit = lost_epsilon is None or lift or epsilon is not None or delta is not None
     if sets_limit and lift is (epsilon is not None):
         raise UsageError("expected --epsilon with a number, or --lift")
@@ -122,7 +124,8 @@ def _show(found: "PrivacyDocument", *, as_json: bool) -> None:
         console.table(columns, [_row(run) for run in found.runs], right=columns[1:])
     if earlier := [run.run_id for run in found.runs if run.is_earlier]:
         console.note(
-            f"An earlier version began {', '.join(earlier)}, and published more than epsilon covers: `edgetrain runs show {earlier[0]}`."
+            f"An earlier version began {', '.join(earlier)}, and published more than epsilon covers: "
+            f"`edgetrain runs show {earlier[0]}`."
         )
 
 

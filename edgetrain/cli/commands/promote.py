@@ -25,13 +25,14 @@ def promote(
 ) -> None:
     """Change what the endpoint serves: test a version there, and make it the live one. Devices keep their version.
 
-    The endpoint stays available. To undo a promotion, promote the earlier version with --version: `edgetrain models rollback` changes
-    only the devices.
+    The endpoint stays available. To undo a promotion, promote the earlier version with --version:
+    `edgetrain models rollback` changes only the devices.
 
-    In a terminal, a version that is worse than the live one, or has another interface, needs a confirmation; scripts get a warning.
+    In a terminal, a version that is worse than the live one, or has another interface, needs a confirmation;
+    scripts get a warning.
 
-    A detector that does not beat a constant box is refused. For a task with its own trainer, give its file: the model.onnx that its
-    export writes is attached to the version, and served.
+    A detector that does not beat a constant box is refused. For a task with its own trainer, give its file:
+    the model.onnx that its export writes is attached to the version, and served.
     """
     done = deployment.models.promote(task, version, force=force, confirm=None if yes else confirm_worse)
     if as_json:

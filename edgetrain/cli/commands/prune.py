@@ -46,8 +46,8 @@ def prune(
 ) -> None:
     """Delete old runs, evaluations, central trainings, versions and data sets. This cannot be undone.
 
-    It first shows what would go, and what stays and why. What is live, rolled out, a fallback or in use always stays, and so do the
-    records of privacy and lineage. If the command is interrupted, run it again.
+    It first shows what would go, and what stays and why. What is live, rolled out, a fallback or in use always stays,
+    and so do the records of privacy and lineage. If the command is interrupted, run it again.
     """
     from edgetrain.server.reports.numbers import counted, size
 

@@ -68,14 +68,17 @@ def remove(
         console.note("Run the same command again to delete the rest.")
         raise typer.Exit(FAILED)
     console.result(
-        "The application is deleted. The files that the CDK published remain in the bootstrap bucket and repository. After central "
-        "trainings, so do SageMaker's records of the jobs, and their streams in the shared log group /aws/sagemaker/TrainingJobs."
+        "The application is deleted. The files that the CDK published remain in the bootstrap bucket and repository. "
+        "After central trainings, so do SageMaker's records of the jobs, "
+        "and their streams in the shared log group /aws/sagemaker/TrainingJobs."
     )
     _forget_settings(connected, prefix)
 
 
 def _forget_settings(connected: "Connection", prefix: str) -> None:
-    """Delete the settings that `edgetrain deploy` has kept in the project. Raise `UsageError` if their file cannot be changed."""
+    """Delete the settings that `edgetrain deploy` has kept in the project.
+    Raise `UsageError` if their file cannot be changed.
+    """
     from edgetrain.deployment.kept_settings import forget_settings
 
     folder = project_dir()

@@ -28,9 +28,11 @@ def report(
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
-    """Write an HTML report of a run: curves, clients, refused updates, time, data transfer, cost, settings and how to reproduce it.
+    """Write an HTML report of a run: curves, clients, refused updates, time, data transfer, cost,
+    settings and how to reproduce it.
 
-    The report of a central training shows the promotion decision, curves, scores by class, images with detections, cost and settings.
+    The report of a central training shows the promotion decision, curves, scores by class, images with detections,
+    cost and settings.
 
     The file works offline. With several runs, the report compares them.
     """

@@ -59,7 +59,8 @@ def rollout(
 
     The roll-out halts automatically if the version fails on too many devices. `edgetrain models rollback` undoes it.
 
-    For a task with its own trainer, give its file, as for a promotion. Only devices with ONNX Runtime get its model.onnx.
+    For a task with its own trainer, give its file, as for a promotion.
+    Only devices with ONNX Runtime get its model.onnx.
 
     In a terminal, a version that is worse than the one on the devices, or has another interface, needs a confirmation;
     scripts get a warning.
@@ -84,7 +85,8 @@ def rollback(task: TaskArgument, *, deployment: "Deployment", as_json: bool) -> 
 
     This undoes `edgetrain models rollout`. A schedule pauses, and undoes its own promotion of that version.
 
-    The endpoint keeps its version if you have promoted that: use `edgetrain models promote TASK --version N` with the earlier version.
+    The endpoint keeps its version if you have promoted that:
+    use `edgetrain models promote TASK --version N` with the earlier version.
     """
     _tell(deployment.models.rollback(task), as_json=as_json)
 
@@ -107,5 +109,6 @@ def _tell(done: "RolloutDocument", *, as_json: bool) -> None:
     others = "no model yet" if done.previous_version is None else f"version {done.previous_version}"
     rest = "" if done.percent == 100 else f"; the other devices run {others}"
     console.result(
-        f"{done.task} version {done.version} is rolled out to {done.percent} % of the devices (currently {done.chosen}){rest}"
+        f"{done.task} version {done.version} is rolled out to {done.percent} % of the devices (currently "
+        f"{done.chosen}){rest}"
     )

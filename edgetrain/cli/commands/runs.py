@@ -99,8 +99,8 @@ def resume(
 ) -> None:
     """Resume a run after its last finished step, and follow it until it ends.
 
-    The run keeps its input. If it is still running, the command follows it; if it is complete, the command prints the result, or trains
-    more rounds with a larger `--rounds`.
+    The run keeps its input. If it is still running, the command follows it;
+    if it is complete, the command prints the result, or trains more rounds with a larger `--rounds`.
     """
     follow_started(deployment.run(run).resume(rounds), as_json=as_json)
 

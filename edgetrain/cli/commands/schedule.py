@@ -69,7 +69,8 @@ def schedule(
 ) -> None:
     """Retrain a task unattended, or list the schedules with their outcomes.
 
-    With --every and --monthly-dollars, the cloud trains from the live version, and promotes the result if it is no worse.
+    With --every and --monthly-dollars, the cloud trains from the live version,
+    and promotes the result if it is no worse.
 
     With --rounds 0, a second schedule only measures the live version.
     """
@@ -89,7 +90,8 @@ def schedule(
     if task is not None and given:
         if every is None or monthly_dollars is None:
             raise UsageError(
-                f"{given[0]} sets a whole schedule, which needs --every and --monthly-dollars, such as --every 7d --monthly-dollars 5"
+                f"{given[0]} sets a whole schedule, which needs --every and --monthly-dollars, "
+                "such as --every 7d --monthly-dollars 5"
             )
         document = read_input(input_file) | ({"accept_interface_change": True} if yes else {})
         entry = deployment.schedules.set(

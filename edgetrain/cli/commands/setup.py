@@ -22,8 +22,9 @@ def setup(
 ) -> None:
     """Add what a deployment lacks: detectors, sample data, web app and operator.
 
-    Prints the web app's URL, a link to the state machine, and an input for a first run. Leaves out what is not deployed. It never
-    replaces your data, versions, passwords or own page, so you can repeat it; after an upgrade it publishes the new web app.
+    Prints the web app's URL, a link to the state machine, and an input for a first run.
+    Leaves out what is not deployed. It never replaces your data, versions, passwords or own page, so you can repeat it;
+    after an upgrade it publishes the new web app.
     """
     from edgetrain.sdk.models.first_detectors import CocoOutcome
 

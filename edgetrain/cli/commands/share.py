@@ -21,8 +21,9 @@ def share(
 ) -> None:
     """Share the web app with phones and other devices on the same network, until Ctrl-C.
 
-    Uses HTTPS, because browsers allow the camera, sign-in and models only on secure pages. The certificate is self-signed, so each
-    browser shows a warning once. Only the web app, its API, the sign-in and presigned files are accessible.
+    Uses HTTPS, because browsers allow the camera, sign-in and models only on secure pages.
+    The certificate is self-signed, so each browser shows a warning once.
+    Only the web app, its API, the sign-in and presigned files are accessible.
     """
     from edgetrain.sdk.cloud.outputs import read_outputs
     from edgetrain.sdk.cloud.web_site import parse_site

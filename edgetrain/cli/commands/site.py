@@ -40,7 +40,10 @@ def new(
         typer.Option(
             "--data",
             metavar="PLACE",
-            help="Your files: `s3://BUCKET/PREFIX/`, or a folder for a site on a server. For several tasks, repeat it as `TASK=PLACE`.",
+            help=(
+                "Your files: `s3://BUCKET/PREFIX/`, or a folder for a site on a server. "
+                "For several tasks, repeat it as `TASK=PLACE`."
+            ),
             show_default=False,
         ),
     ],
@@ -48,8 +51,10 @@ def new(
         str | None,
         typer.Option(
             metavar="NUMBER|none",
-            help="The privacy budget for each example, over all runs; smaller protects more. With `none`, the operator can "
-            "reconstruct rows.",
+            help=(
+                "The privacy budget for each example, over all runs; smaller protects more. "
+                "With `none`, the operator can reconstruct rows."
+            ),
             show_default="asked in a terminal; else what the invitation proposes, or none",
         ),
     ] = None,
@@ -196,7 +201,9 @@ def approve(
     site_stack: SiteStackOption = None,
     data_dir: Path | None,
 ) -> None:
-    """Allow a program that the policy does not name. A program can put data into its update, so approve only one that you trust."""
+    """Allow a program that the policy does not name.
+    A program can put data into its update, so approve only one that you trust.
+    """
     approved = _site(policy, data_dir, site_stack).approve(program, task=task, share=share or (), confirm=confirm_share)
     console.result(f"Program {approved} is approved.")
 
@@ -227,7 +234,9 @@ def peer(
     site_stack: SiteStackOption = None,
     data_dir: Path | None,
 ) -> None:
-    """Pin a partner's key in the policy. The site then uses secure aggregation with its peers, and works only with all of them."""
+    """Pin a partner's key in the policy. The site then uses secure aggregation with its peers,
+    and works only with all of them.
+    """
     if remove == (key is not None):
         raise UsageError(f"expected either the KEY of {name}, or --remove")
     site = _site(policy, data_dir, site_stack)

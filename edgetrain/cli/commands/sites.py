@@ -113,7 +113,9 @@ def describe(
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
-    """Show counts, gaps, means, deviations and histograms of the sites' tables, over all sites and without small groups."""
+    """Show counts, gaps, means, deviations and histograms of the sites' tables,
+    over all sites and without small groups.
+    """
     from edgetrain.cli.display.description_table import show_description
     from edgetrain.sdk.sites.tasks import choose_task_file
 

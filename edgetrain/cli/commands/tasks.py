@@ -126,7 +126,8 @@ def hash_(
 ) -> None:
     """Print the hash by which a device or a site allows a trainer's code. The file is not executed.
 
-    The hash covers the modules of its folder that it imports, and its `files`. For a single file it is what `sha256sum` prints.
+    The hash covers the modules of its folder that it imports, and its `files`.
+    For a single file it is what `sha256sum` prints.
     """
     from edgetrain.tasks.files.trainer_file import code_of
 
@@ -188,8 +189,9 @@ def new(
 ) -> None:
     """Create the file of a new task.
 
-    For data that stay at devices or sites, give a small `--sample`, or describe them by options alone. Without either, the file
-    defines a small working classifier for rows of numbers, for you to edit. Existing files are not overwritten.
+    For data that stay at devices or sites, give a small `--sample`, or describe them by options alone.
+    Without either, the file defines a small working classifier for rows of numbers, for you to edit.
+    Existing files are not overwritten.
     """
     from edgetrain.sdk.documents import NewTaskDocument
     from edgetrain.tasks.files.new_task import note_hidden_module, write_task
@@ -260,8 +262,8 @@ def update(
 ) -> None:
     """Add new classes, categories and columns to a generated task, and keep your edits.
 
-    Takes the data options of an import. Columns that no table has, and those of --ignore-column, are removed. Without data, and for a
-    task from public values, it adds only what --classes, --categories, --bounds and --text-column name.
+    Takes the data options of an import. Columns that no table has, and those of --ignore-column, are removed. Without
+    data, and for a task from public values, it adds only what --classes, --categories, --bounds and --text-column name.
     """
     from edgetrain.sdk.tasks.updating import update_task
 
@@ -298,7 +300,10 @@ def build(
         str | None,
         typer.Option(
             metavar="A,B,...",
-            help="The classes of a detector that devices or sites train without an import. The default model is then the pretrained one.",
+            help=(
+                "The classes of a detector that devices or sites train without an import. "
+                "The default model is then the pretrained one."
+            ),
             show_default=False,
         ),
     ] = None,
@@ -315,7 +320,8 @@ def build(
 ) -> None:
     """Build a task's training program with TensorFlow, and upload it if a cloud is running.
 
-    Writes `program.tflite`, the initial `weights.safetensors`, `task.json`, and the parts of the `model.tflite` of published versions.
+    Writes `program.tflite`, the initial `weights.safetensors`, `task.json`,
+    and the parts of the `model.tflite` of published versions.
     """
     from edgetrain.sdk.tasks.building import build_task
     from edgetrain.tasks.registry import get_task_lazily

@@ -132,7 +132,10 @@ def train(
         bool,
         typer.Option(
             "--local",
-            help="Train on this machine, without a cloud: on the data that the options below name, or that comes with the task.",
+            help=(
+                "Train on this machine, without a cloud: on the data that the options below name, "
+                "or that comes with the task."
+            ),
             rich_help_panel=WHERE,
         ),
     ] = False,
@@ -148,9 +151,9 @@ def train(
 ) -> None:
     """Train a task centrally, on all clients' data in one place.
 
-    The state machine CentralTraining runs a training job, compares the model with the live version, publishes it, and promotes it if it
-    scores well enough. Ctrl-C stops following; the training continues. The options for data are those of `data import`, and require
-    --local: without it, the training uses the imported data.
+    The state machine CentralTraining runs a training job, compares the model with the live version, publishes it,
+    and promotes it if it scores well enough. Ctrl-C stops following; the training continues. The options for data are
+    those of `data import`, and require --local: without it, the training uses the imported data.
     """
     settings = {
         "model": model,
@@ -179,8 +182,9 @@ def train(
         return
     if given := " and ".join(map(flag, options.given())):
         raise UsageError(
-            f"{given} can only be used with --local: add --local to train on this machine, or import the data first with "
-            f"`edgetrain data import --task {shlex.quote(task)}` and the same options, and then train without them"
+            f"{given} can only be used with --local: add --local to train on this machine, "
+            f"or import the data first with `edgetrain data import --task {shlex.quote(task)}` and the same options, "
+            "and then train without them"
         )
     if out is not None:
         raise UsageError("--out requires --local: use `edgetrain models download` for models trained on SageMaker")
@@ -207,7 +211,8 @@ def start_and_follow(
         document = training.wait()
     except KeyboardInterrupt as error:
         raise Interrupted(
-            f"training {training.training_id} continues: `edgetrain trainings show {training.training_id}` shows its result"
+            f"training {training.training_id} continues: "
+            f"`edgetrain trainings show {training.training_id}` shows its result"
         ) from error
     if as_json:
         console.emit(document)
@@ -259,6 +264,7 @@ def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: 
         console.emit(document)
         return
     console.result(
-        f"{name}, trained centrally: {scores.listed(document.metrics)} after {document.seconds:.0f} s; files in {document.folder}"
+        f"{name}, trained centrally: {scores.listed(document.metrics)} after {document.seconds:.0f} s; "
+        f"files in {document.folder}"
     )
     note_verdict(document.verdict, by_class=True)

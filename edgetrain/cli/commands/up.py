@@ -73,7 +73,10 @@ def up(
         typer.Option(
             min=1,
             envvar="EDGETRAIN_LAMBDA_CONCURRENCY",
-            help="Lambda's quota of concurrent executions, beyond which functions are throttled. A new AWS account has 10.",
+            help=(
+                "Lambda's quota of concurrent executions, beyond which functions are throttled. "
+                "A new AWS account has 10."
+            ),
             show_default="1000",
         ),
     ] = None,
@@ -132,7 +135,9 @@ def _note_briefly(text: str) -> None:
 
 
 def _deploy(running: "RunningCloud", context: Mapping[str, str]) -> dict[str, str]:
-    """Deploy the application, name the settings of the last deployment that it no longer has, and return stack -> status."""
+    """Deploy the application, name the settings of the last deployment that it no longer has,
+    and return stack -> status.
+    """
     from edgetrain.sdk.cloud.connection import Connection
     from edgetrain.sdk.cloud.outputs import parse_recorded_settings, read_outputs
 
@@ -160,7 +165,8 @@ def say_restored(running: "RunningCloud") -> None:
     """Print the state that was restored from the data directory, if any."""
     if running.restored:
         console.note(
-            f"Restored: {running.restored}. (To start with an empty cloud: `edgetrain down`, and delete the data directory.)"
+            f"Restored: {running.restored}. (To start with an empty cloud: "
+            "`edgetrain down`, and delete the data directory.)"
         )
     for failure in running.failures:
         console.note(f"Not restored: {failure}")

@@ -30,8 +30,10 @@ def add(
     scopes: Annotated[
         str,
         typer.Option(
-            help="Permissions, separated by commas: detect, predict, contribute, review, runs, release, fleet, or admin, which unlike "
-            "the role of that name allows everything."
+            help=(
+                "Permissions, separated by commas: detect, predict, contribute, review, runs, release, fleet, "
+                "or admin, which unlike the role of that name allows everything."
+            )
         ),
     ] = "detect",
     deployment: "Deployment",
@@ -102,8 +104,9 @@ def admin(
 ) -> None:
     """Let a person change only runs in the web app: start, stop and resume them. This role may do less than `operator`.
 
-    An administrator also sees the runs' reports, with the names of clients and sites, but cannot change models, devices or sites. The
-    role is not the scope `admin` of machine users, which allows everything. It takes effect at the next sign-in.
+    An administrator also sees the runs' reports, with the names of clients and sites, but cannot change models,
+    devices or sites. The role is not the scope `admin` of machine users, which allows everything.
+    It takes effect at the next sign-in.
     """
     _change_role(deployment, name, "admin", "an administrator", wanted=not stop)
 
@@ -117,8 +120,8 @@ def operator(
 ) -> None:
     """Let a person change runs, models, devices and sites in the web app. This role includes `admin`.
 
-    An operator also promotes models, rolls them out and back, and admits, suspends and removes devices and sites. Reviewing feedback
-    needs the role `reviewer`. A role takes effect at the next sign-in.
+    An operator also promotes models, rolls them out and back, and admits, suspends and removes devices and sites.
+    Reviewing feedback needs the role `reviewer`. A role takes effect at the next sign-in.
     """
     _change_role(deployment, name, "operator", "an operator", wanted=not stop)
 
@@ -132,7 +135,8 @@ def list_(*, deployment: "Deployment", as_json: bool) -> None:
         return
     if not users.people and not users.machines:
         console.note(
-            "There are no users yet: add a person with `edgetrain users invite NAME`, a script with `edgetrain users add NAME`."
+            "There are no users yet: add a person with `edgetrain users invite NAME`, "
+            "a script with `edgetrain users add NAME`."
         )
         return
     people = [
@@ -155,7 +159,9 @@ def changes(
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
-    """Show who has changed or downloaded what through the API or the console, newest first. Commands are not in this record."""
+    """Show who has changed or downloaded what through the API or the console, newest first.
+    Commands are not in this record.
+    """
     record = deployment.users.changes(last or None)
     if as_json:
         console.emit(record)
@@ -221,7 +227,8 @@ def _read_password() -> str:
     password = sys.stdin.readline(MAX_PASSWORD_CHARACTERS + 1).rstrip("\r\n")
     if len(password) > MAX_PASSWORD_CHARACTERS:
         raise UsageError(
-            f"the first line of standard input has more than {MAX_PASSWORD_CHARACTERS} characters: expected the password"
+            f"the first line of standard input has more than {MAX_PASSWORD_CHARACTERS} characters: "
+            "expected the password"
         )
     if not password:
         raise UsageError("the first line of standard input is empty: expected the password")

@@ -21,7 +21,10 @@ def verify(
         bool,
         typer.Option(
             "--noise",
-            help="Also recompute the noise of a private run. Requires permission to assume the role that reads its secret.",
+            help=(
+                "Also recompute the noise of a private run. "
+                "Requires permission to assume the role that reads its secret."
+            ),
         ),
     ] = False,
     deployment: "Deployment",
@@ -29,8 +32,8 @@ def verify(
 ) -> None:
     """Recompute every round of a run from its updates, bit for bit, and check the hash chain of its records.
 
-    Exits with code 1 if an object is missing, altered or different, and names each one. That is also the code if updates have expired or
-    were erased, so that rounds can no longer be recomputed.
+    Exits with code 1 if an object is missing, altered or different, and names each one.
+    That is also the code if updates have expired or were erased, so that rounds can no longer be recomputed.
     """
     document = deployment.verify(run, noise=noise)
     if as_json:
@@ -100,5 +103,6 @@ def _show(document: "VerifiedRunDocument") -> None:
             console.note("The noise was not recomputed: add --noise if you may read its secret.")
         if not document.chained:
             console.note(
-                "Some rounds come from a version without a hash chain of records: changes to their cohorts may go undetected."
+                "Some rounds come from a version without a hash chain of records: "
+                "changes to their cohorts may go undetected."
             )

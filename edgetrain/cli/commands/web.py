@@ -34,8 +34,8 @@ def publish(
 ) -> None:
     """Build the web app and publish it with its settings.
 
-    Uploads changed files, the page last, and invalidates CloudFront's cache. Files of earlier versions are kept for a week, for pages that
-    are still open.
+    Uploads changed files, the page last, and invalidates CloudFront's cache.
+    Files of earlier versions are kept for a week, for pages that are still open.
     """
     _tell(deployment.web.publish(dist if build else dist or _built()), as_json=as_json)
 

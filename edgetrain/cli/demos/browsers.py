@@ -70,8 +70,9 @@ def demo_edge(
 ) -> None:
     """Teach a model your handwriting, together with others, on this machine.
 
-    Starts a separate embedded cloud, in which Lambda functions train on handwritten digits. Two automated browsers draw digits and join
-    the training. Then your own browser can join, and phones on the same network. Does not affect a cloud that is already running.
+    Starts a separate embedded cloud, in which Lambda functions train on handwritten digits.
+    Two automated browsers draw digits and join the training.
+    Then your own browser can join, and phones on the same network. Does not affect a cloud that is already running.
     """
     make_folder(out)
     try:
@@ -138,7 +139,10 @@ def demonstrate(out: Path, host: str | None, *, stays: bool) -> None:
 
 
 def _drawn(browsers: ExitStack, program: str | None, url: str, password: str, say: Say) -> list[LearnPage]:
-    """Open two browsers, one of them on an emulated phone, and draw digits in them. Without a browser there are no pages."""
+    """Open two browsers, one of them on an emulated phone, and draw digits in them.
+
+    Without a browser there are no pages.
+    """
     if program is None:
         say(f"no browser found ({', '.join(PROGRAMS)}): run `edgetrain demo edge --stay` to join with another browser")
         return []
@@ -153,7 +157,10 @@ def _drawn(browsers: ExitStack, program: str | None, url: str, password: str, sa
 
 
 def _wait_for_round(federation: "Federation", run_id: str) -> None:
-    """Wait a limited time until the first round accepts browsers. One that asks earlier asks again only after half a minute."""
+    """Wait a limited time until the first round accepts browsers.
+
+    One that asks earlier asks again only after half a minute.
+    """
     deadline = time.monotonic() + SECONDS
     while federation.tickets.opened(TASK, run_id) is None and time.monotonic() < deadline:
         time.sleep(0.2)

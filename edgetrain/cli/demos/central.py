@@ -38,7 +38,8 @@ def demo_central(
         console.emit(document)
     if document.after <= document.before:
         failed = NotLearned(
-            f"AP50 on the device camera's images changed from {document.before:.3f} to {document.after:.3f}: expected an improvement"
+            f"AP50 on the device camera's images changed from {document.before:.3f} to {document.after:.3f}: "
+            "expected an improvement"
         )
         raise give_up(failed) if as_json else failed
     say = console.note if as_json else console.result

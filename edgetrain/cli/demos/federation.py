@@ -59,8 +59,8 @@ Out = Annotated[Path, typer.Option(help="Folder for the plot, the summary and th
 def demo(*, out: Out = OUT, as_json: bool) -> None:
     """Run a complete federation on this machine, in about a minute.
 
-    Starts a separate embedded cloud, deploys the application, splits handwritten digits unevenly over 20 clients, trains 10 rounds,
-    plots the accuracy and uses the model. Does not affect a cloud that is already running.
+    Starts a separate embedded cloud, deploys the application, splits handwritten digits unevenly over 20 clients,
+    trains 10 rounds, plots the accuracy and uses the model. Does not affect a cloud that is already running.
     """
     make_folder(out)
     try:
@@ -72,7 +72,8 @@ def demo(*, out: Out = OUT, as_json: bool) -> None:
     missed = None
     if accuracy < AIM:
         missed = AccuracyTooLow(
-            f"the federation reached an accuracy of {100 * accuracy:.1f} % on the test set: expected at least {100 * AIM:.0f} %"
+            f"the federation reached an accuracy of {100 * accuracy:.1f} % on the test set: "
+            f"expected at least {100 * AIM:.0f} %"
         )
     if as_json:
         console.emit(run)
@@ -80,8 +81,9 @@ def demo(*, out: Out = OUT, as_json: bool) -> None:
         raise give_up(missed) if as_json else missed
     say = console.note if as_json else console.result
     say(
-        f"After {len(run.rounds)} rounds the federated model recognises {100 * accuracy:.1f} % of {imported.test_examples} test "
-        f"digits; the same network, trained centrally on the pooled data, {100 * reference.metrics['accuracy']:.1f} %."
+        f"After {len(run.rounds)} rounds the federated model recognises {100 * accuracy:.1f} "
+        f"% of {imported.test_examples} test digits; the same network, trained centrally on the pooled data, "
+        f"{100 * reference.metrics['accuracy']:.1f} %."
     )
     say(f"Plot: {out}/rounds.png. Rounds with their S3 keys: {out}/summary.json. Model: {out}/model/.\n")
     say(NEXT)
@@ -120,7 +122,9 @@ def demonstrate(out: Path) -> "tuple[ImportDocument, TrainDocument, RunDocument]
 def deployed_cloud(
     running: ExitStack, steps: Steps, out: Path, stacks: Sequence[str], parts: str = "it"
 ) -> "RunningCloud":
-    """Run the first two steps of a demo: start a separate cloud in `out`, which stops with `running`, and deploy the application."""
+    """Run the first two steps of a demo: start a separate cloud in `out`, which stops with `running`,
+    and deploy the application.
+    """
     with steps.step("Start a separate embedded cloud") as say:
         cloud = running.enter_context(fresh_cloud(out / CLOUD))
         say(f"{cloud.endpoint}, state in {cloud.data_dir}")
@@ -192,7 +196,9 @@ def keep(
     draw_rounds(
         run.rounds,
         out,
-        title=f"Federated training of {TASK}: {CLIENTS} clients, Dirichlet {ALPHA}, {run.input.clients_per_round} a round",
+        title=(
+            f"Federated training of {TASK}: {CLIENTS} clients, Dirichlet {ALPHA}, {run.input.clients_per_round} a round"
+        ),
         held_out=imported.test_examples,
         aim=AIM,
         central=reference.metrics,

@@ -79,8 +79,8 @@ def demo_see(
 ) -> None:
     """Detect objects in photographs, through the API and the web app.
 
-    Starts a separate embedded cloud with sign-in, endpoint, API and web app, sends four photographs to the API, and tries the web app in
-    an automated browser. Does not affect a cloud that is already running.
+    Starts a separate embedded cloud with sign-in, endpoint, API and web app, sends four photographs to the API,
+    and tries the web app in an automated browser. Does not affect a cloud that is already running.
     """
     make_folder(out)
     stays = sys.stdout.isatty() and not as_json if stay is None else stay
@@ -96,7 +96,8 @@ def demo_see(
         raise give_up(missed) if as_json else missed
     say = console.note if as_json else console.result
     say(
-        f"Images with boxes: {out}/*-boxes.jpg{f'. Screenshots of the web app: {out}/page-*.png' if seen.screenshots else ''}.\n"
+        "Images with boxes: "
+        f"{out}/*-boxes.jpg{f'. Screenshots of the web app: {out}/page-*.png' if seen.screenshots else ''}.\n"
     )
     say(NEXT)
 
@@ -200,10 +201,13 @@ def _browse(
     out: Path,
     say: Say,
 ) -> tuple[str, ...]:
-    """Use the web app in a browser, print its answers, and return the paths of the screenshots; none without a browser."""
+    """Use the web app in a browser, print its answers, and return the paths of the screenshots;
+    none without a browser.
+    """
     if program is None:
         say(
-            f"no browser found ({', '.join(PROGRAMS)}): run `edgetrain demo see --stay` to open the web app in another browser"
+            f"no browser found ({', '.join(PROGRAMS)}): "
+            "run `edgetrain demo see --stay` to open the web app in another browser"
         )
         return ()
     kept = []

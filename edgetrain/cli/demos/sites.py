@@ -1,4 +1,6 @@
-"""`edgetrain demo sites`: an operator, a mask keeper and three hospitals, each in its own account of an embedded cloud."""
+"""`edgetrain demo sites`: an operator, a mask keeper and three hospitals,
+each in its own account of an embedded cloud.
+"""
 
 import shutil
 import time
@@ -60,8 +62,9 @@ def demo_sites(
 ) -> None:
     """Train on three hospitals' patients, whose data stay in the hospitals' accounts, in about two minutes.
 
-    Starts a separate embedded cloud with five accounts. The operator has no data: it writes a task from public bounds, and trains it
-    with the secure aggregation and the noise that the hospitals require. Then it tries to read the data, and is denied.
+    Starts a separate embedded cloud with five accounts. The operator has no data: it writes a task from public bounds,
+    and trains it with the secure aggregation and the noise that the hospitals require.
+    Then it tries to read the data, and is denied.
     """
     from edgetrain.server.reports.numbers import metric
 
@@ -90,8 +93,8 @@ def demo_sites(
     console.table(columns, rows, right=columns[1:])
     spent = max(site.epsilon_spent for site in summary.sites.values())
     console.result(
-        f"Alone, a hospital needs no noise. Together, each has spent epsilon {spent:.3g} of {EPSILON} for each patient. Only each owner "
-        "sees these exact figures."
+        f"Alone, a hospital needs no noise. Together, each has spent epsilon {spent:.3g} of {EPSILON} for each "
+        "patient. Only each owner sees these exact figures."
     )
     console.result(
         f"Summary: {out / SUMMARY}. Report: {out / REPORT}. Each site's policy and audit log: {out / OWNERS}/."

@@ -1,4 +1,7 @@
-"""Decide which stacks `edgetrain deploy` deploys with which settings, and what these need and cost. Nothing here reads or writes."""
+"""Decide which stacks `edgetrain deploy` deploys with which settings, and what these need and cost.
+
+Nothing here reads or writes.
+"""
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -90,7 +93,10 @@ class Plan:
 
 
 def parse_settings(typed: Sequence[str]) -> dict[str, str]:
-    """Return the values of `-c` by name. Raise `UsageError` for one that is not `NAME=VALUE`, or that contradicts another."""
+    """Return the values of `-c` by name.
+
+    Raise `UsageError` for one that is not `NAME=VALUE`, or that contradicts another.
+    """
     settings: dict[str, str] = {}
     for text in typed:
         name, equals, value = (part.strip() for part in text.partition("="))
@@ -116,14 +122,15 @@ def make_plan(
     The `given` settings replace those that the `outputs` have recorded. With `reset`, the recorded ones are not used.
 
     Raises:
-        UsageError: a stack is unknown, the last settings are unknown, or a setting belongs to another kind of deployment.
+        UsageError: a stack is unknown, the last settings are unknown,
+            or a setting belongs to another kind of deployment.
     """
     stacks = _choose_stacks(deployed, added)
     is_new = "DataBucket" not in outputs
     if not (is_new or reset or f"{SETTING_OUTPUT}Count" in outputs):
         raise UsageError(
-            "release 0.6 or an earlier one made this deployment, and did not record its settings: read docs/upgrading.md, repeat "
-            "every -c of the last `cdk deploy`, and add --reset-settings this once"
+            "release 0.6 or an earlier one made this deployment, and did not record its settings: "
+            "read docs/upgrading.md, repeat every -c of the last `cdk deploy`, and add --reset-settings this once"
         )
     last = parse_recorded_settings(outputs)
     settings = dict(given) if reset else {**last, **given}
@@ -156,7 +163,9 @@ def _keep_endpoints(outputs: Mapping[str, str]) -> dict[str, str]:
 
 
 def _refuse_other_deployments(settings: Mapping[str, str]) -> None:
-    """Raise `UsageError` for settings with which the CDK would deploy something else than what is set up and checked."""
+    """Raise `UsageError` for settings with which the CDK would deploy something else than what is set
+    up and checked.
+    """
     if settings.get("prefix", prefix_of()) != prefix_of():
         raise UsageError(f"all commands need the prefix: run `export {PREFIX_VARIABLE}={settings['prefix']}` first")
     if settings.get("site", "") not in ("", "none"):

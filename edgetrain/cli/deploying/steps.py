@@ -43,7 +43,10 @@ class Steps:
     plan: Plan
 
     def check_requirements(self) -> bool:
-        """Run the doctor for this plan, and return whether the account has to be bootstrapped. Raise `DeploymentFailed` if it fails."""
+        """Run the doctor for this plan, and return whether the account has to be bootstrapped.
+
+        Raise `DeploymentFailed` if it fails.
+        """
         _announce("edgetrain", "doctor", "--target", "aws")
         needs_bootstrap = False
         for check in (self._check_machine, self._check_account):
@@ -98,7 +101,10 @@ class Steps:
                 )
 
     def synthesise(self, variables: Mapping[str, str]) -> None:
-        """Write the templates with these environment variables, which also checks the settings. Raise `DeploymentFailed` if that fails."""
+        """Write the templates with these environment variables, which also checks the settings.
+
+        Raise `DeploymentFailed` if that fails.
+        """
         context = list_context_options(self.plan.settings)
         program = shlex.join([sys.executable, "app.py"])
         if self.folder != Path.cwd():
@@ -133,7 +139,10 @@ class Steps:
             )
 
     def deploy(self) -> None:
-        """Create or update the stacks. Raise `DeploymentFailed` if that fails, after showing CloudFormation's cause and its remedy."""
+        """Create or update the stacks.
+
+        Raise `DeploymentFailed` if that fails, after showing CloudFormation's cause and its remedy.
+        """
         stacks = [prefix_of() + stack for stack in self.plan.stacks]
         if self._run_cdk("deploy", *stacks, "--app", ASSEMBLY, "--require-approval", "never"):
             return
@@ -154,7 +163,10 @@ class Steps:
             )
 
     def check_result(self) -> None:
-        """Check the deployment, and show only the problems, so that the password stays on the screen. Raises `DeploymentFailed`."""
+        """Check the deployment, and show only the problems, so that the password stays on the screen.
+
+        Raises `DeploymentFailed`.
+        """
         _announce("edgetrain", "doctor", "--deployed", *self.cloud_options)
         document = examine(self.connection, _show_problem, console.note)
         if not document.healthy:
@@ -163,7 +175,9 @@ class Steps:
         console.result(f"The deployment works: {passed} of {len(document.findings)} checks are ok.")
 
     def _run_cdk(self, *words: str, **variables: str) -> bool:
-        """Run the CDK's command line in the account and region that the user has confirmed, and return whether it has succeeded."""
+        """Run the CDK's command line in the account and region that the user has confirmed,
+        and return whether it has succeeded.
+        """
         _announce(*(f"{name}={value}" for name, value in variables.items()), "npx", "cdk", *words)
         command = [str(npm_package("aws-cdk") / "bin" / "cdk"), *words]
         environment = self._make_environment() | variables

@@ -33,12 +33,16 @@ def markdown(document: "ComparisonDocument") -> str:
     header = tuple(document.metric if name == SCORE else name for name in HEADER)
     rows = [header, ("---", *("---:" for _ in HEADER[1:])), *(_cells(way, document) for way in document.ways)]
     lines = [
-        f"Task {document.task}, model {document.model} ({document.parameters:,} parameters): {document.examples:,}{generated} examples of "
-        f"{document.clients} clients, {document.test_examples:,} test examples. Federated: {_federation(document)}.",
+        f"Task {document.task}, model {document.model} ({document.parameters:,} parameters): "
+        f"{document.examples:,}{generated} examples of {document.clients} clients, "
+        f"{document.test_examples:,} test examples. Federated: {_federation(document)}.",
         "",
         *("| " + " | ".join(row) + " |" for row in _padded(rows)),
         "",
-        f"Cost: list prices in {document.prices_region}, {document.prices_date}; central training on {document.instance}.",
+        (
+            f"Cost: list prices in {document.prices_region}, {document.prices_date}; "
+            f"central training on {document.instance}."
+        ),
     ]
     broken = [f"{name_of(way, document.times)} failed: {way.error}" for way in document.ways if way.error]
     return "\n".join([*lines, *broken]) + "\n"

@@ -23,8 +23,8 @@ def show_description(description: Description) -> None:
     console.table(HEADER, [_row(column, sites) for column in description.columns], right=HEADER[2:6])
     if description.min_group > 1:
         console.note(
-            f"Sites hide groups of fewer than {description.min_group:,} rows, so small numbers of gaps and rare values are not shown, and "
-            "the other figures are approximate."
+            f"Sites hide groups of fewer than {description.min_group:,} rows, "
+            "so small numbers of gaps and rare values are not shown, and the other figures are approximate."
         )
 
 
@@ -42,7 +42,9 @@ def _row(column: ColumnDescription, sites: int) -> tuple[str, ...]:
 
 
 def _distribution(column: ColumnDescription) -> str:
-    """Return a histogram between two of its edges, with a further bar for numbers beyond them; or the most frequent words."""
+    """Return a histogram between two of its edges, with a further bar for numbers beyond them;
+    or the most frequent words.
+    """
     if any(column.bins):
         bars = "".join(BARS[math.ceil((len(BARS) - 1) * count / max(column.bins))] for count in column.bins)
         filled = [at for at, count in enumerate(column.bins) if count]

@@ -117,7 +117,9 @@ def watch_to_success(run: "Run", where: "Console") -> None:
 
 
 def show_lines(looks: "Iterable[RunProgress]", where: "Console") -> "RunProgress":
-    """Print a line for the rounds of `shows_round`, and once the reasons for refused updates and missing metrics to standard error."""
+    """Print a line for the rounds of `shows_round`, and once the reasons for refused updates and missing metrics to
+    standard error.
+    """
     from edgetrain.federated.refusal_groups import group_by_cause
 
     printed = 0
@@ -180,7 +182,9 @@ def show_live(looks: "Iterable[RunProgress]", where: "Console") -> "RunProgress"
 
 
 def render_progress(look: "RunProgress", bar: "Progress", *, lines: int | None = None) -> "RenderableType":
-    """Return the live display: the newest `lines` finished rounds, the reasons for refused updates, and the progress bar."""
+    """Return the live display: the newest `lines` finished rounds, the reasons for refused updates,
+    and the progress bar.
+    """
     from rich.console import Group
     from rich.text import Text
 
@@ -215,7 +219,9 @@ def metrics_remarks(rounds: "Sequence[RoundDocument]") -> list[str]:
 
 
 def measured_words(document: "RunDocument") -> str | None:
-    """Return on what devices have measured the run's last model, or why nobody has; None if the cloud's test set was used."""
+    """Return on what devices have measured the run's last model, or why nobody has;
+    None if the cloud's test set was used.
+    """
     last = document.rounds[-1] if document.rounds else None
     if last is None or last.reported is None:
         return None
@@ -258,7 +264,9 @@ def columns_of(rounds: "Sequence[RoundDocument]") -> tuple[str, ...]:
 
 
 def means_remarks(rounds: "Sequence[RoundDocument]") -> list[str]:
-    """Return the line below a table of finished rounds that says which of its columns are means over clients, if any are."""
+    """Return the line below a table of finished rounds that says which of its columns are means over
+    clients, if any are.
+    """
     from edgetrain.contracts.metrics import means_words
 
     means = [name for name in columns_of(rounds) if any(name in round_.client_means for round_ in rounds)]
@@ -280,7 +288,10 @@ def cells_of(round_: "RoundDocument", columns: "Sequence[str]") -> tuple[str, ..
 
 
 def score_of(round_: "RoundDocument") -> tuple[str, float] | None:
-    """Return the task's score, such as accuracy or mean absolute error. If that is the loss, return its first metric."""
+    """Return the task's score, such as accuracy or mean absolute error.
+
+    If that is the loss, return its first metric.
+    """
     from edgetrain.contracts.metrics import main_metric
 
     names = [name for name in round_.metrics if name != "loss"]
@@ -300,7 +311,9 @@ def personal_score(round_: "RoundDocument") -> tuple[str, float, float] | None:
 
 
 def personal_words(document: "RunDocument", *, is_simulated: bool = False) -> str | None:
-    """Return what a personalised run has measured about the clients' own models, or why it has not; None for other runs."""
+    """Return what a personalised run has measured about the clients' own models, or why it has not;
+    None for other runs.
+    """
     if not document.rounds:
         return None
     if not document.client.is_personal:
@@ -313,7 +326,10 @@ def personal_words(document: "RunDocument", *, is_simulated: bool = False) -> st
         return "the clients' own models are not measured, because no noise would hide them"
     if document.input.sites:
         return "no site shares own_metrics: each finds those of its own model in `edgetrain site log`"
-    return "the clients' own models are not measured, because no client has a test set here (`edgetrain data hold-out`, or --test-share)"
+    return (
+        "the clients' own models are not measured, because no client has a test set here (`edgetrain data hold-out`, "
+        "or --test-share)"
+    )
 
 
 def _locate_personal_models(document: "RunDocument", *, is_simulated: bool) -> str:
@@ -388,8 +404,8 @@ def few_devices(document: "RunDocument") -> str | None:
     worst = min(short, key=lambda round_: came[round_.round])
     names = "".join(f", and {remark}" for remark in absence_remarks(short))
     return (
-        f"Fewer devices came than wanted in {len(short)} of {len(came)} rounds: {came[worst.round]} of {worst.devices_wanted} in round "
-        f"{worst.round}{names}. With --min-devices, such a round ends the run."
+        f"Fewer devices came than wanted in {len(short)} of {len(came)} rounds: {came[worst.round]} of "
+        f"{worst.devices_wanted} in round {worst.round}{names}. With --min-devices, such a round ends the run."
     )
 
 

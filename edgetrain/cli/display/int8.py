@@ -16,7 +16,8 @@ def show(result: "Int8Document") -> None:
     """Print both models' scores, and a warning if int8 has lost more than usual."""
     if not result.test_pictures:
         console.note(
-            "Its AP was not measured, because no other images have boxes: give --pictures a folder in COCO, VOC or YOLO format."
+            "Its AP was not measured, because no other images have boxes: give --pictures a folder in COCO, "
+            "VOC or YOLO format."
         )
     else:
         both = {"float": result.float_metrics, "int8": result.metrics}
@@ -25,7 +26,8 @@ def show(result: "Int8Document") -> None:
         lost = {name: round(100 * (result.float_metrics[key] - result.metrics[key]), 1) for key, name in NAMES.items()}
         if much := [f"{points} points of {name}" for name, points in lost.items() if points > USUAL_LOSS]:
             console.note(
-                f"Warning: int8 loses {' and '.join(much)}, more than {USUAL_LOSS}. Calibrate it on more typical images with "
-                "--pictures DIR, or use the float model. On few test images, the difference may be chance."
+                f"Warning: int8 loses {' and '.join(much)}, more than {USUAL_LOSS}. "
+                "Calibrate it on more typical images with --pictures DIR, or use the float model. "
+                "On few test images, the difference may be chance."
             )
     console.note("It was run on this machine's processor: no accelerator was tried.")

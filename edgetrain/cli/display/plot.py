@@ -39,8 +39,8 @@ def draw_rounds(
 ) -> tuple[Path, Path]:
     """Write `rounds.png` and `rounds.svg`, and return their paths.
 
-    `aim` and `central["accuracy"]` are fractions of the `held_out` test examples, `central["loss"]` is in nats. They are drawn as
-    horizontal lines.
+    `aim` and `central["accuracy"]` are fractions of the `held_out` test examples, `central["loss"]` is in nats.
+    They are drawn as horizontal lines.
     """
     import matplotlib as mpl
     from matplotlib.figure import Figure

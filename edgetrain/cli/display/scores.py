@@ -22,7 +22,10 @@ def decimal(value: float | None) -> str:
 
 
 def listed(metrics: Mapping[str, float], deviation: float | None = None, means: Collection[str] = ()) -> str:
-    """Return metrics with their values: `loss 0.2526, accuracy 0.9500`. `deviation` is that of their noise; some may be `means`."""
+    """Return metrics with their values: `loss 0.2526, accuracy 0.9500`.
+
+    `deviation` is that of their noise; some may be `means`.
+    """
     from edgetrain.contracts.metrics import means_words
 
     noise = "" if deviation is None else f" with noise of ± {decimal(deviation)}"
@@ -34,6 +37,7 @@ def listed(metrics: Mapping[str, float], deviation: float | None = None, means: 
 def words_of(privacy: "PrivacyPlan") -> str:
     """Describe the privacy loss of a private run, and its noise."""
     return (
-        f"epsilon {privacy.epsilon:.3g} per client at delta {privacy.delta:g}, with noise of {privacy.noise_multiplier:.3g} times the "
-        f"clip norm (epsilon {privacy.cohort_epsilon:.3g} for those who know who was drawn)"
+        f"epsilon {privacy.epsilon:.3g} per client at delta {privacy.delta:g}, "
+        f"with noise of {privacy.noise_multiplier:.3g} times the clip norm (epsilon {privacy.cohort_epsilon:.3g} for "
+        "those who know who was drawn)"
     )

@@ -14,7 +14,9 @@ if TYPE_CHECKING:
 
 
 class SimulationProgress:
-    """A `Reporter`. Its `first` note waits until the simulation says anything, so that a refusal of the options stands alone."""
+    """A `Reporter`. Its `first` note waits until the simulation says anything,
+    so that a refusal of the options stands alone.
+    """
 
     def __init__(self, first: str | None) -> None:
         self._first = first

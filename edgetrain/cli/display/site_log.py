@@ -73,7 +73,10 @@ def show_log(document: "SiteLogDocument") -> None:
     if not document.entries:
         console.note("The log is empty.")
     if document.example_epsilon is not None:
-        summary = f"Updates by DP-SGD have spent epsilon {document.example_epsilon:.3g} for each example, at delta {document.delta:g}."
+        summary = (
+            f"Updates by DP-SGD have spent epsilon {document.example_epsilon:.3g} for each example, "
+            f"at delta {document.delta:g}."
+        )
         if document.has_noisy_metrics:
             summary += " That includes metrics with noise."
         if document.has_trainers:
@@ -113,7 +116,10 @@ def compared(comparison: "SiteComparison") -> str:
     """Return a sentence about the shared model and the site's own."""
     names = [name for name in comparison.together if name in comparison.alone and name != "loss"] or ["loss"]
     pairs = [
-        f"{name} {numbers.metric(name, comparison.together.get(name))} together, {numbers.metric(name, comparison.alone.get(name))} alone"
+        (
+            f"{name} {numbers.metric(name, comparison.together.get(name))} together, "
+            f"{numbers.metric(name, comparison.alone.get(name))} alone"
+        )
         + (
             ""
             if comparison.personal is None
@@ -145,8 +151,8 @@ def _declared(record: "AuditRecord") -> str:
     if terms is None or terms.trainer is None or (privacy := terms.settings.example_privacy) is None:
         return ""
     return (
-        f"the trainer's code declares at most {terms.settings.steps:,} steps of DP-SGD with noise {privacy.noise_multiplier:g} "
-        f"at sampling rate {privacy.sampling_rate:g}"
+        f"the trainer's code declares at most {terms.settings.steps:,} steps of DP-SGD with noise "
+        f"{privacy.noise_multiplier:g} at sampling rate {privacy.sampling_rate:g}"
     )
 
 

@@ -16,7 +16,10 @@ MAX_CLIENTS: Final = 5
 
 
 def note_verdict(verdict: "Verdict | None", *, by_class: bool = False) -> None:
-    """Print the verdict, if the model was measured. `by_class` adds the worst classes, for a training that has no report."""
+    """Print the verdict, if the model was measured.
+
+    `by_class` adds the worst classes, for a training that has no report.
+    """
     from edgetrain.common.text.figures import counted
     from edgetrain.models.evaluation.detectors import counts_in_words, worst_first
 

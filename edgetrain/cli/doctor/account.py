@@ -1,4 +1,6 @@
-"""Checks of an AWS account: region, credentials, bootstrap, quotas, deployed stacks, their release and their operators."""
+"""Checks of an AWS account: region, credentials, bootstrap, quotas, deployed stacks,
+their release and their operators.
+"""
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
@@ -19,7 +21,8 @@ from edgetrain.storage.failures import code_of, message_of
 if TYPE_CHECKING:
     from edgetrain.sdk.cloud.connection import Connection
 
-#: AWS services that the application uses -> their names in botocore's list of endpoints. Not every region has all of them.
+#: AWS services that the application uses -> their names in botocore's list of endpoints.
+#: Not every region has all of them.
 SERVICES: Final = {
     "s3": "s3",
     "dynamodb": "dynamodb",
@@ -141,7 +144,9 @@ def _region(connection: "Connection") -> Finding:
 
 
 def missing_services(region: str) -> list[str]:
-    """Return the services that have no endpoint in a region. boto3's own function would load each service's whole description."""
+    """Return the services that have no endpoint in a region.
+    boto3's own function would load each service's whole description.
+    """
     from botocore.loaders import create_loader
     from botocore.regions import EndpointResolver
 
@@ -208,7 +213,10 @@ def _sagemaker(connection: "Connection", wanted: Wanted) -> Iterator[Finding]:
 
 
 def _sagemaker_quotas(connection: "Connection", listing: str) -> dict[str, int]:
-    """Return name in lower case -> value. There are very many, and few requests a second are allowed, so pages are as large as possible."""
+    """Return name in lower case -> value.
+
+    There are very many, and few requests a second are allowed, so pages are as large as possible.
+    """
     listed = connection.client("service-quotas").get_paginator(listing)
     pages = listed.paginate(ServiceCode="sagemaker", PaginationConfig={"PageSize": QUOTAS_PER_PAGE})
     return {quota["QuotaName"].lower(): int(quota["Value"]) for page in pages for quota in page["Quotas"]}
@@ -225,12 +233,18 @@ def _training(quotas: Mapping[str, int], instance: str) -> Finding:
         return warn(what, f"the quota for {instance} was not found", "check SageMaker's quotas in the AWS console")
     if value:
         return ok(what, f"{value} of {instance} at once")
-    do = f"request an increase (Service Quotas, SageMaker, `{instance} for training job usage`): only central training needs it"
+    do = (
+        f"request an increase (Service Quotas, SageMaker, `{instance} for training job usage`): "
+        "only central training needs it"
+    )
     return warn(what, f"the quota for {instance} is 0", do)
 
 
 def _check_cloudfront(connection: "Connection") -> Iterator[Finding]:
-    """Fail if the organisation forbids CloudFront. No request that only reads shows whether AWS has verified the account for it."""
+    """Fail if the organisation forbids CloudFront.
+
+    No request that only reads shows whether AWS has verified the account for it.
+    """
     try:
         connection.client("cloudfront").list_distributions(MaxItems="1")
     except ClientError as error:

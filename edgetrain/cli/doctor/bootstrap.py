@@ -1,4 +1,5 @@
-"""Check an account's bootstrap as the CDK does, and tell an empty account from one that its organisation has bootstrapped.
+"""Check an account's bootstrap as the CDK does, and tell an empty account from one that its organisation
+has bootstrapped.
 
 The CDK reads only one SSM parameter, whose name has the qualifier. Which stack or template has made it does not matter.
 """
@@ -20,7 +21,8 @@ from localcloud.synthesis import read_project
 if TYPE_CHECKING:
     from edgetrain.sdk.cloud.connection import Connection
 
-#: `edgetrain deploy` answers a failure of this topic with `cdk bootstrap`. So only an account without any bootstrap fails with it.
+#: `edgetrain deploy` answers a failure of this topic with `cdk bootstrap`.
+#: So only an account without any bootstrap fails with it.
 TOPIC: Final = "bootstrap"
 OWN_TOPIC: Final = "own bootstrap"
 BOUNDARY_TOPIC: Final = "permissions boundary"
@@ -76,7 +78,10 @@ def check_bootstrap(connection: "Connection", qualifier: str | None) -> Iterator
 
 
 def read_expected(qualifier: str | None) -> Expected:
-    """Read the application's cdk.json and cdk.context.json, and the user's ~/.cdk.json. Raises `UsageError` or `SynthesisFailed`."""
+    """Read the application's cdk.json and cdk.context.json, and the user's ~/.cdk.json.
+
+    Raises `UsageError` or `SynthesisFailed`.
+    """
     project = read_project(application_dir(), app="app.py")
     boundary = project.context.get(BOUNDARY_KEY)
     return Expected(
@@ -87,7 +92,10 @@ def read_expected(qualifier: str | None) -> Expected:
 
 
 def _explain_missing(connection: "Connection", expected: Expected) -> Finding:
-    """Return the failure for an account without the parameter. Only if nothing hints at another bootstrap, it has `TOPIC`."""
+    """Return the failure for an account without the parameter.
+
+    Only if nothing hints at another bootstrap, it has `TOPIC`.
+    """
     missing = f"{expected.parameter} does not exist"
     try:
         qualifiers = _list_qualifiers(connection)
@@ -99,7 +107,10 @@ def _explain_missing(connection: "Connection", expected: Expected) -> Finding:
         found = f"{missing}, but the account is bootstrapped with the qualifier {' and '.join(qualifiers)}"
         return fail(OWN_TOPIC, found, _advise_context(QUALIFIER_KEY, qualifiers[0]))
     if stacks:
-        do = "ask its owner for a version with this parameter, or give the stacks a synthesizer that fits, and use `npx cdk deploy`"
+        do = (
+            "ask its owner for a version with this parameter, or give the stacks a synthesizer that fits, "
+            "and use `npx cdk deploy`"
+        )
         return fail(OWN_TOPIC, f"{missing}, but the stack {' and '.join(stacks)} is a bootstrap", do)
     if expected != Expected():
         found = f"{missing}, and the CDK's settings name a qualifier, a stack or a boundary of your own"
@@ -115,7 +126,9 @@ def _list_qualifiers(connection: "Connection") -> list[str]:
 
 
 def _list_bootstrap_stacks(connection: "Connection", name: str) -> list[str]:
-    """Return the stack that `cdk bootstrap` would overwrite, and others with a bootstrap's output, such as those of StackSets."""
+    """Return the stack that `cdk bootstrap` would overwrite, and others with a bootstrap's output,
+    such as those of StackSets.
+    """
 
     def is_bootstrap(stack: Mapping[str, Any]) -> bool:
         if stack["StackStatus"] in NEVER_CREATED:
@@ -130,7 +143,9 @@ def _list_bootstrap_stacks(connection: "Connection", name: str) -> list[str]:
 
 
 def _check_boundary(connection: "Connection", expected: Expected) -> Iterator[Finding]:
-    """Warn if CloudFormation's role has a boundary and ours would get none: a boundary usually forbids creating such roles."""
+    """Warn if CloudFormation's role has a boundary and ours would get none:
+    a boundary usually forbids creating such roles.
+    """
     if expected.boundary is not None:
         yield ok(BOUNDARY_TOPIC, f"{expected.boundary} limits the application's roles")
         return

@@ -13,7 +13,10 @@ def name_quota(instance: str) -> str:
 
 
 def check_instances(quotas: Mapping[str, int], instances: Iterable[str]) -> Iterator[Finding]:
-    """Check each type of the endpoints' `instances`. SageMaker updates an endpoint on a new instance, before it stops the old one."""
+    """Check each type of the endpoints' `instances`.
+
+    SageMaker updates an endpoint on a new instance, before it stops the old one.
+    """
     for instance, count in Counter(instances).items():
         what = f"endpoints on {instance}"
         quota = quotas.get(name_quota(instance))

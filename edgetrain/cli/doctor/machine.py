@@ -121,7 +121,10 @@ def bytecode() -> Finding:
 
 
 def _system() -> Finding:
-    """Check that Edgetrain's packages exist for this system. Windows and Intel Macs are refused before any command starts."""
+    """Check that Edgetrain's packages exist for this system.
+
+    Windows and Intel Macs are refused before any command starts.
+    """
     machine = platform.machine()
     if sys.platform == "darwin":
         name = "macOS"

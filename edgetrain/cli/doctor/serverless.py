@@ -1,4 +1,6 @@
-"""Compare the serverless endpoints that a deployment needs, also during its update, with what an account's quotas have left."""
+"""Compare the serverless endpoints that a deployment needs, also during its update,
+with what an account's quotas have left.
+"""
 
 import sys
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence

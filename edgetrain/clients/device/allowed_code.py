@@ -10,7 +10,9 @@ from edgetrain.models.runtime.trainers.definitions import may_read
 
 
 class AllowedCode(NamedTuple):
-    """A hash, which covers a file, what it imports from its folder, and its `files`. It `may_read` if it may be a trainer with `read`."""
+    """A hash, which covers a file, what it imports from its folder, and its `files`.
+    It `may_read` if it may be a trainer with `read`.
+    """
 
     sha256: str
     may_read: bool

@@ -1,4 +1,7 @@
-"""Answer what a source yields. A version that refuses what its predecessor answers has failed, and the predecessor takes over."""
+"""Answer what a source yields.
+
+A version that refuses what its predecessor answers has failed, and the predecessor takes over.
+"""
 
 import math
 import re
@@ -55,7 +58,10 @@ class Answerer:
         self.answered = self.unanswered = 0
 
     def answer(self, given: Input) -> bool:
-        """Answer each instance once, or say why not. Return False if that was cut short, by a stop or because no version runs."""
+        """Answer each instance once, or say why not.
+
+        Return False if that was cut short, by a stop or because no version runs.
+        """
         models = self._device.models
         done = set[Place]()
         self._is_cut_short = False
@@ -74,7 +80,9 @@ class Answerer:
         return False
 
     def _answer_parts(self, running: Running, parts: Iterable[Part], done: set[Place]) -> list[Notice | Refusal]:
-        """Tell the answers of the instances whose places are not `done`, add these places, and return what is left to say."""
+        """Tell the answers of the instances whose places are not `done`, add these places,
+        and return what is left to say.
+        """
         device = self._device
         remarks = list[Notice | Refusal]()
 
@@ -129,7 +137,10 @@ class Answerer:
     def _try_parts(
         self, running: Running, parts: Iterable[Part], ask: Callable[[InputImage | Instances], Result]
     ) -> Iterator[tuple[InputImage | Instances, Result] | Notice | Refusal]:
-        """Yield parts with their answers. If instances fail together, each half is tried, until the failing ones are found."""
+        """Yield parts with their answers.
+
+        If instances fail together, each half is tried, until the failing ones are found.
+        """
         for part in parts:
             if self._is_stopped():
                 self._is_cut_short = True
@@ -179,7 +190,9 @@ class Answerer:
     def _choose_answers(
         self, running: Running, part: InputImage | Instances, seen: Seen
     ) -> tuple[Answers, dict[str, str]]:
-        """Return the answers for the owner, and the field that names their model if the device may have a personal one."""
+        """Return the answers for the owner, and the field that names their model if the device may have
+        a personal one.
+        """
         if (personal := self._device.personal) is None:
             return seen.answers, {}
         own = None

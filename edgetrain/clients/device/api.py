@@ -94,7 +94,9 @@ class Stage:
 
 @dataclass(frozen=True)
 class Told:
-    """The version that the API assigns to a device; `model` is None if it is unchanged, or there is none yet (then `etag` is empty)."""
+    """The version that the API assigns to a device; `model` is None if it is unchanged,
+    or there is none yet (then `etag` is empty).
+    """
 
     model: DeviceModel | None
     etag: str
@@ -109,7 +111,9 @@ class Told:
 
 @dataclass(frozen=True)
 class NextTask:
-    """A ticket, or the seconds until the next request and the condition that the device `waits_for` (power, network, idle)."""
+    """A ticket, or the seconds until the next request and the condition that the device `waits_for` (power,
+    network, idle).
+    """
 
     ticket: Ticket | None
     seconds: float = 0
@@ -151,7 +155,8 @@ class DeviceApi:
     def model(self, task: str, etag: str, every: float | None = None, *, may_sleep: bool = False) -> Told:
         """Return the version to run for a task; `etag` is from the previous answer.
 
-        `every` is the polling interval of a caller that waits for the answer's `seconds`. With `may_sleep`, it is only a default.
+        `every` is the polling interval of a caller that waits for the answer's `seconds`.
+        With `may_sleep`, it is only a default.
 
         Raises:
             ApiUnavailable: there is no answer now.
@@ -174,7 +179,10 @@ class DeviceApi:
         return told(self._read(DeviceModel, _require_success(reply)), reply.headers.get("etag", ""))
 
     def report(self, report: DeviceReport) -> None:
-        """Report the device's state; to an earlier deployment, without the fields that it refuses. Raises as `model` does."""
+        """Report the device's state; to an earlier deployment, without the fields that it refuses.
+
+        Raises as `model` does.
+        """
         post = partial(self._call, "POST", "/device/reports", headers=JSON | _describe_runtimes())
         reply = post(report.model_dump_json().encode())
         if _problem(reply.body)[0] == "body_invalid" and report.counts is not None:
@@ -246,14 +254,20 @@ class DeviceApi:
         self.transfers.upload(lambda size: self.offer(ticket, next(offers), size), MemorySource(update))
 
     def send_evaluation(self, ticket: Ticket, tally: Tally | None) -> None:
-        """Answer a ticket whose work is `evaluate`; None if the device cannot measure. The call can be repeated. Raises as `model` does."""
+        """Answer a ticket whose work is `evaluate`; None if the device cannot measure.
+
+        The call can be repeated. Raises as `model` does.
+        """
         body = EvaluationAnswer(ticket=ticket.ticket, tally=tally).model_dump_json().encode()
         _require_success(self._call("POST", f"/device/rounds/{quote(ticket.round_id, safe='')}/evaluation", body, JSON))
 
     # --- sites
 
     def site_work(self, run_id: str | None) -> SiteTicket | None:
-        """Return the site's work in a run, or its oldest work, or None. Raises `WorkUnknown`, and the errors of `model`."""
+        """Return the site's work in a run, or its oldest work, or None.
+
+        Raises `WorkUnknown`, and the errors of `model`.
+        """
         path = "/device/site/work" + (f"?{urlencode({'run': run_id})}" if run_id else "")
         reply = _require_success(
             self._call("GET", path, None, {FEATURES_HEADER: f"{OMISSIONS},{THRESHOLDS},{PERSONAL}"})
@@ -275,7 +289,10 @@ class DeviceApi:
         return None if reply.status == 204 else self._read(TaskSpec, reply)
 
     def site_answer(self, answer: SiteAnswer, update: bytes | ByteSource = b"") -> None:
-        """End the site's work, with the update that the answer offers. The call can be repeated. Raises as `model` does."""
+        """End the site's work, with the update that the answer offers.
+
+        The call can be repeated. Raises as `model` does.
+        """
         if isinstance(update, bytes) and 0 < len(update) <= limits.INLINE_UPDATE_BYTES:
             answer = answer.model_copy(update={"update": base64.b64encode(update).decode()})
         offer = partial(self._offer, "/device/site/answers", answer)
@@ -285,7 +302,10 @@ class DeviceApi:
             self.transfers.upload(offer, MemorySource(update) if isinstance(update, bytes) else update)
 
     def site_declare(self, declaration: SiteDeclaration) -> bool:
-        """Say what a run must bring. Returns False if the deployment is too old to understand it. Raises as `model` does."""
+        """Say what a run must bring.
+
+        Returns False if the deployment is too old to understand it. Raises as `model` does.
+        """
         path = "/device/site/declaration"
         reply = self._call("POST", path, declaration.model_dump_json().encode(), JSON)
         if _problem(reply.body)[0] == "body_invalid":  # an earlier deployment may know all but this field
@@ -316,18 +336,19 @@ class DeviceApi:
             raise ApiRefused(f"{self._identity.api} is not an Edgetrain API") from error
 
     def _call(self, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> Answer:
-        """Send one request; repeat it once if it was refused because of this device's clock, or if its token was used already.
+        """Send one request; repeat it once if it was refused because of this device's clock,
+        or if its token was used already.
 
-        A request may arrive twice, by accident or as a replay. That must not stop the device: with a new token it learns the outcome of the
-        first.
+        A request may arrive twice, by accident or as a replay. That must not stop the device:
+        with a new token it learns the outcome of the first.
         """
         reply = self._send(method, path, body, headers)
         if (reply.status in REFUSED and self._set_clock(reply)) or _was_used(reply):
             reply = self._send(method, path, body, headers)
         if reply.status in REFUSED and not _problem(reply.body)[0]:  # API Gateway's own errors have no code
             raise DeviceRefused(
-                f"the API rejects this device ({reply.status}): it was revoked, or {self._identity.api} belongs to another "
-                "deployment"
+                f"the API rejects this device ({reply.status}): "
+                f"it was revoked, or {self._identity.api} belongs to another deployment"
             )
         return reply
 
@@ -336,7 +357,9 @@ class DeviceApi:
         return self._http.request(method, self._identity.api + path, {**headers, **own}, body)
 
     def _token(self, *, fresh: bool) -> str:
-        """Return a token. Each changing request needs a new one (`fresh`); reading requests share one until shortly before it expires."""
+        """Return a token. Each changing request needs a new one (`fresh`);
+        reading requests share one until shortly before it expires.
+        """
         now = self._clock() + self._ahead
         if not fresh and now < self._kept[1]:
             return self._kept[0]

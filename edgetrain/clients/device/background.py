@@ -1,4 +1,7 @@
-"""Train in a thread of the process that runs the model. It has a lower priority, and failed training does not end the process."""
+"""Train in a thread of the process that runs the model.
+
+It has a lower priority, and failed training does not end the process.
+"""
 
 import ctypes
 import os
@@ -12,7 +15,8 @@ from edgetrain import limits
 from edgetrain.clients.device.threads import WatchedThreads, describe_error
 from edgetrain.errors import ThreadDied
 
-#: On a busy core this leaves training a tenth of the time. With less, it would miss its rounds, and hold Python's lock for longer.
+#: On a busy core this leaves training a tenth of the time.
+#: With less, it would miss its rounds, and hold Python's lock for longer.
 NICENESS: Final = 10
 #: Seconds that the end waits for a training step or a request.
 STOP_SECONDS: Final = 10.0
@@ -21,7 +25,9 @@ Sleep = Callable[[float], None]
 
 
 class Background:
-    """Calls `train` in a thread while the context is active, and again after a failure. `train` must pause with the function it gets."""
+    """Calls `train` in a thread while the context is active, and again after a failure.
+    `train` must pause with the function it gets.
+    """
 
     def __init__(
         self,
@@ -32,7 +38,10 @@ class Background:
         threads: WatchedThreads | None = None,
         name: str = "training",
     ) -> None:
-        """`say` receives the failures, and `pause` is the seconds after each. The thread is one of `threads`, with this `name`."""
+        """`say` receives the failures, and `pause` is the seconds after each.
+
+        The thread is one of `threads`, with this `name`.
+        """
         self._name = name
         self._train = train
         self._say = say
@@ -50,7 +59,10 @@ class Background:
     def __exit__(
         self, _kind: type[BaseException] | None, error: BaseException | None, _at: TracebackType | None
     ) -> None:
-        """Interrupt the thread as Ctrl-C interrupts `device train`. Python may abort at its exit if a thread is still in LiteRT."""
+        """Interrupt the thread as Ctrl-C interrupts `device train`.
+
+        Python may abort at its exit if a thread is still in LiteRT.
+        """
         self._is_ending = True
         if self._thread.is_alive():  # another thread may have got a dead one's number
             thread = ctypes.c_ulong(self._thread.ident or 0)

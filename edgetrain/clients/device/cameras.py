@@ -145,7 +145,10 @@ class Camera(Source):
         return self._frames > before
 
     def _wait_until(self, moment: Callable[[], float]) -> bool:
-        """Wait, holding `_changed`, until a moment that other threads may change. Return False if the source was closed."""
+        """Wait, holding `_changed`, until a moment that other threads may change.
+
+        Return False if the source was closed.
+        """
         while not self._closed.is_set() and (left := moment() - self._clock()) > 0:
             self._changed.wait(min(left, threading.TIMEOUT_MAX) if left < math.inf else None)
         return not self._closed.is_set()
@@ -241,7 +244,8 @@ class HttpCamera(Camera):
         self._split(frames, b"", is_last=True)
         if self._frames == before:
             raise ApiUnavailable(
-                "the camera's answer has no JPEG or PNG: expected the URL of its stream or snapshot, not that of a web page"
+                "the camera's answer has no JPEG or PNG: expected the URL of its stream or snapshot, "
+                "not that of a web page"
             )
 
 
@@ -255,7 +259,9 @@ class PipedCamera(Camera):
         self._stream = stream
 
     def close(self) -> None:
-        """See `Source`. It waits for its threads, because Python aborts at its exit if one is reading standard input."""
+        """See `Source`.
+        It waits for its threads, because Python aborts at its exit if one is reading standard input.
+        """
         super().close()
         for thread in self._threads:
             thread.join()

@@ -13,7 +13,8 @@ from edgetrain.models.detection.detections import Detection
 class Choice:
     """Selects each `every`-th image (0: none), and with `doubtful` also those with a doubtful detection.
 
-    At least `pause` seconds pass between two selected images: a camera with a fixed view sees the same doubtful object again and again.
+    At least `pause` seconds pass between two selected images:
+    a camera with a fixed view sees the same doubtful object again and again.
     """
 
     every: int = 0
@@ -24,7 +25,9 @@ class Choice:
 
     @classmethod
     def parse(cls, text: str | None, *, keeps: bool = False) -> Self:
-        """Parse `doubtful`, `all`, `none`, or a number n for each n-th image. The default is `doubtful`, or `none` if the device `keeps`.
+        """Parse `doubtful`, `all`, `none`, or a number n for each n-th image.
+
+        The default is `doubtful`, or `none` if the device `keeps`.
 
         Raises:
             UsageError: it is none of these.

@@ -55,7 +55,9 @@ def _has_class_folders(folder: Folder, spec: TaskSpec) -> bool:
 
 
 def _find_last_change(place: Path, files: Iterable[Path]) -> float:
-    """Return when a file below `place` was last added, changed, moved or deleted, also one that was copied with its old date."""
+    """Return when a file below `place` was last added, changed, moved or deleted,
+    also one that was copied with its old date.
+    """
     paths = set(files)
     latest = 0.0
     for folder in {file.parent for file in paths}:
@@ -67,9 +69,11 @@ def _find_last_change(place: Path, files: Iterable[Path]) -> float:
 
 
 class DataFolder:
-    """The examples in a folder. `refresh` reads the files again if one has changed, and decodes only the images that are new.
+    """The examples in a folder. `refresh` reads the files again if one has changed,
+    and decodes only the images that are new.
 
-    The task is known only when there is work. Until then the files are checked and counted as far as that is possible without it.
+    The task is known only when there is work.
+    Until then the files are checked and counted as far as that is possible without it.
     If it `may_be_own`, a trainer whose `read` takes any files, they are not opened before.
     """
 
@@ -120,7 +124,9 @@ class DataFolder:
         check_nothing_removed(self._versions, list_versions(self._path))
 
     def refresh(self) -> None:
-        """Read changed files. If one is invalid, report it once and keep the previous data, as long as their files last."""
+        """Read changed files. If one is invalid, report it once and keep the previous data,
+        as long as their files last.
+        """
         try:
             marks = list_versions(self._path)
             if marks != self._marks:
@@ -155,7 +161,9 @@ class DataFolder:
         return self._for_run(replace(read, x=whole, test_x=whole[:0]), least_tests)
 
     def examples(self, spec: TaskSpec, least_tests: int | None = None) -> ClientExamples:
-        """Return the examples in the program's format. With `least_tests`, a folder without a test set holds out one of at least this size.
+        """Return the examples in the program's format.
+
+        With `least_tests`, a folder without a test set holds out one of at least this size.
 
         Raises:
             DataFileInvalid: a file belongs to another task.
@@ -188,7 +196,10 @@ class DataFolder:
     def _for_run(
         self, read: ClientExamples, least_tests: int | None, columns: Columns | None = None, *, as_floats: bool = False
     ) -> ClientExamples:
-        """Hold out a test set if the run needs one. With `as_floats`, images in bytes are chosen as the same ones in float32 are."""
+        """Hold out a test set if the run needs one.
+
+        With `as_floats`, images in bytes are chosen as the same ones in float32 are.
+        """
         if least_tests is None or len(read.test_x):
             unused = least_tests is None and len(read.test_x)
             self._tell([f"Test examples, which are used only if metrics are sent: {unused:,}"] if unused else [])
@@ -234,7 +245,8 @@ class DataFolder:
                 raise own_test_set()
         if read.columns and [*read.columns] != spec.preprocessing.get(INPUT_NAMES):  # no run can compare their order
             raise DataFileInvalid(
-                f"task {spec.task} does not name the columns of the tables in {self._path}: expected arrays, or a task with columns"
+                f"task {spec.task} does not name the columns of the tables in {self._path}: "
+                "expected arrays, or a task with columns"
             )
         self._read = (spec, read)
         self._count = len(read.x)
@@ -246,12 +258,14 @@ class DataFolder:
         most = usable_memory() // (COPIES * spec.x.size)
         if (spec.kind == "detection" or _has_class_folders(folder, spec)) and len(folder.image_files) > most:
             raise DataFileInvalid(
-                f"{self._path} has {len(folder.image_files):,} images: expected at most {most:,}, which fit into this device's memory "
-                f"for model {spec.model}; move some to another folder"
+                f"{self._path} has {len(folder.image_files):,} images: expected at most {most:,}, "
+                f"which fit into this device's memory for model {spec.model}; move some to another folder"
             )
 
     def _count_examples(self, folder: Folder) -> int:
-        """Return the number of examples in the most likely format; or that of its files, if the task decides how many each gives."""
+        """Return the number of examples in the most likely format;
+        or that of its files, if the task decides how many each gives.
+        """
         found = folder.formats()
         if not found:
             raise folder.without_data()

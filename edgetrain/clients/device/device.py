@@ -71,7 +71,8 @@ class Device:
     ) -> None:
         """`say` receives messages for people, and `keeper` doubtful images.
 
-        No method here uses the `personal` models, so all that the device counts, keeps and sends comes from the shared version.
+        No method here uses the `personal` models, so all that the device counts,
+        keeps and sends comes from the shared version.
         """
         self.personal = personal
         self._has_checked_personal = False
@@ -99,10 +100,13 @@ class Device:
     # --- predictions
 
     def predictor(self, *, has_camera: bool = False) -> Predictor | None:
-        """Return the predictor of the running version, if there is one. It fails if only its predecessor fits the options.
+        """Return the predictor of the running version, if there is one.
+
+        It fails if only its predecessor fits the options.
 
         Raises:
-            UsageError: images should be sent, but it is not a detector; or be kept or come from a camera, but it does not take them.
+            UsageError: images should be sent, but it is not a detector; or be kept or come from a camera,
+                but it does not take them.
                 See also `check_personal`.
         """
         self.check_personal()
@@ -132,11 +136,14 @@ class Device:
 
     def _explain_misfit(self, predictor: Predictor, *, has_camera: bool) -> str | None:
         if predictor.detector is None and self._choice.given not in {None, "none"}:
-            return f"--send is {self._choice.given!r}, but task {self.task} is not a detector: its input is never sent, so leave out --send"
+            return (
+                f"--send is {self._choice.given!r}, but task {self.task} is not a detector: its input is never sent, "
+                "so leave out --send"
+            )
         if self._keeper is not None and not (_can_keep(predictor.interface) or _can_keep_windows(predictor)):
             return (
-                f"--keep stores the doubtful input of a detector or a classifier of images or recordings, but task {self.task} is not one: "
-                "leave out --keep"
+                "--keep stores the doubtful input of a detector or a classifier of images or recordings, "
+                f"but task {self.task} is not one: leave out --keep"
             )
         if has_camera and predictor.interface.takes != "pictures":
             return f"--camera is given, but {make_wrong_input_error(predictor.interface, 'images')}"
@@ -164,7 +171,9 @@ class Device:
         return seen
 
     def _add_previous_answers(self, counts: Counts, inputs: Inputs) -> Counts:
-        """Return counts with the previous version's answers for the same inputs, if a stage asks for them and they may be shared."""
+        """Return counts with the previous version's answers for the same inputs,
+        if a stage asks for them and they may be shared.
+        """
         wanted = self._stage.compared_version if self._stage else None
         if wanted is None or self._watcher.sharing is None or isinstance(self.models, OwnModel):
             return counts
@@ -193,7 +202,9 @@ class Device:
         return seen
 
     def look(self, file: bytes | TrustedImage) -> Seen | None:
-        """Answer an image of any size as `predict` does. Images that are useful for training are kept, and a detector's queued.
+        """Answer an image of any size as `predict` does.
+
+        Images that are useful for training are kept, and a detector's queued.
 
         Raises:
             PictureInvalid: it is not a valid image.
@@ -285,7 +296,9 @@ class Device:
         return self.health.sum_up(running.version if running else None)
 
     def _report(self, seconds: float, *, is_urgent: bool = False) -> None:
-        """Report news and shared counts at once, and an unchanged state if the last report is this old, or if it `is_urgent`."""
+        """Report news and shared counts at once, and an unchanged state if the last report is this old,
+        or if it `is_urgent`.
+        """
         running = self.models.running
         failure = self.models.state.failure
         found: list[DeviceProblem | None] = [self._obstacle, self.health.probe_disk()]

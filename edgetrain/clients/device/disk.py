@@ -1,4 +1,6 @@
-"""The operations that write to a device's disk, in one place, so that a test can replace them and end the process at each step."""
+"""The operations that write to a device's disk, in one place,
+so that a test can replace them and end the process at each step.
+"""
 
 import os
 import shutil
@@ -43,7 +45,10 @@ class Disk:
 
 
 def write_file(disk: Disk, path: Path, pieces: Iterable[bytes]) -> None:
-    """Write a new file and wait until its bytes are on the disk. After a failure or an interruption it may be incomplete."""
+    """Write a new file and wait until its bytes are on the disk.
+
+    After a failure or an interruption it may be incomplete.
+    """
     with path.open("wb") as file:
         for piece in pieces:
             disk.write(file, piece)

@@ -1,4 +1,6 @@
-"""Find the doubtful answers of a version: detections with a score near its threshold, or a class that is barely ahead of the next."""
+"""Find the doubtful answers of a version: detections with a score near its threshold,
+or a class that is barely ahead of the next.
+"""
 
 from dataclasses import dataclass, replace
 from typing import Final, Self
@@ -34,7 +36,8 @@ class Doubts:
         return cls(score if isinstance(score, int | float) else None)
 
     def answer(self, predictor: Predictor, inputs: Inputs) -> tuple[Answers, tuple[Detection, ...]]:
-        """Return the counted answers, and the doubtful detections in the first image, which may be too weak to be among them.
+        """Return the counted answers, and the doubtful detections in the first image,
+        which may be too weak to be among them.
 
         Raises as `Predictor.predict` does.
         """
@@ -50,7 +53,9 @@ class Doubts:
 
 
 def find_doubtful_class(answers: Answers) -> tuple[Detection, ...]:
-    """Return a classifier's answer for the first image as a detection of the whole image, if it is doubtful; otherwise nothing."""
+    """Return a classifier's answer for the first image as a detection of the whole image, if it is doubtful;
+    otherwise nothing.
+    """
     probabilities = answers.values[0]
     if _is_clear(probabilities, answers.interface.thresholds):
         return ()
@@ -59,7 +64,10 @@ def find_doubtful_class(answers: Answers) -> tuple[Detection, ...]:
 
 
 def list_doubtful_windows(answers: Answers) -> list[tuple[int, int]]:
-    """Return the position and the class of each doubtful answer. Equal probabilities for all classes mean silence, which is no doubt."""
+    """Return the position and the class of each doubtful answer.
+
+    Equal probabilities for all classes mean silence, which is no doubt.
+    """
     return [
         (at, int(label))
         for at, (row, label) in enumerate(zip(answers.values, answers.decide(), strict=True))

@@ -12,7 +12,9 @@ from edgetrain.federated.fleet.codes import is_publisher, secret_of
 
 
 def join(folder: Path, api: str, code: str, http: Http, disk: Disk) -> Identity:
-    """Create a key in `folder`, send its public part, and store the device's identity. After an interruption, repeat the same call.
+    """Create a key in `folder`, send its public part, and store the device's identity.
+
+    After an interruption, repeat the same call.
 
     Raises:
         UsageError: the URL or the code is malformed, or the folder already belongs to a device.
@@ -23,7 +25,8 @@ def join(folder: Path, api: str, code: str, http: Http, disk: Disk) -> Identity:
     secret_of(code)  # a malformed code creates no key
     if (folder / IDENTITY_FILE).exists():
         raise UsageError(
-            f"{folder} already belongs to an enrolled device: choose another --folder, or delete this one to start again"
+            f"{folder} already belongs to an enrolled device: choose another --folder, "
+            "or delete this one to start again"
         )
     identity = enrol_key(http, address, code, device_key(folder, disk))
     write_identity(folder, identity, disk)

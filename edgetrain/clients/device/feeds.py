@@ -75,8 +75,8 @@ class CameraUrl:
             raise ApiUnavailable(f"{camera} sent nothing for {seconds:g} seconds") from error
         except requests.exceptions.SSLError as error:
             raise ApiUnavailable(
-                f"{camera} has no certificate for this address that this machine trusts: set SSL_CERT_FILE to a file with the "
-                "certificates of the camera and of the API, or use http:// in a network that you trust"
+                f"{camera} has no certificate for this address that this machine trusts: set SSL_CERT_FILE to a file "
+                "with the certificates of the camera and of the API, or use http:// in a network that you trust"
             ) from error
         except urllib3.exceptions.HTTPError as error:
             raise ApiUnavailable(f"the connection to {camera} was interrupted") from error
@@ -86,7 +86,10 @@ class CameraUrl:
             ) from error
 
     def _follow(self, seconds: float) -> "requests.Response":
-        """Return the answer after all redirects. Each step has its own proxy, and only the camera's host gets the password."""
+        """Return the answer after all redirects.
+
+        Each step has its own proxy, and only the camera's host gets the password.
+        """
         url = self._url
         for _ in range(MAX_REDIRECTS + 1):
             is_own = (

@@ -1,4 +1,6 @@
-"""Download files to the disk, and cache those that tickets name under their SHA-256, so that a program is downloaded once."""
+"""Download files to the disk, and cache those that tickets name under their SHA-256,
+so that a program is downloaded once.
+"""
 
 import hashlib
 from collections.abc import Callable, Iterable, Iterator
@@ -15,7 +17,9 @@ Download = Callable[[str, int, int], Iterable[bytes]]
 
 
 def download_file(disk: Disk, path: Path, file: TaskFile, download: Download, name: str) -> None:
-    """Make `path` this file. What an earlier call has received is kept, also by another process; wrong content is removed.
+    """Make `path` this file.
+
+    What an earlier call has received is kept, also by another process; wrong content is removed.
 
     Raises:
         ApiUnavailable: the download has failed, or has other content. The error names the file by `name`.

@@ -43,7 +43,8 @@ MAX_NOTICES: Final = 100
 
 
 class Files(Source):
-    """A file, or the files below a folder with one of the `endings`, by name. A file that is written again counts as new.
+    """A file, or the files below a folder with one of the `endings`, by name.
+    A file that is written again counts as new.
 
     With `answered`, it continues where an earlier start has stopped. It does not look into the `excluded` folders.
     """

@@ -1,6 +1,7 @@
 """Split a stream of bytes into its JPEG and PNG files.
 
-The files' own structure shows where they end, so whatever is between them is skipped, such as the headers of a multipart answer.
+The files' own structure shows where they end, so whatever is between them is skipped,
+such as the headers of a multipart answer.
 """
 
 import re
@@ -27,7 +28,8 @@ START: Final = re.compile(rb"\xff\xd8\xff[\xc0-\xcf\xdb\xdd\xe0-\xff]|" + re.esc
 #: The segments JFIF and EXIF, and a table of quantisation.
 HEADER: Final = re.compile(rb"\xff(?:\xe0..JFIF|\xe1..Exif|\xdb\0[\x43\x84])", re.DOTALL)
 START_BYTES: Final = len(SIGNATURES[PNG])
-#: The number of images in a file of the Multi-Picture Format, in both byte orders. Phones append previews and gain maps like this.
+#: The number of images in a file of the Multi-Picture Format, in both byte orders.
+#: Phones append previews and gain maps like this.
 IMAGES_IN_FILE: Final = re.compile(
     rb"\xff\xe2..MPF\0.{,64}?(?:\x01\xb0\x04\0\x01\0\0\0(.)\0\0\0|\xb0\x01\0\x04\0\0\0\x01\0\0\0(.))", re.DOTALL
 )
@@ -60,7 +62,8 @@ class Frames:
     def _drop(self, count: int) -> None:
         """Forget the first bytes, and look for a new image."""
         del self._bytes[:count]
-        #: Where the image's next part is expected (0: none has begun), and where the next image may begin if it is not there.
+        #: Where the image's next part is expected (0:
+        #: none has begun), and where the next image may begin if it is not there.
         self._at = 0
         self._sure = 1
         self._has_size = self._in_scan = False
@@ -71,7 +74,9 @@ class Frames:
         self._parts = 0
 
     def read(self, piece: bytes, *, is_last: bool = False) -> Iterator[Frame]:
-        """Yield the files that `piece` completes, and an error for each one that is torn, and for a long gap without any."""
+        """Yield the files that `piece` completes, and an error for each one that is torn,
+        and for a long gap without any.
+        """
         self._bytes += piece
         while True:
             if not self._at:
@@ -140,7 +145,10 @@ class Frames:
             raise TornError
 
     def _jpeg(self) -> bool:
-        """Follow the segments, and return whether the last one has arrived. Their lengths lead past the thumbnail in EXIF."""
+        """Follow the segments, and return whether the last one has arrived.
+
+        Their lengths lead past the thumbnail in EXIF.
+        """
         data = self._bytes
         while True:
             if self._in_scan:

@@ -1,4 +1,7 @@
-"""Keep LiteRT's line about XNNPACK out of a device's log. It has no switch, but is printed only for a process's first model."""
+"""Keep LiteRT's line about XNNPACK out of a device's log.
+
+It has no switch, but is printed only for a process's first model.
+"""
 
 from functools import cache
 from typing import Final

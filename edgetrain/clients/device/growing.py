@@ -14,7 +14,8 @@ from edgetrain.inputs.examples import InputOrigin
 from edgetrain.models.inference.predictor import Predictor
 
 JSON_LINES_ENDINGS: Final = frozenset({".jsonl", ".ndjson"})
-#: Bytes at the beginning and at the end of what was read, by which a file that has grown is told from one that was written again.
+#: Bytes at the beginning and at the end of what was read,
+#: by which a file that has grown is told from one that was written again.
 KNOWN_BYTES: Final = 4096
 HEADER_BYTES: Final = 1024
 

@@ -26,7 +26,9 @@ def classify_disk_error(error: OSError) -> DeviceProblem:
 
 
 class HealthMonitor:
-    """The health of one task, whose `folder` keeps serious refusals over a restart. One thread may count while another asks."""
+    """The health of one task, whose `folder` keeps serious refusals over a restart.
+    One thread may count while another asks.
+    """
 
     def __init__(self, folder: Path, disk: Disk) -> None:
         self._file = folder / "refused.json"
@@ -56,7 +58,10 @@ class HealthMonitor:
                 self.has_refused = True
 
     def sum_up(self, version: int | None) -> RefusedInput | None:
-        """Return what the running `version` has refused since the last call. Without new input, the last result holds."""
+        """Return what the running `version` has refused since the last call.
+
+        Without new input, the last result holds.
+        """
         with self._lock:
             if count := self._causes.total():
                 (cause, columns), _ = self._causes.most_common(1)[0]

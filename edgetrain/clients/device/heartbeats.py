@@ -10,7 +10,9 @@ from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused
 
 
 class Heartbeats:
-    """Calls `beat` at regular intervals in a thread while the context is active. `refused` is the API's error that ended this."""
+    """Calls `beat` at regular intervals in a thread while the context is active.
+    `refused` is the API's error that ended this.
+    """
 
     def __init__(self, beat: Callable[[], None], seconds: float) -> None:
         self._beat = beat

@@ -1,4 +1,7 @@
-"""HTTP for devices: short answers as a whole, files in pieces. Redirects are not followed, because a token is for one host."""
+"""HTTP for devices: short answers as a whole, files in pieces.
+
+Redirects are not followed, because a token is for one host.
+"""
 
 import io
 import time
@@ -20,7 +23,8 @@ READ_SECONDS: Final = limits.HTTP_API_TIMEOUT_SECONDS + 5
 PIECE_BYTES: Final = 64 * limits.KIB
 #: Connections to one host: a training client sends heartbeats from a second thread.
 CONNECTIONS: Final = 2
-#: Connections are not used again after this pause. Routers forget idle ones without notice, and a request would then time out.
+#: Connections are not used again after this pause.
+#: Routers forget idle ones without notice, and a request would then time out.
 MAX_IDLE_SECONDS: Final = 120
 #: How error messages name a file of a ticket.
 TASK_FILE: Final = "a file of the task"
@@ -64,7 +68,9 @@ class UrllibHttp:
         return self._pools(url)
 
     def request(self, method: str, url: str, headers: Mapping[str, str], body: bytes | None) -> Answer:
-        """See `Http`. The body is sent as a file, in blocks, so that `CONNECT_SECONDS` limits each block and not the whole body."""
+        """See `Http`.
+        The body is sent as a file, in blocks, so that `CONNECT_SECONDS` limits each block and not the whole body.
+        """
         length = {} if body is None else {"Content-Length": str(len(body))}
         blocks = None if body is None else io.BytesIO(body)
         try:
@@ -109,7 +115,9 @@ def verify_pieces(pieces: Iterable[bytes], name: str, size: int, sha256: str) ->
 
 
 def may_be_message(start: int, end: int, size: int) -> bool:
-    """Return whether an answer ended before the file's end, and is so short that it may be a proxy's message instead of the file."""
+    """Return whether an answer ended before the file's end,
+    and is so short that it may be a proxy's message instead of the file.
+    """
     return end < min(size, start + PIECE_BYTES)
 
 

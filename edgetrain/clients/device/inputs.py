@@ -21,7 +21,8 @@ Place = int | Span
 class InputImage:
     """An image's name for display, and its file.
 
-    One of a stream has its number (from 1) as `frame`. One of a live camera also has the `time` of its arrival, and is decoded.
+    One of a stream has its number (from 1) as `frame`. One of a live camera also has the `time` of its arrival,
+    and is decoded.
     """
 
     name: str
@@ -68,7 +69,9 @@ Part = InputImage | Instances | Notice | InputInvalid
 
 
 class Chunk:
-    """A piece of one file that each version reads in its own way. Its source continues as it was read last, which gave its `parts`."""
+    """A piece of one file that each version reads in its own way.
+    Its source continues as it was read last, which gave its `parts`.
+    """
 
     def __init__(self, read: Callable[[Predictor], Iterable[Part]], predictor: Predictor) -> None:
         self._read = read
@@ -87,7 +90,9 @@ Input = InputImage | Chunk | Notice | InputInvalid
 
 
 class Source:
-    """A source of input. `pause` is the seconds between two calls of `read`. One that `is_live` skips input by design."""
+    """A source of input. `pause` is the seconds between two calls of `read`.
+    One that `is_live` skips input by design.
+    """
 
     pause = 0.0
     is_live = False
@@ -96,7 +101,9 @@ class Source:
     has_ended = False
 
     def read(self, predictor: Predictor, *, is_last: bool = False) -> Iterator[Input]:
-        """Yield what is new since the last call, and an error for each part that cannot be read. `is_last`: no call follows.
+        """Yield what is new since the last call, and an error for each part that cannot be read.
+
+        `is_last`: no call follows.
 
         A part counts as answered when the caller asks for the next one.
 

@@ -36,7 +36,9 @@ def read_running_release(own: Path) -> str | None:
 
 
 def find_installed(own: Path) -> tuple[Path, Manifest] | None:
-    """Return the folder and the manifest of a task's running version, or those of its fallback if its files are damaged."""
+    """Return the folder and the manifest of a task's running version,
+    or those of its fallback if its files are damaged.
+    """
     state = StateFile(own, Disk()).state
     for release in filter(None, (state.running, state.fallback)):
         releases = Releases(own / "versions", Disk())
@@ -54,5 +56,6 @@ def find_personal_predictor(installed: Path, say: Callable[[str], None]) -> Pred
 def make_no_version_error(folder: Path) -> UsageError:
     """Return the error for a prediction from the folder of a device or its task, before a version has arrived."""
     return UsageError(
-        f"{folder} has no version yet: the operator has to roll one out, and the device has to run the task with a network"
+        f"{folder} has no version yet: the operator has to roll one out, "
+        "and the device has to run the task with a network"
     )

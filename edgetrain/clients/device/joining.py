@@ -24,10 +24,14 @@ WAITS_FOR: Final = {
     "network": "waiting for work: this machine has a metered network connection",
     "idle": "waiting for work: this machine is in use",
     "upgrade": "the open round requires features that this version of Edgetrain lacks: upgrade it on this device",
-    "code": "the open round runs Python code that this device has not allowed: get its file from the operator, read it, and give it with "
-    "--allow-code",
-    "program": "waiting for work: the deployment has no training program for this task until its first run. If that has begun, "
-    "check the name",
+    "code": (
+        "the open round runs Python code that this device has not allowed: get its file from the operator, read it, "
+        "and give it with --allow-code"
+    ),
+    "program": (
+        "waiting for work: the deployment has no training program for this task until its first run. "
+        "If that has begun, check the name"
+    ),
 }
 
 
@@ -49,7 +53,10 @@ class Participant:
         clock: Callable[[], float] = time.monotonic,
         sleep: Callable[[float], None] = time.sleep,
     ) -> None:
-        """`tell` receives the outcome of each round, `say` other messages for people. `every` is the owner's interval between runs."""
+        """`tell` receives the outcome of each round, `say` other messages for people.
+
+        `every` is the owner's interval between runs.
+        """
         self._terms = trainer.terms
         self._api = api
         self._data = data
@@ -79,7 +86,9 @@ class Participant:
         self._work(trains=True)
 
     def run(self, rounds: int | None = None) -> None:
-        """Take part in `rounds` rounds, or without end, but not beyond the privacy limit. After a run's last round, measure its model.
+        """Take part in `rounds` rounds, or without end, but not beyond the privacy limit.
+
+        After a run's last round, measure its model.
 
         While the API does not answer or refuses this device, the pauses grow.
         """

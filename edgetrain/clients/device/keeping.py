@@ -1,7 +1,8 @@
 """Keep doubtful images and windows on the device for their owner to correct.
 
-A detector's have YOLO's layout: `NAME.jpg`, the proposed boxes in `NAME.txt`, and `classes.txt`. A classifier's are `CLASS/NAME.jpg`, in
-the folder of the proposed class, and so are its clips of sound. A window of a log is `NAME.csv`, with the proposed class in a column.
+A detector's have YOLO's layout: `NAME.jpg`, the proposed boxes in `NAME.txt`, and `classes.txt`.
+A classifier's are `CLASS/NAME.jpg`, in the folder of the proposed class, and so are its clips of sound.
+A window of a log is `NAME.csv`, with the proposed class in a column.
 The folder belongs to the owner: no visible file in it is ever changed or deleted.
 """
 
@@ -122,8 +123,8 @@ class Keeper:
     ) -> None:
         """Keep an image's file, whose upright pixels are `rgb`, if one of its `doubtful` detections is new.
 
-        Both these and the reported `detections` are proposed: a wrong box is deleted faster than a missing one is drawn. A classifier
-        has no `detections`, and `doubtful` is its class.
+        Both these and the reported `detections` are proposed: a wrong box is deleted faster than a missing one is
+        drawn. A classifier has no `detections`, and `doubtful` is its class.
 
         What prevents this, such as a full disk, is said once and is not an error.
         """
@@ -146,7 +147,10 @@ class Keeper:
     def offer_window(
         self, follower: Follower, window: Instances, label: int, labels: Sequence[str], label_column: str
     ) -> None:
-        """Keep one doubtful window with its proposed `label`, unless it is close to the previous one. Failures are as in `offer`."""
+        """Keep one doubtful window with its proposed `label`, unless it is close to the previous one.
+
+        Failures are as in `offer`.
+        """
         x = np.asarray(window.inputs)[0]
         if not self._windows.choose(follower, window.file, window.numbers[0], x):
             return
@@ -215,7 +219,9 @@ class Keeper:
         self._store(image, body, {**classes, image.with_suffix(".txt"): boxes})
 
     def _store(self, image: Path, body: bytes, labels: Mapping[Path, bytes]) -> None:
-        """Write an image after the files with its labels, because a detector's image without them would count as one without objects."""
+        """Write an image after the files with its labels, because a detector's image without them would count as one
+        without objects.
+        """
         files = {**labels, image: body}
         self._require_room(sum(map(len, files.values())))
         mark(self._folder, self._disk)
@@ -242,7 +248,8 @@ class Keeper:
             return {CLASSES_FILE: "".join(f"{name}\n" for name in names).encode()}
         if [*map(plain, there[: len(names)])] != [*map(plain, names)]:
             raise UsageError(
-                f"{path} does not begin with the model's classes ({listed(names)}): move it and its images to another folder"
+                f"{path} does not begin with the model's classes ({listed(names)}): "
+                "move it and its images to another folder"
             )
         return {}
 
@@ -253,17 +260,19 @@ class Keeper:
                     size += Path(folder, name).stat().st_size
         if size > self._options.megabytes * MEGABYTE:
             raise UsageError(
-                f"{self._folder} has reached its limit of {self._options.megabytes:g} MB: move or delete files, or raise --keep-mb"
+                f"{self._folder} has reached its limit of {self._options.megabytes:g} MB: "
+                "move or delete files, or raise --keep-mb"
             )
         if shutil.disk_usage(self._folder).free < limits.DEVICE_KEEP_FREE_MEGABYTES * MEGABYTE:
             raise UsageError(
-                f"the disk of {self._folder} has less than {limits.DEVICE_KEEP_FREE_MEGABYTES} MB free, which are left for new "
-                "versions and training: delete some files"
+                f"the disk of {self._folder} has less than {limits.DEVICE_KEEP_FREE_MEGABYTES} MB free, "
+                "which are left for new versions and training: delete some files"
             )
 
 
 def name_class_folders(labels: Sequence[str]) -> list[str]:
-    """Return a folder's name for each class that the reader of images maps back to it: the class's name if possible, or else its number.
+    """Return a folder's name for each class that the reader of images maps back to it: the class's name if possible,
+    or else its number.
 
     Raises:
         UsageError: neither is possible.

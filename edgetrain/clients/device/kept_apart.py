@@ -1,6 +1,8 @@
-"""Keep the folder of `--keep` out of the training data: a model that learns from its own guesses only confirms its errors.
+"""Keep the folder of `--keep` out of the training data:
+a model that learns from its own guesses only confirms its errors.
 
-Running and training may be separate processes that never run at the same time, so each leaves a note that the other reads.
+Running and training may be separate processes that never run at the same time,
+so each leaves a note that the other reads.
 """
 
 import os
@@ -14,7 +16,8 @@ from edgetrain.clients.device.disk import Disk, replace_file
 from edgetrain.contracts import SiteData
 from edgetrain.errors import UsageError
 
-#: A file in a folder of `--keep` with the folder's own path. So it says nothing about a copy, or a folder that was moved.
+#: A file in a folder of `--keep` with the folder's own path.
+#: So it says nothing about a copy, or a folder that was moved.
 MARK: Final = ".edgetrain-keep"
 #: A file in a task's training folder on the device, with the path of its data.
 DATA_NOTE: Final = "data_folder"
@@ -33,7 +36,8 @@ def mark(kept: Path, disk: Disk) -> None:
 
 
 def require_outside_training(kept: Path, trainings: Path) -> None:
-    """Check a folder of `--keep` against the data on which the tasks in a device's folder `trainings` were last trained.
+    """Check a folder of `--keep` against the data on which the tasks in a device's folder `trainings`
+    were last trained.
 
     Raises:
         UsageError: it is inside such data.
@@ -41,8 +45,8 @@ def require_outside_training(kept: Path, trainings: Path) -> None:
     for note in trainings.glob(f"*/{DATA_NOTE}"):
         if (data := _read_noted_path(note)) is not None and kept.resolve().is_relative_to(data):
             raise UsageError(
-                f"--keep {kept} is inside {data}, on which this device trains task {note.parent.name}: {REASON}. Choose a folder "
-                "outside it"
+                f"--keep {kept} is inside {data}, on which this device trains task {note.parent.name}: {REASON}. "
+                "Choose a folder outside it"
             )
 
 
@@ -55,8 +59,9 @@ def require_corrected(data: Path) -> None:
         seen.add(folder)
         if MARK in files and _read_noted_path(folder / MARK) == folder:
             raise UsageError(
-                f"the training data {data} include {folder}, the folder of `device run --keep`: {REASON}. Move the corrected "
-                f"files to a separate folder, and train on that; if nothing is kept there any more, delete {folder / MARK}"
+                f"the training data {data} include {folder}, the folder of `device run --keep`: {REASON}. "
+                "Move the corrected files to a separate folder, and train on that; if nothing is kept there any more, "
+                f"delete {folder / MARK}"
             )
 
 

@@ -26,7 +26,10 @@ class KeptWindows:
         self._latest: dict[str, int] = {}
 
     def choose(self, follower: Follower, recording: str, number: int, x: Array) -> bool:
-        """Return whether to keep the window with this number. Distances are in the recording's own time, however fast it is read."""
+        """Return whether to keep the window with this number.
+
+        Distances are in the recording's own time, however fast it is read.
+        """
         distance = math.ceil(max(limits.DEVICE_KEEP_SECONDS, follower.window_seconds) / follower.hop_seconds)
         if recording in self._latest and 0 < number - self._latest[recording] < distance:
             return False

@@ -1,7 +1,8 @@
-"""Let a device's spent privacy follow it from one audit log to the next, and begin with the `privacy.json` of earlier versions.
+"""Let a device's spent privacy follow it from one audit log to the next,
+and begin with the `privacy.json` of earlier versions.
 
-Each update is charged in one log: that of the policy's file, or else that in the device's folder. `ledger.json` names the last one, and
-has a copy of the device's totals, so that no move or deletion of a policy's folder renews a budget.
+Each update is charged in one log: that of the policy's file, or else that in the device's folder. `ledger.json` names
+the last one, and has a copy of the device's totals, so that no move or deletion of a policy's folder renews a budget.
 """
 
 import hashlib
@@ -61,9 +62,11 @@ class _Releases(Contract):
 
 
 class _Place(Contract):
-    """The name of this device's part in `Spent.parts`, and the folder of the log that has all of it; None is the device's own.
+    """The name of this device's part in `Spent.parts`, and the folder of the log that has all of it;
+    None is the device's own.
 
-    `spent` has the part as of that log's last record, or of the one before after a crash. Earlier versions did not write it.
+    `spent` has the part as of that log's last record, or of the one before after a crash.
+    Earlier versions did not write it.
     """
 
     name: str
@@ -92,7 +95,10 @@ class DeviceLedger(Ledger):
         return self._add_earlier_spending(self._place(), self.log.spent())
 
     def adopt_log(self) -> None:
-        """Count the log's steps of DP-SGD as this device's at once, also if it gets no work. Earlier versions charged them only there."""
+        """Count the log's steps of DP-SGD as this device's at once, also if it gets no work.
+
+        Earlier versions charged them only there.
+        """
         if self.log.spent().example_steps:
             with self._lock():
                 self._carry_over(self._terms.policy.sha256)
@@ -132,8 +138,8 @@ class DeviceLedger(Ledger):
         if policy.max_epsilon is not None:
             updates = len(self._earlier) + spent.parts[self._name][1]
             amounts.append(
-                f"epsilon {compute_gaussian_epsilon(spent.cost, policy.delta):.3g} of {policy.max_epsilon:g} at delta {policy.delta:g}, "
-                f"in {updates} update{'' if updates == 1 else 's'}"
+                f"epsilon {compute_gaussian_epsilon(spent.cost, policy.delta):.3g} of {policy.max_epsilon:g} at delta "
+                f"{policy.delta:g}, in {updates} update{'' if updates == 1 else 's'}"
             )
         if policy.max_example_epsilon is not None:
             epsilon = compute_rdp_epsilon(spent.example_steps, policy.delta)
@@ -172,7 +178,8 @@ class DeviceLedger(Ledger):
         if not copies:
             raise DeviceLedgerUnusable(
                 f"the audit log in {home}, in which this device was charged last, is missing: "
-                f"{REMEDY.format(self._folder / PLACE_FILE)} (the limit can stay if the log has only moved with its policy)"
+                f"{REMEDY.format(self._folder / PLACE_FILE)} (the limit can stay if the log has only moved "
+                "with its policy)"
             )
         for copy in copies:
             spent = spent.including(place.name, copy.parts[place.name], copy.sums.items())
@@ -198,7 +205,10 @@ class DeviceLedger(Ledger):
 
     @cached_property
     def _only_earlier(self) -> tuple[float, int]:
-        """Return the cost and the number of the updates in `privacy.json` that this log lacks. Earlier versions charged both."""
+        """Return the cost and the number of the updates in `privacy.json` that this log lacks.
+
+        Earlier versions charged both.
+        """
         logged = {one.output.update.sha256 for one in self.log.records() if one.output and one.output.update}
         costs = [one.cost for one in self._earlier if one.update_sha256 not in logged]
         return sum(costs), len(costs)
@@ -224,8 +234,8 @@ def usable(home: Path) -> Iterator[None]:
         yield
     except OSError as error:
         raise DeviceLedgerUnusable(
-            f"the audit log in {home} cannot be read or written ({error.strerror}), so nothing was sent: expected a writable folder "
-            "with free space"
+            f"the audit log in {home} cannot be read or written ({error.strerror}), so nothing was sent: "
+            "expected a writable folder with free space"
         ) from error
     except DataInvalid as error:
         raise DeviceLedgerUnusable(

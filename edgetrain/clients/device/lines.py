@@ -1,4 +1,7 @@
-"""Read text while it is being written: lines of JSON, or a table. Cells and rows are those that `edgetrain predict` finds."""
+"""Read text while it is being written: lines of JSON, or a table.
+
+Cells and rows are those that `edgetrain predict` finds.
+"""
 
 import codecs
 import re
@@ -82,7 +85,8 @@ class Lines:
         self._is_within_long_line = False
         #: The last line, if it was answered before its line end.
         self._early: str | None = None
-        #: The state before that line. A forecast returns to it if the line grows, or it would keep the incomplete reading.
+        #: The state before that line.
+        #: A forecast returns to it if the line grows, or it would keep the incomplete reading.
         self._cutting_before_early = self.cutting
         #: The unfinished line that was last taken as complete. It waits no longer, even if it was refused as a header.
         self._flushed: Line | None = None
@@ -128,7 +132,10 @@ class Lines:
         )
 
     def skip(self, predictor: Predictor, piece: bytes) -> None:
-        """Pass over lines that were answered before. Only what shows the format and the ends of rows and windows is parsed."""
+        """Pass over lines that were answered before.
+
+        Only what shows the format and the ends of rows and windows is parsed.
+        """
         lines = self._complete(piece, is_last=False)
         if not self._is_json or find_follower(predictor) is not None:
             for _ in self._cut(predictor, lines, is_last=False):
@@ -214,7 +221,10 @@ class Lines:
             yield Refusal(f"{self._file}: {make_wrong_input_error(predictor.interface, 'a table')}", "wrong_kind")
 
     def _read_json_log(self, predictor: Predictor, lines: list[Line]) -> Iterator[Part]:
-        """Yield consecutive objects as one table. A key that other lines have had is a missing value, because sensors may take turns."""
+        """Yield consecutive objects as one table.
+
+        A key that other lines have had is a missing value, because sensors may take turns.
+        """
         rows = dict[int, dict[str, object]]()
         for number, line in lines:
             with suppress(JsonInvalid):  # `_instance` names it

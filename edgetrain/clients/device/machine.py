@@ -30,7 +30,9 @@ class Machine:
         load: Callable[[], tuple[float, ...]] = os.getloadavg,
         times: Callable[[], os.times_result] = os.times,
     ) -> None:
-        """`load` returns the average number of runnable threads, beginning with that of the last minute; `times` this process's times."""
+        """`load` returns the average number of runnable threads, beginning with that of the last minute;
+        `times` this process's times.
+        """
         self._supplies = supplies
         self._load = load
         self._times = times
@@ -65,7 +67,9 @@ class Machine:
         return None
 
     def _load_of_others(self) -> float:
-        """Return the last minute's load without this process and its children, whose processor time is averaged in the same way."""
+        """Return the last minute's load without this process and its children,
+        whose processor time is averaged in the same way.
+        """
         now = self._times()
         if (seconds := now.elapsed - self._seen.elapsed) > 0:
             busy = (sum(now[:4]) - sum(self._seen[:4])) / seconds

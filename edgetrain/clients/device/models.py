@@ -1,9 +1,11 @@
 """Manage the versions of a task on this device: update them, test them before use, and fall back if one fails.
 
-The state on the disk (`edgetrain.clients.device.state`) decides what runs. It changes in one write, after the release that it names is
-complete and before the one that it no longer names is removed. So a version can run after an interruption at any moment.
+The state on the disk (`edgetrain.clients.device.state`) decides what runs. It changes in one write,
+after the release that it names is complete and before the one that it no longer names is removed.
+So a version can run after an interruption at any moment.
 
-A return to a release that the state already names needs no write. On a full disk, removing the withdrawn release makes it last.
+A return to a release that the state already names needs no write.
+On a full disk, removing the withdrawn release makes it last.
 """
 
 import threading
@@ -72,7 +74,10 @@ class Models:
     """The versions of one task. One thread may update them while another asks for predictions."""
 
     def __init__(self, folder: Path, task: str, publisher: PublicKey, load: Load, disk: Disk) -> None:
-        """Start the version that ran last, or the previous one if that is damaged or fails. Only this task may use `folder`."""
+        """Start the version that ran last, or the previous one if that is damaged or fails.
+
+        Only this task may use `folder`.
+        """
         self._task = task
         self._publisher = publisher
         self._load = load
@@ -157,7 +162,10 @@ class Models:
         return f"version {version} runs"
 
     def _refuse_lost_version(self, order: RolloutOrder, offer: Offer) -> None:
-        """After a restore, two signed manifests may have one number. Without a new order, the older never replaces the newer."""
+        """After a restore, two signed manifests may have one number.
+
+        Without a new order, the older never replaces the newer.
+        """
         running = self.running
         if running is not None and (running.version, self.state.sequence) == (offer.manifest.version, order.sequence):
             own = self.releases.manifest(running.release)
@@ -165,7 +173,9 @@ class Models:
                 raise RolloutOutdated(f"this device runs a newer version {own.version}: the offer may be a replay")
 
     def _choose_fallback(self, order: RolloutOrder, offer: Offer) -> str | None:
-        """Return the release to keep besides the offered one: what a rollback would need, but never what one has withdrawn."""
+        """Return the release to keep besides the offered one: what a rollback would need,
+        but never what one has withdrawn.
+        """
         before = self.running
         kept = self.state.fallback
         version = offer.manifest.version
@@ -196,13 +206,15 @@ class Models:
     def predict(
         self, inputs: Inputs, cut_for: Running | None = None
     ) -> tuple[int, Answers, tuple[Detection, ...]] | None:
-        """Return the running version, its answers, and the doubtful detections in the first image; None if no version runs.
+        """Return the running version, its answers, and the doubtful detections in the first image;
+        None if no version runs.
 
         Windows are answered by the version that they were `cut_for`, even if another one has just replaced it.
 
         Raises:
             InputInvalid: an instance is invalid. Only `fall_back_if` counts that against the version.
-            ModelDiverged: the model failed. After repeated failures on single instances the previous version takes over.
+            ModelDiverged: the model failed.
+                After repeated failures on single instances the previous version takes over.
         """
         running = cut_for or self.running
         if running is None:
@@ -318,7 +330,9 @@ class Models:
             self._run(running)
 
     def _fall_back(self, reason: str | None) -> None:
-        """Run the previous version. If there is none, continue with the current one, or with none until the API assigns one.
+        """Run the previous version.
+
+        If there is none, continue with the current one, or with none until the API assigns one.
 
         `reason` is reported to the API as the cause of the version's failure; None: the version is not at fault.
         """

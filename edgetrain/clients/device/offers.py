@@ -42,10 +42,13 @@ class Offer:
 
 
 def verify_offered_order(offered: DeviceModel, task: str, publisher: PublicKey, seen: tuple[int, str]) -> Order:
-    """Verify the order for an offered version. `seen`: number and SHA-256 of the newest order that this device has followed.
+    """Verify the order for an offered version.
+
+    `seen`: number and SHA-256 of the newest order that this device has followed.
 
     Raises:
-        ReleaseRefused: it is not signed, is for another task, is older than the newest one, or does not allow the version.
+        ReleaseRefused: it is not signed, is for another task, is older than the newest one,
+            or does not allow the version.
     """
     order = _read(offered.order, RolloutOrder, publisher, "the order")
     digest = hashlib.sha256(offered.order.body.encode()).hexdigest()
@@ -53,8 +56,8 @@ def verify_offered_order(offered: DeviceModel, task: str, publisher: PublicKey, 
         raise ReleaseRefused(f"the order is for task {order.task}: expected {task}")
     if order.sequence < seen[0] or (order.sequence == seen[0] and digest != seen[1]):
         raise RolloutOutdated(
-            f"version {offered.version} comes from order {order.sequence} of {order.ordered_at}, but this device has already seen "
-            f"order {seen[0]}: the offer is out of date and may be a replay"
+            f"version {offered.version} comes from order {order.sequence} of {order.ordered_at}, "
+            f"but this device has already seen order {seen[0]}: the offer is out of date and may be a replay"
         )
     if offered.version not in {order.version, order.previous}:
         raise ReleaseRefused(f"order {order.sequence} does not allow version {offered.version}")
@@ -65,7 +68,8 @@ def verify_offer(offered: DeviceModel, order: Order, publisher: PublicKey, memor
     """Verify the version that a verified order offers to a device with `memory` bytes of memory.
 
     Raises:
-        ReleaseRefused: its manifest is not signed, belongs to another version, or describes something that does not run here.
+        ReleaseRefused: its manifest is not signed, belongs to another version,
+            or describes something that does not run here.
     """
     manifest = _read(offered.manifest, Manifest, publisher, "the manifest")
     if (manifest.task, manifest.version) != (order.body.task, offered.version):

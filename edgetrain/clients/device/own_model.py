@@ -1,4 +1,6 @@
-"""Run a model of the device's owner: a downloaded version in place of the one that is rolled out, or a version with personal weights."""
+"""Run a model of the device's owner: a downloaded version in place of the one that is rolled out,
+or a version with personal weights.
+"""
 
 from pathlib import Path
 
@@ -43,7 +45,8 @@ class OwnModel:
             manifest = Manifest.model_validate_json((folder / keys.MANIFEST_FILE).read_bytes())
         except (OSError, ValidationError) as error:
             raise UsageError(
-                f"--model {folder} has no {keys.MANIFEST_FILE} of a version: expected the folder of `edgetrain models download`"
+                f"--model {folder} has no {keys.MANIFEST_FILE} of a version: "
+                "expected the folder of `edgetrain models download`"
             ) from error
         if manifest.task != task:
             raise UsageError(f"--model {folder} is a version of task {manifest.task}: expected --task {manifest.task}")
@@ -82,7 +85,9 @@ class OwnPredictor(Predictor):
     """A version with other weights. It reads its input and decides its classes as the version does."""
 
     def __init__(self, folder: Path, own: Tensors, program: bytes | None = None) -> None:
-        """Load the version in `folder`. Its training `program` answers if one is given, which is slower (`can_take_weights`).
+        """Load the version in `folder`.
+
+        Its training `program` answers if one is given, which is slower (`can_take_weights`).
 
         Raises:
             ProgramInvalid, DataInvalid: a file is invalid, or the weights are not of this version.
@@ -105,7 +110,8 @@ class OwnPredictor(Predictor):
 
 
 def can_take_weights(folder: Path, spec: TaskSpec, shared: Tensors) -> bool:
-    """Return whether a `model.tflite` can be made from other weights for the version in `folder`, whose own are `shared`.
+    """Return whether a `model.tflite` can be made from other weights for the version in `folder`,
+    whose own are `shared`.
 
     That of a central training has no places for them.
     """

@@ -57,7 +57,10 @@ def identify_labelled(data: DataFolder, spec: TaskSpec) -> Keys:
 
 
 def count_changes(before: Keys, now: Keys) -> int:
-    """Return the number of examples that were added or the number that were removed, whichever is larger. Copies count."""
+    """Return the number of examples that were added or the number that were removed, whichever is larger.
+
+    Copies count.
+    """
     kinds, places = np.unique(np.concatenate([before, now]), return_inverse=True)
     counts_before, counts_now = (np.bincount(part, minlength=len(kinds)) for part in np.split(places, [len(before)]))
     return max(len(before), len(now)) - int(np.minimum(counts_before, counts_now).sum())
@@ -66,7 +69,8 @@ def count_changes(before: Keys, now: Keys) -> int:
 def divide_examples(data: DataFolder, spec: TaskSpec, trained: TrainedExamples, manifest: Manifest) -> DividedExamples:
     """Return the folder's examples, with only such ones held out as the version has not trained on.
 
-    If it has trained on none of them, only the folder's own test set is held out. Otherwise the test set is that of a round.
+    If it has trained on none of them, only the folder's own test set is held out.
+    Otherwise the test set is that of a round.
     """
     whole = data.examples(spec)
     as_new = DividedExamples((as_array(whole.x), whole.y), (as_array(whole.test_x), whole.test_y), has_taken_part=False)

@@ -1,7 +1,7 @@
 """Store a device's personal models, one for each release, and answer with them.
 
-A release's folder has files that are named by their SHA-256, and `choice.json`, which names some of them. That record is replaced
-last, in one step, so an interruption leaves the earlier personal model or the new one.
+A release's folder has files that are named by their SHA-256, and `choice.json`, which names some of them.
+That record is replaced last, in one step, so an interruption leaves the earlier personal model or the new one.
 """
 
 import hashlib
@@ -48,7 +48,9 @@ class PersonalRecord(Contract):
 
 
 class PersonalStore:
-    """The personal models in a task's folder `own`. One thread may save while others, also of other processes, answer."""
+    """The personal models in a task's folder `own`.
+    One thread may save while others, also of other processes, answer.
+    """
 
     def __init__(self, own: Path, disk: Disk, say: Callable[[str], None]) -> None:
         self.folder = own / FOLDER
@@ -120,14 +122,18 @@ class PersonalStore:
             return None
 
     def read_file(self, release: str, sha256: str) -> bytes:
-        """Return the content of a release's file, or raise `OSError` if it is missing, and `DataInvalid` if it is damaged."""
+        """Return the content of a release's file, or raise `OSError` if it is missing,
+        and `DataInvalid` if it is damaged.
+        """
         body = (file := self.folder / release / sha256).read_bytes()
         if hashlib.sha256(body).hexdigest() != sha256:
             raise DataInvalid(f"{file} does not match its checksum")
         return body
 
     def read_examples(self, release: str, record: PersonalRecord) -> Keys | None:
-        """Return the keys of the examples that a record was made from; None if any of its files is missing or damaged."""
+        """Return the keys of the examples that a record was made from;
+        None if any of its files is missing or damaged.
+        """
         try:
             if record.weights is not None:
                 self.read_file(release, record.weights)

@@ -117,7 +117,8 @@ class Personaliser:
     def look(self, sleep: Sleep | None = None) -> None:
         """Make the running version's personal model if one is due.
 
-        Without `sleep`, it gives up instead of pausing. It reports a failure to the owner, and the answers stay the same.
+        Without `sleep`, it gives up instead of pausing.
+        It reports a failure to the owner, and the answers stay the same.
         """
         self._store.sweep()
         if (running := self._models.running) is None:
@@ -228,9 +229,11 @@ class Personaliser:
         self._say_once(summary)
 
     def _fetch_files(self, release: str, spec: TaskSpec, manifest: Manifest) -> dict[str, FileEntry]:
-        """Download a version's weights and program unless they are here, and return their entries of its signed manifest.
+        """Download a version's weights and program unless they are here,
+        and return their entries of its signed manifest.
 
-        This does not wait for examples, so that it reveals nothing about them, and so that the step needs no network later.
+        This does not wait for examples, so that it reveals nothing about them,
+        and so that the step needs no network later.
         """
         files: dict[str, FileEntry] = {}
         folder = self._store.folder / release
@@ -255,8 +258,8 @@ class Personaliser:
         needed = size + sum(file.stat().st_size for file in version.iterdir())
         if (free := shutil.disk_usage(version).free) < needed:
             raise UsageError(
-                f"the disk has {math.floor(free / limits.MIB):,} MB free: expected {math.ceil(needed / limits.MIB):,} MB, "
-                "which leave room for the next version"
+                f"the disk has {math.floor(free / limits.MIB):,} MB free: "
+                f"expected {math.ceil(needed / limits.MIB):,} MB, which leave room for the next version"
             )
 
     @contextmanager

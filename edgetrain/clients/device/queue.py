@@ -1,4 +1,7 @@
-"""Queue images on the device's disk until they can be sent: one file each. If there are too many, the oldest are dropped."""
+"""Queue images on the device's disk until they can be sent: one file each.
+
+If there are too many, the oldest are dropped.
+"""
 
 import json
 import time
@@ -65,7 +68,9 @@ class Queue:
         return len(self._list_files())
 
     def add(self, sighting: Sighting, image: bytes) -> None:
-        """Queue an image. The oldest ones are dropped to make room; if the disk is still full, the new one is dropped."""
+        """Queue an image. The oldest ones are dropped to make room; if the disk is still full,
+        the new one is dropped.
+        """
         body = sighting.model_dump_json().encode() + b"\n" + image
         name = f"{self._clock():020d}-{sighting.id}{ENDING}"
         self._make_room(len(body))

@@ -94,7 +94,10 @@ class Cutting:
         return self._advance(predictor, piece)
 
     def flush(self, predictor: Predictor) -> list[Part]:
-        """Return the last windows, as if the recording had ended. If it goes on nevertheless, they are not returned again."""
+        """Return the last windows, as if the recording had ended.
+
+        If it goes on nevertheless, they are not returned again.
+        """
         was_waiting = self.is_waiting
         self.is_waiting = False
         if not was_waiting or find_follower(predictor) is None:

@@ -51,7 +51,9 @@ class Records:
         return self._pending[0][0] if self._layout is not None and self._pending else None
 
     def read(self, form: Form, lines: Sequence[Line], *, is_last: bool) -> Iterator[Part]:
-        """Yield the rows that these further lines complete, an error for each that is damaged, and notices about the others."""
+        """Yield the rows that these further lines complete, an error for each that is damaged,
+        and notices about the others.
+        """
         reading = form.request(self._reading)
         if self._layout is None and self._passed and form is not self._passed_by:
             again = Records(self._file, self._reading)
@@ -152,7 +154,10 @@ class Records:
             at += count
 
     def _put_in_order(self, layout: Layout, cells: list[str]) -> list[str]:
-        """Return a row's cells in the order of the first header. A logger that restarts may write its columns in another."""
+        """Return a row's cells in the order of the first header.
+
+        A logger that restarts may write its columns in another.
+        """
         names = layout.header.names
         if len(cells) != len(names):
             return cells

@@ -1,4 +1,7 @@
-"""Classify why input got no answer. A message may quote the input and stays on the device; only its cause is reported."""
+"""Classify why input got no answer.
+
+A message may quote the input and stays on the device; only its cause is reported.
+"""
 
 from collections.abc import Iterable, Sequence
 
@@ -11,7 +14,9 @@ from edgetrain.inputs.refusals import WRONG_INPUT_TYPE
 
 
 class Refusal(InputInvalid):
-    """Input without an answer. `columns` are those of the version that it lacks, and must never be taken from the input."""
+    """Input without an answer. `columns` are those of the version that it lacks,
+    and must never be taken from the input.
+    """
 
     #: Its line or row, if it is one instance that a source could not read.
     number: int | None = None
@@ -35,7 +40,10 @@ def classify_unanswered(
     interface: ModelInterface,
     header: Iterable[str] | None = None,
 ) -> Refusal:
-    """Return the refusal for an instance on which a version raised `error`. `header` has the names of a row's columns."""
+    """Return the refusal for an instance on which a version raised `error`.
+
+    `header` has the names of a row's columns.
+    """
     if not isinstance(error, InputInvalid):
         return Refusal(message, "model_failed" if isinstance(error, ModelDiverged) else "unreadable")
     if header is not None:

@@ -46,7 +46,10 @@ class Releases:
         return manifest if intact else None
 
     def lacks_reference(self, release: str) -> bool:
-        """Return whether a release's manifest lists a reference that is not here. Earlier devices did not download it."""
+        """Return whether a release's manifest lists a reference that is not here.
+
+        Earlier devices did not download it.
+        """
         if (self.path(release) / keys.REFERENCE_FILE).exists() or (manifest := self.manifest(release)) is None:
             return False
         return any(entry.name == keys.REFERENCE_FILE for entry in manifest.files)
@@ -55,7 +58,8 @@ class Releases:
         """Download a version unless it exists. The manifest, and then the folder's final name, are written last.
 
         Raises:
-            ApiUnavailable: a download failed, or differs from the manifest. The next call continues with what has arrived.
+            ApiUnavailable: a download failed, or differs from the manifest.
+                The next call continues with what has arrived.
             OSError: the disk is full or broken. No part of the version remains.
         """
         target = self.path(offer.release)

@@ -28,7 +28,9 @@ MAX_DOUBLINGS: Final = 32
 
 @dataclass
 class Pauses:
-    """Computes the pauses between requests to the API: about `seconds`, growing while it does not answer, with random variation."""
+    """Computes the pauses between requests to the API: about `seconds`, growing while it does not answer,
+    with random variation.
+    """
 
     seconds: float = limits.DEVICE_POLL_SECONDS
     longest: float = limits.DEVICE_AWAY_SECONDS
@@ -138,7 +140,8 @@ class Runner:
             return
         if once and self._device.models.running is None:
             raise UsageError(
-                f"no version of task {self._device.task} runs on this device, so its input was not answered: roll one out first"
+                f"no version of task {self._device.task} runs on this device, so its input was not answered: "
+                "roll one out first"
             )
         if self.unanswered and not self._answerer.answered:
             raise InputInvalid("none of the input was answered: see the messages above")
@@ -155,7 +158,10 @@ class Runner:
         self._stopped.set()
 
     def turn(self) -> float:
-        """Synchronise, and return the seconds until the next turn. During a requested pause, only news and images are sent."""
+        """Synchronise, and return the seconds until the next turn.
+
+        During a requested pause, only news and images are sent.
+        """
         if self._clock() < self._poll_at:
             answered = self._answers(self._device.send_news)
         else:

@@ -1,6 +1,8 @@
-"""Remember what kept images were doubtful about, so that a camera with a fixed view does not keep one scene again and again.
+"""Remember what kept images were doubtful about, so that a camera with a fixed view does not keep one scene
+again and again.
 
-A sight is a box with a tiny copy of what is in it. Only the boxes count, so a clock or a passing car elsewhere makes no new scene.
+A sight is a box with a tiny copy of what is in it.
+Only the boxes count, so a clock or a passing car elsewhere makes no new scene.
 """
 
 import time
@@ -23,7 +25,8 @@ from edgetrain.models.detection.suppression import overlaps
 #: Pixels along each side of a box's copy.
 SIDE: Final = 10
 SIGHT: Final = np.dtype([("box", "<f4", 4), ("pixels", "u1", 3 * SIDE * SIDE)])
-#: Two sights are the same if their boxes overlap this much, and their pixels differ less than this: 1 minus their correlation.
+#: Two sights are the same if their boxes overlap this much, and their pixels differ less than this:
+#: 1 minus their correlation.
 SAME_PLACE: Final = 0.5
 SAME_LOOK: Final = 0.15
 #: Differences of pixels that count as a camera's noise, and not as a pattern.
@@ -33,7 +36,10 @@ Sights = npt.NDArray[Any]
 
 
 def as_rgb(example: npt.NDArray[Any]) -> Rgb:
-    """Return a model's example of an image as pixels. Those of one with more than 8 bits are stretched, since they may be almost black."""
+    """Return a model's example of an image as pixels.
+
+    Those of one with more than 8 bits are stretched, since they may be almost black.
+    """
     if example.dtype == np.float32:
         example = (example - example.min()) * (255 / (float(np.ptp(example)) or 1))
     return np.broadcast_to(example.astype(np.uint8, copy=False), (*example.shape[:2], 3))
@@ -51,7 +57,9 @@ def compute_sights(rgb: Rgb, detections: Sequence[Detection]) -> Sights:
 
 
 class Scenes:
-    """The sights of the last kept images, one file for each. They outlast a restart, and the images' move to another folder."""
+    """The sights of the last kept images, one file for each.
+    They outlast a restart, and the images' move to another folder.
+    """
 
     def __init__(self, folder: Path, disk: Disk, most: int = limits.DEVICE_KEEP_SCENES) -> None:
         self._folder = folder

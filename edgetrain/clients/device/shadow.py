@@ -1,4 +1,6 @@
-"""Let the previous version answer the same input as the new one, so that a roll-out's stage compares like with like (ADR 18)."""
+"""Let the previous version answer the same input as the new one,
+so that a roll-out's stage compares like with like (ADR 18).
+"""
 
 import time
 from collections.abc import Callable
@@ -24,7 +26,9 @@ class Shadow:
         self._saved_at = clock()
 
     def add_answers(self, counts: Counts, previous: Running, inputs: Inputs) -> Counts:
-        """Return the new version's counts with the `previous` version's answers for the same inputs, if there is time for them."""
+        """Return the new version's counts with the `previous` version's answers for the same inputs,
+        if there is time for them.
+        """
         now = self._clock()
         self._saved_seconds = min(self._saved_seconds + TIME_SHARE * (now - self._saved_at), MAX_SAVED_SECONDS)
         self._saved_at = now

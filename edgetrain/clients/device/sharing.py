@@ -11,7 +11,9 @@ from edgetrain.storage.folder import DurableFolder
 
 
 class Sharing:
-    """The owner's choice to share counts. A part has at least `min_answers`, and no number in it is below `min_group`."""
+    """The owner's choice to share counts.
+    A part has at least `min_answers`, and no number in it is below `min_group`.
+    """
 
     def __init__(self, terms: Terms) -> None:
         """Raise `UsageError` if the owner's other options or its policy forbid it."""
@@ -34,7 +36,9 @@ class Sharing:
         self.min_answers = compute_min_answers(self.min_group)
 
     def release(self, part: CountsPart) -> bool:
-        """Return whether a part may leave now, after the policy's audit log has it. It may not while the policy is paused.
+        """Return whether a part may leave now, after the policy's audit log has it.
+
+        It may not while the policy is paused.
 
         Raises:
             OSError, DataInvalid: the log cannot be written, or is damaged.

@@ -28,13 +28,16 @@ from edgetrain.models.inference.predictor import Predictor
 IMAGE_MARKS: Final = (b"\xff\xd8\xff", b"\x89PNG")
 #: How a multipart stream begins.
 PART_MARKS: Final = (b"--", b"\r\n--")
-#: After a piece of a log with few bytes, further rows may gather in the pipe: a piece of one row costs nearly as much as one of a hundred.
+#: After a piece of a log with few bytes, further rows may gather in the pipe:
+#: a piece of one row costs nearly as much as one of a hundred.
 FEW_BYTES = 4096
 GATHER_SECONDS = 0.1
 
 
 class StandardInput(Source):
-    """Lines of JSON, CSV with a header, images, or a recording. Nothing is skipped: what has not been read yet waits in the pipe."""
+    """Lines of JSON, CSV with a header, images, or a recording.
+    Nothing is skipped: what has not been read yet waits in the pipe.
+    """
 
     def __init__(
         self, stream: io.BufferedIOBase, reading: Reading | None = None, options: Mapping[str, str] | None = None
@@ -106,7 +109,9 @@ def choose_source(
     options: Mapping[str, str] | None = None,
     excluded: Collection[Path] = (),
 ) -> Source | None:
-    """Return the source that the options of `device run` name, if any. `own` is the task's folder, `stream` gives standard input.
+    """Return the source that the options of `device run` name, if any.
+
+    `own` is the task's folder, `stream` gives standard input.
 
     `reading` says how tables are written, and `options` are for the version's kind of input, such as a log's `rate`.
     Folders to which the device itself writes are `excluded` from a watched one.
@@ -153,7 +158,8 @@ def choose_source(
         return Files(path, is_watched=False, reading=reading, options=options)
     if input_ is not None:
         raise UsageError(
-            f"--input is {video.without_password(input_)!r}: expected a folder, a file, or - for standard input (a URL is for --camera)"
+            f"--input is {video.without_password(input_)!r}: expected a folder, a file, "
+            "or - for standard input (a URL is for --camera)"
         )
     return None
 
@@ -166,6 +172,6 @@ def _camera(text: str, path: Path | None, fps: float | None, stream: Callable[[]
     if path is not None and path.is_file() and path.suffix.lower() in IMAGE_ENDINGS:
         return Files(path, IMAGE_ENDINGS, pause=LOOK_SECONDS if fps is None else 1 / fps)
     raise UsageError(
-        f"--camera is {video.without_password(text)!r}: expected a folder, an image file, the URL of a camera (http...), "
-        "or - for standard input"
+        f"--camera is {video.without_password(text)!r}: expected a folder, an image file, "
+        "the URL of a camera (http...), or - for standard input"
     )

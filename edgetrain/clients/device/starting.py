@@ -65,7 +65,9 @@ def open_device(
     day_seconds: float = limits.COUNTED_DAY_SECONDS,
     is_personal: bool = False,
 ) -> Iterator[Device]:
-    """Open the device in `folder` for one task. `send` selects the images to send (`Choice.parse`), `api` overrides the API's URL.
+    """Open the device in `folder` for one task.
+
+    `send` selects the images to send (`Choice.parse`), `api` overrides the API's URL.
 
     With a `model`, the device runs that one, and follows no roll-out. For `sharing` and `day_seconds` see `Watcher`.
     If it `is_personal`, it answers with the models that `create_personaliser` makes.
@@ -125,7 +127,8 @@ def choose_personal_options(
     cores: int | None = None,
     every: float | None = None,
 ) -> PersonalOptions:
-    """Return the options for personal models from the folder of this process's `training`, of `examples`, or of the last training.
+    """Return the options for personal models from the folder of this process's `training`, of `examples`,
+    or of the last training.
 
     Raises:
         UsageError: there is no such folder, or both are given.
@@ -142,7 +145,8 @@ def choose_personal_options(
         found = examples, SiteData()
     elif (found := read_claimed_data(folder / "training" / task)) is None:
         raise UsageError(
-            "--personal needs labelled examples: give their folder with --examples, or with --train to take part in runs, too"
+            "--personal needs labelled examples: give their folder with --examples, "
+            "or with --train to take part in runs, too"
         )
     if not found[0].exists():
         raise UsageError(f"{found[0]} does not exist: expected the folder for your examples, which may still be empty")
@@ -245,10 +249,12 @@ def open_training(
     tell: Callable[[Contribution], None],
     say: Callable[[str], None],
 ) -> Iterator[Callable[..., None]]:
-    """Reserve a task's training for this process, and yield the function that reads the examples and takes part, as for `Background`.
+    """Reserve a task's training for this process, and yield the function that reads the examples and takes part,
+    as for `Background`.
 
     Raises:
-        UsageError: `data` does not exist, or see `open_participant`. Invalid examples and ledgers are raised by the function.
+        UsageError: `data` does not exist, or see `open_participant`.
+            Invalid examples and ledgers are raised by the function.
     """
     if not data.exists():
         raise UsageError(f"{data} does not exist: expected the folder for your examples, which may still be empty")
@@ -298,7 +304,10 @@ def _examples(data: Path, terms: Terms, cores: int | None, say: Callable[[str], 
 def _claim_task(
     folder: Path, task: str, data: Path, settings: SiteData, api: str | None, http: Http, say: Callable[[str], None]
 ) -> Iterator[DeviceApi]:
-    """Keep other processes from training the task, and `--keep` out of its data. Yield the device's client of the API."""
+    """Keep other processes from training the task, and `--keep` out of its data.
+
+    Yield the device's client of the API.
+    """
     client = DeviceApi(*load_enrolment(folder, task, api), http, transfers=Transfers(http, say))
     own = folder / "training" / task
     own.mkdir(parents=True, exist_ok=True)

@@ -1,4 +1,6 @@
-"""Store a device's state of a task: one small file that is written atomically, and a copy in case the disk damages it."""
+"""Store a device's state of a task: one small file that is written atomically,
+and a copy in case the disk damages it.
+"""
 
 import re
 from contextlib import suppress

@@ -27,7 +27,9 @@ OPTIONS: Final = {
 
 @dataclass(frozen=True)
 class Terms:
-    """The policy for one task. `home` is the folder with the audit log of a policy's file; options have none, and allow every program."""
+    """The policy for one task. `home` is the folder with the audit log of a policy's file;
+    options have none, and allow every program.
+    """
 
     task: str
     policy: SitePolicy
@@ -57,7 +59,10 @@ class Terms:
         return "metrics" in self.rules.shares and not self.no_metrics and self.policy.max_epsilon is None
 
     def make_rules(self, *, is_masked: bool) -> TaskPolicy:
-        """Return the rules for work whose tally and sums have masks, or not. Beside updates, a device shares only metrics and its loss."""
+        """Return the rules for work whose tally and sums have masks, or not.
+
+        Beside updates, a device shares only metrics and its loss.
+        """
         shares = tuple(share for share in self.rules.shares if share in ("metrics", "loss"))
         least = 1 if is_masked and self.home is None else self.rules.min_group
         return self.rules.model_copy(update={"shares": shares, "min_group": least, "order": self.rules.order or "seed"})

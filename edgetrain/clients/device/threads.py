@@ -1,4 +1,7 @@
-"""Start all threads of a device, so that none dies unnoticed. The process then ends, and its service starts it again."""
+"""Start all threads of a device, so that none dies unnoticed.
+
+The process then ends, and its service starts it again.
+"""
 
 import threading
 from collections.abc import Callable

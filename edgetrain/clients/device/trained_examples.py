@@ -1,4 +1,7 @@
-"""Remember which examples a device has trained on in rounds, and since when. A personal model is judged on the others."""
+"""Remember which examples a device has trained on in rounds, and since when.
+
+A personal model is judged on the others.
+"""
 
 import fcntl
 import io
@@ -19,12 +22,15 @@ from edgetrain.tasks.example_identity import Mask, hash_rows
 FILE: Final = "trained_examples.npy"
 #: The hash of an example's input, and the deployment's time of its first round, in seconds since 1970.
 ENTRY: Final = np.dtype([("key", "<u8"), ("since", "<f8")])
-#: The most entries of examples that have left the folder. They may return, or an earlier version may encode them in this way.
+#: The most entries of examples that have left the folder.
+#: They may return, or an earlier version may encode them in this way.
 MAX_ABSENT: Final = 100_000
 
 
 class TrainedExamples:
-    """The record in a task's training `folder`, which every device keeps, because its owner may want a personal model later."""
+    """The record in a task's training `folder`, which every device keeps,
+    because its owner may want a personal model later.
+    """
 
     def __init__(self, folder: Path, disk: Disk) -> None:
         self._file = folder / FILE
@@ -34,7 +40,10 @@ class TrainedExamples:
         self._added: object = None
 
     def add(self, x: Array, ticket: Ticket, data_sha256: str) -> None:
-        """Record the examples of a ticket's round. `data_sha256` identifies their files. On a full disk, the next round tries again."""
+        """Record the examples of a ticket's round.
+
+        `data_sha256` identifies their files. On a full disk, the next round tries again.
+        """
         if self._added == (identity := (data_sha256, ticket.spec.sha256, len(x))):
             return
         known = self._read()

@@ -77,8 +77,8 @@ MAX_PAUSE: Final = 60
 #: The API's code for an update that arrives after its round has ended.
 LATE: Final = "update_late"
 PLAIN_SUMS: Final = (
-    "this run's sums are not masked, so its operator can read single examples from them: --mask-keeper, or mask_keeper in a policy, "
-    "refuses such runs"
+    "this run's sums are not masked, so its operator can read single examples from them: "
+    "--mask-keeper, or mask_keeper in a policy, refuses such runs"
 )
 Result = TypeVar("Result")
 
@@ -109,10 +109,12 @@ class Contribution:
 
 
 class Trainer:
-    """Works on tickets within the owner's `terms`, in the device's `folder`. It uses at most `cores`. `clock` must be monotonic.
+    """Works on tickets within the owner's `terms`, in the device's `folder`. It uses at most `cores`.
+    `clock` must be monotonic.
 
-    With a policy's file or a privacy limit, nothing leaves before the audit log has it. A result stays on the disk until the API has
-    answered, so that a restarted device sends the same bytes, unless its policy or its data have changed.
+    With a policy's file or a privacy limit, nothing leaves before the audit log has it.
+    A result stays on the disk until the API has answered, so that a restarted device sends the same bytes,
+    unless its policy or its data have changed.
     """
 
     def __init__(
@@ -162,12 +164,17 @@ class Trainer:
                 self._budgets.adopt_log()
 
     def describe_spending(self) -> str | None:
-        """Return a sentence about the spent privacy, if there is a limit. Raises `DeviceLedgerUnusable` if the ledger is damaged."""
+        """Return a sentence about the spent privacy, if there is a limit.
+
+        Raises `DeviceLedgerUnusable` if the ledger is damaged.
+        """
         with usable(self._home):
             return None if self._budgets is None else self._budgets.summary()
 
     def take_part(self, ticket: Ticket) -> Contribution:
-        """Do a ticket's work. A long network failure, or a round that ended early, is not an error. Failed work is handed back.
+        """Do a ticket's work. A long network failure, or a round that ended early, is not an error.
+
+        Failed work is handed back.
 
         Raises:
             DataFileInvalid: the folder's examples belong to another task.
@@ -242,7 +249,9 @@ class Trainer:
         )
 
     def _check(self, ticket: Ticket, terms: SiteTerms) -> None:
-        """Raise `TicketDeclined` if the ticket requires what this device lacks, and `WorkRefused` if it lacks what its owner requires."""
+        """Raise `TicketDeclined` if the ticket requires what this device lacks,
+        and `WorkRefused` if it lacks what its owner requires.
+        """
         if (lack := find_reason_to_decline(ticket.requires)) is not None:
             raise TicketDeclined(lack)
         if self.terms.home is None:

@@ -19,9 +19,11 @@ SHRINK: Final = 4
 
 
 class Transfers:
-    """One client's transfers. Each continues by itself while it makes progress, and raises `ApiUnavailable` when it makes none.
+    """One client's transfers. Each continues by itself while it makes progress,
+    and raises `ApiUnavailable` when it makes none.
 
-    `say` gets a line about a long transfer from time to time. After the time `until`, a transfer raises `TransferUnfinished`.
+    `say` gets a line about a long transfer from time to time.
+    After the time `until`, a transfer raises `TransferUnfinished`.
     """
 
     def __init__(
@@ -84,7 +86,10 @@ class Transfers:
             raise ApiUnavailable("the API did not find the uploaded update")
 
     def _send(self, upload: Upload, update: ByteSource, report: Callable[[int], None]) -> None:
-        """Send the whole update, or the parts that the API names. The next parts are smaller if many broke, and larger if none did."""
+        """Send the whole update, or the parts that the API names.
+
+        The next parts are smaller if many broke, and larger if none did.
+        """
         if not upload.parts:
             self.put(upload.url, upload.headers, _read(update, 0, update.size))
             return
@@ -119,7 +124,10 @@ class Transfers:
         self.uploaded_bytes += len(body)
 
     def _progress(self, verb: str, size: int) -> Callable[[int], None]:
-        """Return a callback for the number of transferred bytes. It prints the progress, and ends the transfer at the time `until`."""
+        """Return a callback for the number of transferred bytes.
+
+        It prints the progress, and ends the transfer at the time `until`.
+        """
         said_at = self._clock()
 
         def report(done: int) -> None:

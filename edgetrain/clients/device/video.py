@@ -21,7 +21,9 @@ TO_MJPEG: Final = "-an -f mjpeg -q:v 3 -"
 
 
 def refuse_video(option: str, text: str) -> None:
-    """Raise `UsageError` if the value of an option is a video file, the address of a video stream, or a camera's device file."""
+    """Raise `UsageError` if the value of an option is a video file, the address of a video stream,
+    or a camera's device file.
+    """
     scheme = text.partition("://")[0].lower() if "://" in text else ""
     if scheme in SCHEMES or text.startswith("/dev/video"):
         before = "-rtsp_transport tcp " if scheme.startswith("rtsp") else "" if scheme else "-f v4l2 "
@@ -37,10 +39,14 @@ def refuse_piped(start: bytes, then: str = "--camera") -> None:
 
 
 def not_mjpeg(what: str, source: str, *, before: str = "", then: str = "--camera") -> UsageError:
-    """Return the error for video in `source`. `before` are ffmpeg's options for it, `then` is the option that reads the result."""
+    """Return the error for video in `source`.
+
+    `before` are ffmpeg's options for it, `then` is the option that reads the result.
+    """
     return UsageError(
         f"{what}, which a device does not decode: convert it to MJPEG with "
-        f"`ffmpeg -loglevel error {before}-i {shlex.quote(without_password(source))} {TO_MJPEG} | edgetrain device run {then} -`"
+        f"`ffmpeg -loglevel error {before}-i {shlex.quote(without_password(source))} {TO_MJPEG} | edgetrain "
+        f"device run {then} -`"
     )
 
 

@@ -1,4 +1,6 @@
-"""Count a device's input and answers by day, tell its owner of a change, and prepare the parts that it may share (ADR 84)."""
+"""Count a device's input and answers by day, tell its owner of a change,
+and prepare the parts that it may share (ADR 84).
+"""
 
 import secrets
 import threading
@@ -91,7 +93,9 @@ class Watcher:
             self.store()
 
     def count(self, running: Running, counts: Counts) -> None:
-        """Add some answers. If the latest ones are far outside the training data, they are judged at once, apart from earlier ones."""
+        """Add some answers. If the latest ones are far outside the training data, they are judged at once,
+        apart from earlier ones.
+        """
         with self._lock:
             own = self._open_version(running)
             now = self._clock()
@@ -112,7 +116,9 @@ class Watcher:
             self._store_if_due()
 
     def end_days(self, version: int | None, *, has_input_ended: bool = False) -> None:
-        """Judge the days that are over: by the clock, because another `version` runs, or because a large input has ended."""
+        """Judge the days that are over: by the clock, because another `version` runs,
+        or because a large input has ended.
+        """
         with self._lock:
             for number, own in self._state.versions.items():
                 is_batch = has_input_ended and _count_today(own) >= limits.MIN_BATCH_ANSWERS
@@ -126,7 +132,10 @@ class Watcher:
         return 0 if own is None else own.answered
 
     def share_early(self, seconds: float) -> None:
-        """Make a part of what is unsent before its day ends, if that is enough, at most once in `seconds`. A stage waits for it."""
+        """Make a part of what is unsent before its day ends, if that is enough, at most once in `seconds`.
+
+        A stage waits for it.
+        """
         with self._lock:
             now = self._clock()
             for own in self._state.versions.values():
@@ -136,7 +145,10 @@ class Watcher:
                         own.shared_early_at = now
 
     def release_part(self) -> CountsPart | None:
-        """Return the oldest part that may leave. It is stored first, or a restart could put its answers into a second part."""
+        """Return the oldest part that may leave.
+
+        It is stored first, or a restart could put its answers into a second part.
+        """
         with self._lock:
             if self.sharing is None or not self._state.waiting or not self.store():
                 return None
@@ -196,7 +208,8 @@ class Watcher:
             own = VersionCounts(release=running.release, reference=reference, watch=watch)
             if left_out := running.predictor.monitor.left_out:
                 self._say(
-                    f"version {number} has too many columns or labels to count all, so these are not watched: {listed(left_out)}"
+                    f"version {number} has too many columns or labels to count all, so these are not watched: "
+                    f"{listed(left_out)}"
                 )
         remember_recent(state.versions, number, own, MAX_VERSIONS)
         return own
@@ -213,7 +226,10 @@ class Watcher:
             own.latest = None
 
     def _end_day(self, own: VersionCounts) -> None:
-        """Judge a day, unless it has too few answers, and tell the owner of a new state. An unusual one is repeated after a restart."""
+        """Judge a day, unless it has too few answers, and tell the owner of a new state.
+
+        An unusual one is repeated after a restart.
+        """
         if _count_today(own) < limits.MIN_COUNTED_ANSWERS:
             return
         self._add_latest(own)

@@ -1,4 +1,6 @@
-"""An owner's audit log, which is also its privacy ledger: each record has the totals, so writing one checks a budget atomically."""
+"""An owner's audit log, which is also its privacy ledger: each record has the totals,
+so writing one checks a budget atomically.
+"""
 
 import hashlib
 import time
@@ -68,7 +70,10 @@ class AuditLog:
         return self._follow_chain(None)
 
     def read_after(self, number: int) -> list[AuditRecord]:
-        """Return the records after the one with this number, oldest first, without listing the log. Raises as `records` does."""
+        """Return the records after the one with this number, oldest first, without listing the log.
+
+        Raises as `records` does.
+        """
         newest = number
         while self._store.find(layout.record(newest + 1)) is not None:
             newest += 1

@@ -18,7 +18,9 @@ from edgetrain.storage.folder import DurableFolder
 
 @dataclass(frozen=True)
 class StrategyStateFiles:
-    """The state for one piece of work. `last` is the client's last counted update, and `code` the source of a user's strategy."""
+    """The state for one piece of work.
+    `last` is the client's last counted update, and `code` the source of a user's strategy.
+    """
 
     states: ClientStates
     settings: ClientSettings

@@ -1,4 +1,6 @@
-"""Read the files of a site or a device with its owner's settings, and name the options of `open_folder` as such settings."""
+"""Read the files of a site or a device with its owner's settings,
+and name the options of `open_folder` as such settings.
+"""
 
 from collections.abc import Mapping
 from importlib.util import find_spec
@@ -84,7 +86,10 @@ def open_owner_folder(path: Path, options: SiteData, client: str) -> Folder:
 
 
 def read_examples(folder: Path, spec: TaskSpec, client: str, options: SiteData) -> ClientExamples:
-    """Read all files below a folder as the examples of a site, and hold out its test set. Raises as `read_opened_examples` does."""
+    """Read all files below a folder as the examples of a site, and hold out its test set.
+
+    Raises as `read_opened_examples` does.
+    """
     with for_the_owner(format_as_setting):
         opened = open_owner_folder(folder, options, client)
         if opened.format(make_reader_task(spec)) == "csv":
@@ -98,7 +103,8 @@ def read_by_trainer(
     """Read a folder with the trainer's own `read`. The caller has checked that its code is allowed.
 
     Raises:
-        DataFileInvalid: `read` fails, or a setting cannot be applied. The message may quote the files, so it is only for the owner.
+        DataFileInvalid: `read` fails, or a setting cannot be applied.
+            The message may quote the files, so it is only for the owner.
         DataInvalid: the program is not a trainer.
     """
     if not isinstance(program, SelfTrainingProgram):
@@ -114,8 +120,8 @@ def check_own_settings(options: SiteData) -> None:
     """Raise `DataFileInvalid` for a setting that has no effect on a trainer's own `read`."""
     if unused := [name for name in _list_given_settings(options) if name not in WITH_READ]:
         raise DataFileInvalid(
-            f"{unused[0]} is set, but the task's trainer reads the files itself, so it has no effect: remove it, and leave in the folder "
-            "only what the code may see"
+            f"{unused[0]} is set, but the task's trainer reads the files itself, so it has no effect: "
+            "remove it, and leave in the folder only what the code may see"
         )
 
 
@@ -123,7 +129,8 @@ def read_opened_examples(folder: Folder, spec: TaskSpec, options: SiteData, word
     """Read a folder that was opened with these settings.
 
     Raises:
-        DataFileInvalid: the files or the settings do not fit the task. The message may quote the files, so it is only for the owner.
+        DataFileInvalid: the files or the settings do not fit the task.
+            The message may quote the files, so it is only for the owner.
     """
     with for_the_owner(words):
         task = make_reader_task(spec)
@@ -148,7 +155,8 @@ def _check_parquet(folder: Folder) -> None:
         if path.suffix.lower() in ENDINGS and is_parquet(path):
             raise DataFileInvalid(
                 f"{path} is a Parquet file, which needs pyarrow: on a server or a device run `pip install pyarrow`; "
-                'in an AWS account set instance_type and requirements = ["pyarrow"] in the policy; or save the table as CSV'
+                'in an AWS account set instance_type and requirements = ["pyarrow"] in the policy; '
+                "or save the table as CSV"
             )
 
 

@@ -1,4 +1,6 @@
-"""Draw the examples of an owner's training, and their order, so that the operator cannot single out a row or a person (docs/adr/0045)."""
+"""Draw the examples of an owner's training, and their order,
+so that the operator cannot single out a row or a person (docs/adr/0045).
+"""
 
 import hmac
 import secrets
@@ -33,7 +35,9 @@ class TrainingSample(NamedTuple):
 
 
 class SecretOrder:
-    """Random numbers that only an owner knows. Their secret is created on first use, where the courier cannot read it."""
+    """Random numbers that only an owner knows.
+    Their secret is created on first use, where the courier cannot read it.
+    """
 
     def __init__(self, store: ObjectStore) -> None:
         self._store = store
@@ -56,7 +60,9 @@ class SecretOrder:
 
 
 def get_min_batch_size(rules: TaskPolicy, spec: TaskSpec) -> int:
-    """Return the fewest examples of a batch: `min_group`, unless the task that the owner has approved has smaller batches."""
+    """Return the fewest examples of a batch:
+    `min_group`, unless the task that the owner has approved has smaller batches.
+    """
     return min(rules.min_group, spec.client.batch_size) if spec.learner is None else rules.min_group
 
 
@@ -84,7 +90,8 @@ def draw_training_sample(
     least = get_min_batch_size(rules, spec)
     # A sample that lacks only a few rows would differ from all rows by just these.
     size = count if count <= terms.max_examples else max(1, min(terms.max_examples, count - least))
-    # A task's own trainer may ignore the batches, and take the rows as they come. One with `read` gets its object as it is.
+    # A task's own trainer may ignore the batches, and take the rows as they come.
+    # One with `read` gets its object as it is.
     is_shuffled = spec.trainer is not None and not spec.reads_own_data
     rows = draws.permutation(count)[:size] if size < count or is_shuffled else None
     return _take_rows(examples, rows, OwnChoices(size, draws, partial(EvenBatches.of, least=least)))
@@ -94,8 +101,8 @@ def check_sample(x: Inputs, count: int) -> None:
     """Raise `WorkRefused` if `x` is a sample of `count` examples that cannot be taken."""
     if isinstance(x, OwnData) and len(x) < count and not x.is_divisible:
         raise WorkRefused(
-            f"the round accepts fewer than the {count:,} examples, and what the trainer's read returns is not indexed by number: "
-            "ask the operator for a higher --max-device-examples",
+            f"the round accepts fewer than the {count:,} examples, and what the trainer's read returns is not indexed "
+            "by number: ask the operator for a higher --max-device-examples",
             code="data",
         )
 
@@ -103,7 +110,8 @@ def check_sample(x: Inputs, count: int) -> None:
 def _draw_for_dp_sgd(terms: RoundTerms, examples: ClientExamples, declared: int | None) -> TrainingSample:
     """Return one row of each person, so that the epsilon of an example is that of a person.
 
-    Above `max_examples`, the sampling rate is lowered. In a sample of a fixed size, one more person would push out another.
+    Above `max_examples`, the sampling rate is lowered.
+    In a sample of a fixed size, one more person would push out another.
     With a `declared` number of examples, nothing but the noisy sums depends on the true one.
     """
     rows = None if examples.persons is None else draw_row_per_person(examples.persons)

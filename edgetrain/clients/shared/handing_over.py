@@ -122,7 +122,9 @@ def find_output(store: ObjectStore, name: str) -> tuple[SiteOutput, bytes] | Non
 def open_result(
     store: ObjectStore, order: SiteOrder, attempt: str
 ) -> tuple[SiteOrder, tuple[SiteOutput, bytes | ByteSource] | None]:
-    """Return the result that an attempt has made, or has found to be of the current data; and the order with that result's name."""
+    """Return the result that an attempt has made, or has found to be of the current data;
+    and the order with that result's name.
+    """
     found = open_output(store, order.result)
     if found is None or found[0].attempt == attempt:
         return order, found

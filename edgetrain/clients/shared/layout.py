@@ -49,7 +49,10 @@ def order(attempt: str) -> str:
 
 
 def copied(day: str, sha256: str) -> str:
-    """Return the key of a file from the operator. Each day has its own copy, so that none expires while it is in use."""
+    """Return the key of a file from the operator.
+
+    Each day has its own copy, so that none expires while it is in use.
+    """
     return f"{INBOX}{day}/{sha256}"
 
 
@@ -69,12 +72,16 @@ def output(name: str) -> str:
 
 
 def begun(attempt: str) -> str:
-    """Return the key whose object says that an attempt has got beyond reading the files, to work that a budget covers."""
+    """Return the key whose object says that an attempt has got beyond reading the files,
+    to work that a budget covers.
+    """
     return f"{OUTBOX}{attempt}-begun"
 
 
 def confirmed(attempt: str) -> str:
-    """Return the key whose object names the result of an attempt that has found an earlier one under its order's name."""
+    """Return the key whose object names the result of an attempt that has found an earlier one under
+    its order's name.
+    """
     return f"{OUTBOX}{attempt}-result"
 
 
@@ -94,7 +101,10 @@ def record(number: int) -> str:
 
 
 def used_masks(context: str) -> str:
-    """Return the key whose object names the only result that the masks of a context cover. It is listed after all records."""
+    """Return the key whose object names the only result that the masks of a context cover.
+
+    It is listed after all records.
+    """
     return f"{AUDIT}masks/{context}"
 
 

@@ -1,4 +1,7 @@
-"""Charge work to the audit log, which is the only privacy ledger of a site or a device. Nothing may leave before it is recorded."""
+"""Charge work to the audit log, which is the only privacy ledger of a site or a device.
+
+Nothing may leave before it is recorded.
+"""
 
 import hashlib
 import time
@@ -49,7 +52,8 @@ class Ledger:
         """Record and charge an output that is about to leave.
 
         Raises:
-            WorkRefused: the budgets have no room for it, or the owner has paused the work or withdrawn its program meanwhile.
+            WorkRefused: the budgets have no room for it,
+                or the owner has paused the work or withdrawn its program meanwhile.
         """
         self.check_allowed(policy, about)
         record = AuditRecord(event="sent", policy=policy.sha256, about=about, output=output)
@@ -77,7 +81,8 @@ class Ledger:
         The budgets pay for it if it `has_begun` what they cover. A result that is sent later is not charged again.
 
         Returns:
-            The `record`'s output; or if the limits have no room, their own refusal, which does not depend on how the work ended.
+            The `record`'s output; or if the limits have no room, their own refusal,
+            which does not depend on how the work ended.
         """
         attempt = (record.about.attempt if record.about else "")[:DIGITS]
         task = order.terms.task

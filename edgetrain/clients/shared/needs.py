@@ -16,7 +16,9 @@ Check = tuple[str, Callable[[], None]]
 
 
 class Need(NamedTuple):
-    """A requirement that a policy does not meet. `sentence` has no full stop. The owner meets it by adding `share`, if set."""
+    """A requirement that a policy does not meet. `sentence` has no full stop.
+    The owner meets it by adding `share`, if set.
+    """
 
     sentence: str
     share: str | None = None
@@ -40,7 +42,9 @@ def list_needs(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec) -> list[Ne
 
 
 def list_run_needs(policy: SitePolicy, rules: TaskPolicy, terms: RoundTerms) -> list[Need]:
-    """Return what the policy lacks for the terms of a run that has offered work, apart from the approval of its program."""
+    """Return what the policy lacks for the terms of a run that has offered work,
+    apart from the approval of its program.
+    """
     checks: list[Check] = [
         ("work of that run", partial(work_rules.check_code, rules, terms)),
         ("training of that run", partial(work_rules.check_training, policy, rules, terms)),
@@ -76,7 +80,8 @@ def list_measuring_needs(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec |
     can_add_noise = spec is None or find_noisy_metric(spec) is not None
     if "noisy_metrics" in rules.shares and not can_add_noise:
         yield Need(
-            "No metrics will be shared: noisy_metrics are for tasks that measure the accuracy of one class for each example"
+            "No metrics will be shared: "
+            "noisy_metrics are for tasks that measure the accuracy of one class for each example"
         )
     if {"metrics", "noisy_metrics", "own_metrics"} & set(rules.shares):
         return

@@ -1,4 +1,7 @@
-"""Decide what an owner tells about the examples that it has left out. The names of classes, files and cells never leave."""
+"""Decide what an owner tells about the examples that it has left out.
+
+The names of classes, files and cells never leave.
+"""
 
 from edgetrain.contracts import RoundTerms, TaskPolicy
 from edgetrain.contracts.omissions import Omissions
@@ -9,7 +12,8 @@ from edgetrain.federated.sums.omissions import hide_small_omissions
 def count_omissions(examples: ClientExamples, terms: RoundTerms, allowed: TaskPolicy) -> Omissions | None:
     """Return the counts that may leave with a tally, or None if they have to stay unknown.
 
-    No epsilon covers them. With a column of persons, all left-out rows may be one person's. A trainer's own `read` counts nothing.
+    No epsilon covers them. With a column of persons, all left-out rows may be one person's.
+    A trainer's own `read` counts nothing.
     """
     counts = examples.counts
     is_private = terms.privacy is not None or terms.settings.example_privacy is not None

@@ -6,7 +6,8 @@ from edgetrain.errors import WorkRefused
 
 
 def check_peers(policy: SitePolicy, terms: SiteTerms, training: RoundTerms | None) -> None:
-    """Check that work is for exactly the policy's peers and masked against them; without peers, that it asks for no such masks.
+    """Check that work is for exactly the policy's peers and masked against them;
+    without peers, that it asks for no such masks.
 
     Raises:
         WorkRefused: it is not.
@@ -30,13 +31,17 @@ def check_peers(policy: SitePolicy, terms: SiteTerms, training: RoundTerms | Non
 
 
 def _check_weights(terms: RoundTerms) -> None:
-    """Refuse terms that change one site's share of the sum alone. Two sums with different shares can be solved for its update."""
+    """Refuse terms that change one site's share of the sum alone.
+
+    Two sums with different shares can be solved for its update.
+    """
     if terms.privacy is not None or (terms.masks is not None and terms.masks.weighting != "examples"):
         raise WorkRefused(
             "the run gives all sites the same weight, which peers allows only with a privacy budget", code="noise"
         )
     if terms.max_examples < limits.DEFAULT_MAX_EXAMPLES:
         raise WorkRefused(
-            f"the run trains on at most {terms.max_examples:,} examples of a site, which peers allows only with a privacy budget",
+            f"the run trains on at most {terms.max_examples:,} examples of a site, "
+            "which peers allows only with a privacy budget",
             code="noise",
         )

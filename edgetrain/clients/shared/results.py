@@ -1,4 +1,7 @@
-"""Bind a stored result to the policy and the data that made it, so that it leaves under no others. Sites and devices share this."""
+"""Bind a stored result to the policy and the data that made it, so that it leaves under no others.
+
+Sites and devices share this.
+"""
 
 import hashlib
 from collections.abc import Mapping
@@ -55,10 +58,14 @@ def hash_versions(versions: Versions) -> str:
 
 
 def check_nothing_removed(before: Versions, now: Versions) -> None:
-    """Raise `WorkRefused` if a file that some work has read is gone or shorter. Files may grow meanwhile, as a sensor's do."""
+    """Raise `WorkRefused` if a file that some work has read is gone or shorter.
+
+    Files may grow meanwhile, as a sensor's do.
+    """
     if any(path not in now or now[path].size < version.size for path, version in before.items()):
         raise WorkRefused(
-            "a file was deleted or shortened after it had been read, so the result does not leave: the next work reads the files anew",
+            "a file was deleted or shortened after it had been read, so the result does not leave: "
+            "the next work reads the files anew",
             code="data",
         )
 

@@ -36,7 +36,10 @@ from edgetrain.models.runtime.steps import examples_trained, steps_of
 def check_work(
     policy: SitePolicy, terms: SiteTerms, training: RoundTerms | None, program: str | None, control: Collection[str]
 ) -> TaskPolicy:
-    """Apply all rules that do not depend on the ledger, and return the task's policy. `program` is its hash, for work with a model."""
+    """Apply all rules that do not depend on the ledger, and return the task's policy.
+
+    `program` is its hash, for work with a model.
+    """
     rules = require_task_policy(policy, terms.task, control)
     if (terms.work in ("train", "evaluate")) != (training is not None) or (terms.work == "tally") != (
         terms.question is not None
@@ -54,7 +57,10 @@ def check_work(
 
 
 def require_task_policy(policy: SitePolicy, task: str, control: Collection[str]) -> TaskPolicy:
-    """Return a task's policy, unless it is paused. `control` lists the objects below `layout.CONTROL`: a pause, and approvals."""
+    """Return a task's policy, unless it is paused.
+
+    `control` lists the objects below `layout.CONTROL`: a pause, and approvals.
+    """
     if layout.PAUSED in control:
         raise WorkRefused("the site is paused: `edgetrain site resume` ends that", code="paused")
     if task not in policy.tasks:
@@ -69,12 +75,15 @@ def check_program(rules: TaskPolicy, task: str, program: str, control: Collectio
 
 
 def check_code(rules: TaskPolicy, terms: RoundTerms) -> None:
-    """Check that the policy names the Python code that the work would run: a user's strategy, and a task's own trainer."""
+    """Check that the policy names the Python code that the work would run:
+    a user's strategy, and a task's own trainer.
+    """
     client_side = terms.settings.strategy
     is_users = client_side is not None and (client_side.name == CUSTOM_STRATEGY or client_side.code is not None)
     if client_side is not None and is_users and client_side.code not in rules.strategies:
         raise WorkRefused(
-            f"strategies does not have {client_side.code}: get the file with this SHA-256 from the operator, and read it before you add it",
+            f"strategies does not have {client_side.code}: get the file with this SHA-256 from the operator, "
+            "and read it before you add it",
             code="strategy",
         )
     if terms.trainer is not None:
@@ -85,7 +94,8 @@ def check_trainer(rules: TaskPolicy, code: str) -> None:
     """Check that the policy names the hash of a task's own trainer."""
     if code not in rules.trainers:
         raise WorkRefused(
-            f"trainers does not have {code}: get the code from the operator, read it, and add what `edgetrain tasks hash` prints",
+            f"trainers does not have {code}: get the code from the operator, read it, "
+            "and add what `edgetrain tasks hash` prints",
             code="trainer",
         )
 
@@ -97,8 +107,10 @@ def check_own_order(rules: TaskPolicy, spec: TaskSpec) -> None:
     relied = {"a secret order": rules.order in (None, "secret"), "min_steps": rules.min_steps > 1}
     if unenforced := [name for name, is_set in relied.items() if is_set]:
         raise WorkRefused(
-            f"{' and '.join(unenforced)} cannot be enforced, because {spec.trainer.file} makes its own batches: ask the operator for a "
-            'train with the parameter `batches`, or check its loop yourself, and write order = "trainer" and min_steps = 1',
+            f"{' and '.join(unenforced)} cannot be enforced, because {spec.trainer.file} makes its own batches: "
+            "ask the operator for a "
+            "train with the parameter `batches`, or check its loop yourself, "
+            'and write order = "trainer" and min_steps = 1',
             code="data",
         )
 
@@ -107,7 +119,8 @@ def check_strategy_file(terms: RoundTerms, sha256: str | None) -> None:
     """Check that the file of a user's strategy is the one that the terms name, by which owners allow it."""
     if sha256 != (None if terms.settings.strategy is None else terms.settings.strategy.code):
         raise WorkRefused(
-            f"the ticket's strategy has the SHA-256 {sha256}, and its terms name another, which strategies is compared with",
+            f"the ticket's strategy has the SHA-256 {sha256}, and its terms name another, "
+            "which strategies is compared with",
             code="strategy",
         )
 
@@ -147,12 +160,14 @@ def check_sums_allowed(policy: SitePolicy, rules: TaskPolicy, learner: str) -> N
     for budget in ("max_example_epsilon", "max_epsilon"):
         if getattr(policy, budget) is not None:
             raise WorkRefused(
-                f"the learner {learner} sends exact sums, which {budget} cannot cover: ask the operator for a private run of a network",
+                f"the learner {learner} sends exact sums, which {budget} cannot cover: "
+                "ask the operator for a private run of a network",
                 code="noise",
             )
     if "sums" not in rules.shares:
         raise WorkRefused(
-            f"the learner {learner} sends exact sums, which can show single rows in spite of min_group and min_steps: if you accept "
+            f"the learner {learner} sends exact sums, which can show single rows in spite of min_group and min_steps: "
+            "if you accept "
             'that, add "sums" to shares',
             code="shares",
         )
@@ -199,7 +214,8 @@ def check_examples(
 def _count_visible_steps(settings: ClientSettings) -> int:
     """Return how many of the last steps show in an update.
 
-    FedProx's term and weight decay shrink all earlier steps. If they remove them entirely, the update is that of the last batch.
+    FedProx's term and weight decay shrink all earlier steps.
+    If they remove them entirely, the update is that of the last batch.
     """
     kept = abs(1 - settings.learning_rate * (settings.proximal_mu + settings.of_optimizer["weight_decay"]))
     return round(1 / (1 - kept)) if kept < 1 else sys.maxsize
@@ -224,7 +240,10 @@ def _check_masks(rules: TaskPolicy, masks: Masks | PeerMasks | None) -> None:
 def charge_work(
     policy: SitePolicy, spent: Spent, day: str, task: str, update: tuple[RoundTerms, TaskSpec] | None
 ) -> Spent:
-    """Return the ledger after one more piece of work. `update` has the terms of its update, and its program's description."""
+    """Return the ledger after one more piece of work.
+
+    `update` has the terms of its update, and its program's description.
+    """
     rules = policy.tasks[task]
     if spent.day == day and spent.today.get(task, 0) >= rules.rounds_per_day:
         raise WorkRefused(f"rounds_per_day is {rules.rounds_per_day:,}", code="rate")
@@ -259,7 +278,10 @@ def count_work(spent: Spent, day: str, task: str) -> Spent:
 
 
 def choose_metrics_noise(policy: SitePolicy, terms: SiteTerms) -> float | None:
-    """Return the noise with which this work measures a model, or None. Each measurement is charged, so only a run's last model gets one."""
+    """Return the noise with which this work measures a model, or None.
+
+    Each measurement is charged, so only a run's last model gets one.
+    """
     if terms.work != "evaluate" or not terms.wants_metrics:
         return None
     # In a sum with exact tallies, this site's zeros would leave the other places to the other sites alone.
@@ -284,11 +306,14 @@ def charge_metrics(policy: SitePolicy, spent: Spent, terms: SiteTerms, spec: Tas
 
 
 def _charge_client_epsilon(spent: Spent, terms: RoundTerms, cost: float, limit: float, delta: float) -> Spent:
-    """Return the ledger after an update with this privacy cost. A keeper's noise covers only one update of a client in each round."""
+    """Return the ledger after an update with this privacy cost.
+
+    A keeper's noise covers only one update of a client in each round.
+    """
     if (alone := compute_gaussian_epsilon(cost, delta)) > limit:
         raise WorkRefused(
-            f"one round of this run costs epsilon {alone:.3g}, more than max_epsilon {limit:g}: ask the operator for a run with more "
-            "noise, or raise the limit",
+            f"one round of this run costs epsilon {alone:.3g}, more than max_epsilon {limit:g}: "
+            "ask the operator for a run with more noise, or raise the limit",
             code="budget",
         )
     sums = dict(spent.sums)
@@ -296,7 +321,8 @@ def _charge_client_epsilon(spent: Spent, terms: RoundTerms, cost: float, limit: 
         run = hash_keeper_run(terms.masks.nonce, terms.run_id)
         if terms.round <= sums.get(run, 0):
             raise WorkRefused(
-                f"an update for round {sums[run]} has left already, and the keeper's noise covers only one: wait for the next round",
+                f"an update for round {sums[run]} has left already, and the keeper's noise covers only one: "
+                "wait for the next round",
                 code="noise",
             )
         sums[run] = terms.round

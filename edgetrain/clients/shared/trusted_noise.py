@@ -1,7 +1,10 @@
-"""Account for the noise on which a client can rely without trusting the service: its own, or that of a mask keeper that it has pinned.
+"""Account for the noise on which a client can rely without trusting the service:
+its own, or that of a mask keeper that it has pinned.
 
-- Neighbouring relation: with the keeper's noise, the client's update is replaced by zeros; with its own, by any other update.
-- Sensitivity: that of `edgetrain.federated.privacy.private_sums`, computed from the ticket's terms, and twice that with its own noise.
+- Neighbouring relation: with the keeper's noise, the client's update is replaced by zeros;
+  with its own, by any other update.
+- Sensitivity: that of `edgetrain.federated.privacy.private_sums`, computed from the ticket's terms,
+  and twice that with its own noise.
 - Sampling: none.
 - Accountant: `edgetrain.federated.privacy.gaussian`, as a filter over all updates in the ledger.
 - Test: `test_updates_are_charged_until_the_budget_is_spent`.
@@ -16,17 +19,21 @@ from edgetrain.federated.privacy.noise import MAX_SIGMA
 from edgetrain.federated.privacy.norm_limits import compute_noise_deviation
 from edgetrain.federated.sums.number_format import MAX_FRACTION_BITS
 
-#: In steps of the sum: coarser noise differs from the Gaussian that is accounted, and larger numbers are not rounded exactly.
+#: In steps of the sum: coarser noise differs from the Gaussian that is accounted,
+#: and larger numbers are not rounded exactly.
 MIN_SIGMA = 16.0
 MAX_SENSITIVITY = 2.0**50
 REMEDY: Final = (
-    'ask the operator for a run with privacy.where "client", or for one with privacy and secure_aggregation whose keeper you name with '
+    'ask the operator for a run with privacy.where "client", '
+    "or for one with privacy and secure_aggregation whose keeper you name with "
     "mask_keeper"
 )
 
 
 def check_trusted(ticket: RoundTerms, mask_keeper: str | None) -> ClientPrivacy:
-    """Return the ticket's privacy terms if trusted noise covers the whole update. `mask_keeper` is the key of the pinned keeper.
+    """Return the ticket's privacy terms if trusted noise covers the whole update.
+
+    `mask_keeper` is the key of the pinned keeper.
 
     Raises:
         WorkRefused: it does not.
@@ -47,8 +54,8 @@ def check_trusted(ticket: RoundTerms, mask_keeper: str | None) -> ClientPrivacy:
     }
     if names := [name for name, applies in uncovered.items() if applies]:
         raise _make_refusal(
-            f"the ticket has {' and '.join(names)}, which its noise does not cover: tell the operator, because Edgetrain's private runs "
-            "have no such tickets"
+            f"the ticket has {' and '.join(names)}, which its noise does not cover: "
+            "tell the operator, because Edgetrain's private runs have no such tickets"
         )
     return privacy
 
@@ -60,20 +67,21 @@ def _check_keeper(ticket: RoundTerms, mask_keeper: str | None) -> None:
         raise _make_refusal(f"the service adds the run's noise, which this client cannot check: {REMEDY}")
     if masks.keeper != mask_keeper:
         raise _make_refusal(
-            "a mask keeper adds the run's noise, and this client has not pinned it: get its public key from the keeper's owner, and "
-            "give it with mask_keeper"
+            "a mask keeper adds the run's noise, and this client has not pinned it: "
+            "get its public key from the keeper's owner, and give it with mask_keeper"
         )
     if masks.version != MASKS_VERSION or form.masked_bytes != NOISY_BYTES:
         raise _make_refusal(
-            f"the run does not bind its seeds to numbers of {NOISY_BYTES} bytes, so the keeper's noise could miss the sum: ask the "
-            "operator for a new run with an upgraded mask keeper"
+            f"the run does not bind its seeds to numbers of {NOISY_BYTES} bytes, "
+            "so the keeper's noise could miss the sum: ask the operator for a new run with an upgraded mask keeper"
         )
 
 
 def compute_update_cost(ticket: RoundTerms, mask_keeper: str | None, parameters: int) -> float:
     """Return the privacy cost of an update for this ticket: (sensitivity / noise deviation)^2.
 
-    The client's own noise counts as half its multiplier, as in `plan_share`. The keeper's is that to which the seed is bound.
+    The client's own noise counts as half its multiplier, as in `plan_share`.
+    The keeper's is that to which the seed is bound.
 
     Raises:
         WorkRefused: no trusted noise covers the update.
@@ -85,8 +93,8 @@ def compute_update_cost(ticket: RoundTerms, mask_keeper: str | None, parameters:
     sigma = (form.masked_noise or 0) if own is None else own * sensitivity
     if not MIN_SIGMA <= sigma <= MAX_SIGMA or sensitivity > MAX_SENSITIVITY:
         raise _make_refusal(
-            f"the noise does not fit the run's number format of {form.fraction_bits} fraction bits: ask the operator for a run with "
-            "another clip norm, or with smaller max_abs_delta and max_examples"
+            f"the noise does not fit the run's number format of {form.fraction_bits} fraction bits: "
+            "ask the operator for a run with another clip norm, or with smaller max_abs_delta and max_examples"
         )
     return (sensitivity / sigma if own is None else 2 / own) ** 2
 

@@ -1,4 +1,7 @@
-"""One turn of a site or a device: evaluate the model that it gets, and train it. A turn reads data, and sends nothing."""
+"""One turn of a site or a device: evaluate the model that it gets, and train it.
+
+A turn reads data, and sends nothing.
+"""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -67,7 +70,8 @@ class Turns:
     """Keeps the last program with its frozen features for the next turn. `read` returns a file's verified bytes.
 
     `deliver` returns the files that an order's trainer names.
-    With `constant_box`, a detector's tallies have the counts for its baseline (`edgetrain.models.runtime.metrics.tallies`).
+    With `constant_box`, a detector's tallies have the counts for its baseline
+    (`edgetrain.models.runtime.metrics.tallies`).
     """
 
     def __init__(
@@ -127,7 +131,9 @@ class Turns:
         metrics_noise: float | None = None,
         has_budget: bool = False,
     ) -> TurnResult:
-        """Do an order's work with the global model `base`. With `hides_failures`, a failed or refused training gives zeros with noise.
+        """Do an order's work with the global model `base`.
+
+        With `hides_failures`, a failed or refused training gives zeros with noise.
 
         With `metrics_noise`, the model's right and wrong answers are counted with this noise.
         An owner that `has_budget` for its privacy does not tell what it has left out.
@@ -214,8 +220,8 @@ def _accept_example_count(allowed: TaskPolicy, terms: RoundTerms, note: Callable
     rules.check_examples(allowed, terms.settings, examples)
     if examples > terms.max_examples:
         note(
-            f"The update of {examples:,} examples is weighted as one of {terms.max_examples:,}, the most that the run accepts "
-            "(--max-device-examples)"
+            f"The update of {examples:,} examples is weighted as one of {terms.max_examples:,}, "
+            "the most that the run accepts (--max-device-examples)"
         )
     return min(examples, terms.max_examples)
 
@@ -228,7 +234,10 @@ def _measure_with_noise(
     noise: float,
     note: Callable[[str], None],
 ) -> Tally | None:
-    """Return the tally with noise of one test example of each person. It is sent however few they are, or that would show."""
+    """Return the tally with noise of one test example of each person.
+
+    It is sent however few they are, or that would show.
+    """
     if isinstance(program, SelfTrainingProgram) or find_noisy_metric(program.spec) is None:
         note(
             "No metrics are shared: noisy_metrics are for tasks that measure the accuracy of one class for each example"
@@ -254,7 +263,9 @@ def _measure_exactly(
     *,
     constant_box: bool,
 ) -> tuple[SiteResult, int]:
-    """Return what the client shares about a global model on its test set, and about its own in a personalised run; and the set's size."""
+    """Return what the client shares about a global model on its test set, and about its own in a personalised run;
+    and the set's size.
+    """
     x = after_round(examples.test_x, order.terms.round - (order.terms.work == "train"))
     measure = cache(
         lambda: tallies.tally_of(program, drop_auxiliary_tensors(base), x, examples.test_y, constant_box=constant_box)

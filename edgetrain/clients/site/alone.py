@@ -98,7 +98,10 @@ def compare(
     shared: Tensors,
     personal: PersonalModel | Tensors | None,
 ) -> SiteComparison | None:
-    """Measure the models on the test set; None if a trainer finds no test examples. `personal` is the site's own, if it has one."""
+    """Measure the models on the test set; None if a trainer finds no test examples.
+
+    `personal` is the site's own, if it has one.
+    """
 
     def measure(weights: Tensors) -> tuple[dict[str, float], int]:
         metrics, count = counted_metrics(program, weights, after_round(examples.test_x, alone.rounds), examples.test_y)

@@ -1,4 +1,7 @@
-"""The part of a site that speaks to the operator: it asks for work, applies the policy, and sends the results. It cannot read data."""
+"""The part of a site that speaks to the operator: it asks for work, applies the policy, and sends the results.
+
+It cannot read data.
+"""
 
 import math
 import secrets
@@ -81,7 +84,10 @@ class Courier:
         self._program: tuple[tuple[str, str], TaskSpec] | None = None
 
     def serve(self, request: SiteStep, until: float = math.inf) -> Asked:
-        """Do one step of the courier's function. A transfer that is not done at the time `until` raises `TransferUnfinished`."""
+        """Do one step of the courier's function.
+
+        A transfer that is not done at the time `until` raises `TransferUnfinished`.
+        """
         policy = request.policy
         self._transfers.until = until
         if request.step == "ask":
@@ -154,8 +160,10 @@ class Courier:
                 raise WorkRefused(
                     "the work has ended without a result: it may need more memory_mb, or an instance_type"
                     if policy.instance_type is None
-                    else "the job has ended without a result: it may need a quota for its instance_type, a larger one, or a run with a "
-                    "longer --device-wait (docs/sites.md#long-work-at-a-site)",
+                    else (
+                        "the job has ended without a result: it may need a quota for its instance_type, a larger one, "
+                        "or a run with a longer --device-wait (docs/sites.md#long-work-at-a-site)"
+                    ),
                     code="failed",
                 )
             output, update = found
@@ -173,7 +181,9 @@ class Courier:
         self._answer(policy, ticket, about, output, update)
 
     def give_up(self, policy: SitePolicy, run_id: str | None, attempt: str | None = None) -> None:
-        """Tell the round that the site's work has failed, after `ask` for this run or `send` for this attempt has failed for good."""
+        """Tell the round that the site's work has failed,
+        after `ask` for this run or `send` for this attempt has failed for good.
+        """
         order = None if attempt is None else open_order(self._store, attempt)
         if attempt is not None:
             self.settle(policy, attempt)
@@ -181,11 +191,17 @@ class Courier:
         # By now the run may have further work, which another execution does.
         if ticket is not None and (order is None or (order.ticket, order.terms) == (ticket.ticket, ticket.terms)):
             about = describe_work(attempt or secrets.token_hex(16), ticket.terms, ticket.training, None)
-            reason = "the work could not be received or sent: the state machine SiteWork, or a server's output, has the error"
+            reason = (
+                "the work could not be received or sent: the state machine SiteWork, "
+                "or a server's output, has the error"
+            )
             self._refuse(policy, ticket.ticket, about, WorkRefused(reason, code="failed"))
 
     def settle(self, policy: SitePolicy, attempt: str) -> None:
-        """Record and charge an attempt whose process has ended before `send`, unless the log has it. The operator gets no answer."""
+        """Record and charge an attempt whose process has ended before `send`, unless the log has it.
+
+        The operator gets no answer.
+        """
         order, found = open_result(self._store, open_order(self._store, attempt), attempt)
         if not self._ledger.has_charged(attempt) and not (found and self._ledger.has_charged(order.result)):
             found = found or open_output(self._store, attempt)
@@ -199,7 +215,8 @@ class Courier:
     ) -> SiteOutput | None:
         """Record and charge an attempt whose `output` does not leave, and return what the operator may be told.
 
-        Unusable files and too few examples cost no epsilon: nothing was trained, and a repetition gives the same answer.
+        Unusable files and too few examples cost no epsilon:
+        nothing was trained, and a repetition gives the same answer.
         """
         code = "failed" if output is None else output.result.refusal
         has_begun = code is None or (code == "failed" and self._store.find(layout.begun(attempt)) is not None)
@@ -291,7 +308,9 @@ class Courier:
         )
 
     def _call(self, policy: SitePolicy, call: Callable[[DeviceApi], Result]) -> Result:
-        """Call the API. A remembered key that it rejects is read again, because the site may have left and joined since."""
+        """Call the API.
+        A remembered key that it rejects is read again, because the site may have left and joined since.
+        """
         if (api := self._apis.get((policy.name, policy.api))) is not None:
             with suppress(DeviceRefused):
                 return call(api)

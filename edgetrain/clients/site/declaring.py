@@ -32,7 +32,9 @@ def declaration_of(policy: SitePolicy, spent: Spent, key: str | None = None) -> 
 
 
 class Declaring:
-    """Keeps the last declaration that the operator has stored, so that it is sent only once. `spent` reads the ledger."""
+    """Keeps the last declaration that the operator has stored, so that it is sent only once.
+    `spent` reads the ledger.
+    """
 
     def __init__(self, store: ObjectStore, spent: Callable[[], Spent]) -> None:
         self._store = store
@@ -40,7 +42,10 @@ class Declaring:
         self._offered: SiteDeclaration | None = None
 
     def keep_current(self, policy: SitePolicy, send: Callable[[SiteDeclaration], bool], *, again: bool = False) -> None:
-        """Send the declaration if it has changed, or `again`. `send` returns whether the deployment knows declarations."""
+        """Send the declaration if it has changed, or `again`.
+
+        `send` returns whether the deployment knows declarations.
+        """
         key = public_key(self._store) if policy.peers else None
         current = declaration_of(policy, Spent() if policy.max_example_epsilon is None else self._spent(), key)
         if current == self._offered and not again:

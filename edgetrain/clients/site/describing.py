@@ -1,4 +1,5 @@
-"""Answer the operator's questions about a site's tables, without small groups (`edgetrain.clients.site.groups`) or identifiers.
+"""Answer the operator's questions about a site's tables,
+without small groups (`edgetrain.clients.site.groups`) or identifiers.
 
 The messages of errors may quote the data, so they are only for the owner.
 """
@@ -45,8 +46,9 @@ Cells = Sequence[tuple[Table, int]]
 #: The sum of the squares of larger numbers may not fit into a tally.
 MAX_MAGNITUDE: Final = 1e19
 TOO_LARGE: Final = (
-    f"the tables have too many columns or words to be described: expected at most {MAX_COLUMNS} columns, names of at most "
-    f"{MAX_WORD_LENGTH} characters, and {MAX_BYTES:,} bytes of names and frequent words; leave some out with ignore_column"
+    f"the tables have too many columns or words to be described: expected at most {MAX_COLUMNS} columns, "
+    f"names of at most {MAX_WORD_LENGTH} characters, and {MAX_BYTES:,} bytes of names and frequent words; "
+    "leave some out with ignore_column"
 )
 
 
@@ -83,7 +85,8 @@ def tally_of(folder: Path, options: SiteData, question: TallyQuestion, min_group
 
     Raises:
         DataFileInvalid: see `columns_of`.
-        WorkRefused: the site has fewer than `min_group` rows. Zeros would count as a site, and leave a masked sum to the others.
+        WorkRefused: the site has fewer than `min_group` rows.
+            Zeros would count as a site, and leave a masked sum to the others.
     """
     with for_the_owner(format_as_setting):
         tables, columns = _read(folder, options)
@@ -153,7 +156,10 @@ def _read(folder: Path, options: SiteData) -> tuple[list[Table], dict[str, Cells
 
 
 def _one_row_of_each(tables: list[Table], column: str) -> list[Table]:
-    """Return the tables with one row of each person, so that every count is one of people. The id says which, so no visit is preferred."""
+    """Return the tables with one row of each person, so that every count is one of people.
+
+    The id says which, so no visit is preferred.
+    """
     keys = np.concatenate([person_keys(table, column) for table in tables])
     order = np.argsort(keys, kind="stable")
     different, starts, rows = np.unique(keys[order], return_index=True, return_counts=True)
@@ -165,7 +171,9 @@ def _one_row_of_each(tables: list[Table], column: str) -> list[Table]:
 
 
 def _column(name: str, cells: Cells, options: SiteData, min_group: int) -> Described:
-    """Describe a column. Of one that may identify people, only its name and its gaps are told, unless the owner lists it."""
+    """Describe a column. Of one that may identify people, only its name and its gaps are told,
+    unless the owner lists it.
+    """
     table, place = cells[0]
     is_listed = place in map(table.find, options.describe_anyway)
     survey = ColumnSurvey(name)
@@ -209,7 +217,9 @@ def _column(name: str, cells: Cells, options: SiteData, min_group: int) -> Descr
 
 
 def _parts_of_dates(seconds: Numbers, years: Groups, min_group: int) -> tuple[str, ...]:
-    """Return the parts that an import would learn from these dates, but not because of outliers, or of a few times of day."""
+    """Return the parts that an import would learn from these dates, but not because of outliers,
+    or of a few times of day.
+    """
     days = round(np.ptp(years.different) * YEAR) / DAY if len(years.different) else 0
     has_times = int(np.count_nonzero(seconds % DAY)) >= min_group
     return tuple(date_parts(days, has_times=has_times))
@@ -219,7 +229,8 @@ def _numbers(found: Number, values: Numbers, gaps: int, min_group: int) -> Descr
     groups = groups_of_numbers(values, gaps, min_group)
     if (np.abs(groups.means) >= MAX_MAGNITUDE).any():
         raise DataFileInvalid(
-            f"{found.name} has a number of {MAX_MAGNITUDE:.0e} or more: expected smaller ones, or missing with it if it stands for a gap"
+            f"{found.name} has a number of {MAX_MAGNITUDE:.0e} or more: "
+            "expected smaller ones, or missing with it if it stands for a gap"
         )
     if len(groups.different) > MAX_WHOLE or (groups.different % 1).any():
         return Described(
@@ -238,7 +249,10 @@ def _numbers(found: Number, values: Numbers, gaps: int, min_group: int) -> Descr
 
 
 def _words(cells: Cells, min_group: int) -> Counter[str]:
-    """Return the rows of each word. It has its most frequent spelling if that is frequent enough, and is otherwise in lower case."""
+    """Return the rows of each word.
+
+    It has its most frequent spelling if that is frequent enough, and is otherwise in lower case.
+    """
     spellings = Counter[str]()
     for table, place in cells:
         texts, codes = index_words(table, place)

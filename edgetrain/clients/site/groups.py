@@ -1,13 +1,16 @@
-"""Divide a column's rows into groups of a minimum size. A site answers every question about the column from these groups.
+"""Divide a column's rows into groups of a minimum size.
+
+A site answers every question about the column from these groups.
 
 The groups do not depend on a question, so comparing the answers to several questions shows no smaller group either.
 
 - The rows of a frequent value are a group, and so are the gaps.
-- Rarer words are one group together. Rarer numbers are sorted and cut into groups of equal size, each of which counts at its rounded
-  mean, also in sums. Exact sums would be equations for the single numbers.
+- Rarer words are one group together. Rarer numbers are sorted and cut into groups of equal size,
+  each of which counts at its rounded mean, also in sums. Exact sums would be equations for the single numbers.
 - Outliers count as the nearest other number, and have no part in a mean.
-- Rows that are too few for a group join another, because leaving them out would show how many they are. Among words, they count as the
-  most frequent one. Among numbers, gaps count as the median, and rarer numbers as the nearest frequent one.
+- Rows that are too few for a group join another, because leaving them out would show how many they are.
+  Among words, they count as the most frequent one.
+  Among numbers, gaps count as the median, and rarer numbers as the nearest frequent one.
 - If a column has too few values, all its rows count as gaps.
 """
 
@@ -27,7 +30,8 @@ REACH: Final = 0.5
 
 @dataclass(frozen=True)
 class Groups:
-    """The rows with `values`, with `gaps` and with each frequent word. Numbers are in groups with these `means` and `sizes`.
+    """The rows with `values`, with `gaps` and with each frequent word.
+    Numbers are in groups with these `means` and `sizes`.
 
     `different` are the numbers that have a part in a mean. They do not leave.
     """
@@ -90,7 +94,9 @@ def groups_of_numbers(numbers: Numbers, gaps: int, min_group: int) -> Groups:
 
 
 def _without_outliers(ordered: Numbers, min_group: int) -> tuple[int, int]:
-    """Return the slice of sorted numbers that is left without the outliers, which are fewer than `min_group` at each end."""
+    """Return the slice of sorted numbers that is left without the outliers,
+    which are fewer than `min_group` at each end.
+    """
     few = min(min_group - 1, (len(ordered) - 1) // 4)
     low = ordered[few]
     high = ordered[-1 - few]
@@ -99,7 +105,9 @@ def _without_outliers(ordered: Numbers, min_group: int) -> tuple[int, int]:
 
 
 def _rounded_means(ordered: Numbers, starts: Counts, ends: Counts) -> Numbers:
-    """Return the means of slices of sorted numbers, rounded to a quarter to a half of their range; of mostly whole numbers, whole ones."""
+    """Return the means of slices of sorted numbers, rounded to a quarter to a half of their range;
+    of mostly whole numbers, whole ones.
+    """
 
     def means(numbers: Numbers) -> Numbers:
         sums: Numbers = np.add.reduceat(np.append(numbers, 0), np.c_[starts, ends].ravel())[::2]

@@ -18,7 +18,8 @@ ANYWHERE: Final = re.compile(
     r"pseudonym|e?mail|(tele)?phone|telefon|tel|fax|addr(ess)?|adresse|anschrift|street|stra(ss|ß)e|zip(code)?|postcode|plz|"
     r"dob|birth(date|day|dt|dttm)|brthdtc|geb(urts)?dat(um)?|naissance|nacimiento|имя|фамилия|фио|姓名|氏名|名前|이름"
 )
-#: People, and what stands for one. Such a word counts if it is a column's whole name, or comes with a word for a number.
+#: People, and what stands for one. Such a word counts if it is a column's whole name,
+#: or comes with a word for a number.
 PERSON: Final = (
     r"(pat|patient|paciente|person|subject|participant|customer|client|user|member|employee|student|doctor|physician|surgeon|nurse|"
     r"arzt|account|record|case|fall|nhs|insurance|social security|med ?rec|attending|consultant|provider|behandler|"
@@ -37,26 +38,33 @@ VALUES: Final = {
     re.compile(r"(?=(\D*\d){5})[\w+(#][\w ()/-]*[A-Za-z0-9]"): "codes with five or more digits",
     re.compile(r"(?=(\D*\d){8})\w[\w.-]*\w"): "codes with eight or more digits",
     re.compile(
-        r"(?i:\d+\w?,? .* (st|street|rd|road|ave|avenue|lane|drive)\b.*|.*(str\.?|stra(ss|ß)e|weg|gasse) \d.*)|[A-Z]{1,2}\d\w? \d[A-Z]{2}"
+        r"(?i:\d+\w?,? .* (st|street|rd|road|ave|avenue|lane|drive)\b.*|.*(str\.?|stra(ss|ß)e|weg|gasse) \d.*)|"
+        r"[A-Z]{1,2}\d\w? \d[A-Z]{2}"
     ): "addresses",
     re.compile(r"(?i:dr|mr|mrs|ms|miss|prof|herr|frau)\.? \w.*|[^\W\d]{2}[^\d^]*\^[^\W\d]\D*"): "people's names",
 }
-#: Two to four words without digits. They are taken for a name if each begins with a capital, or if the first ends with a comma.
+#: Two to four words without digits. They are taken for a name if each begins with a capital,
+#: or if the first ends with a comma.
 FULL_NAME: Final = re.compile(r"[^\W\d][^\s\d]*( [^\W\d][^\s\d]*){1,3}")
-#: What a name may have besides such words: particles, and a number in brackets. A comma or an initial may lack its space.
+#: What a name may have besides such words: particles, and a number in brackets.
+#: A comma or an initial may lack its space.
 BESIDES: Final = re.compile(r"\b(van|von|de[rnl]?|d[aiu]|l[ae]|te[nr]|al|el|bin) | ?[(\[]\w+[)\]]$")
 NO_SPACE: Final = re.compile(r"(?<=[,.])(?=\w)")
 #: Up to this many values such as "North East" are taken for categories, and up to this many of any other kind.
 FEW_NAMES: Final = 5
 FEW_WORDS: Final = 20
-#: A whole number that is neither short nor round, and the rows that each has on average if it stands for a person or a place.
+#: A whole number that is neither short nor round, and the rows that each has on average if it stands for a
+#: person or a place.
 LONG: Final = 10_000
 ROUND: Final = 100
 REPEATS: Final = 3
 
 
 def by_name(name: str, values: Collection[str]) -> str | None:
-    """Return why a column with this name may identify people, or None. If its `values` are only yes and no, it cannot."""
+    """Return why a column with this name may identify people, or None.
+
+    If its `values` are only yes and no, it cannot.
+    """
     if all(plain(value) in (*ANSWERS, "0", "1") for value in values):
         return None
     words = re.findall(r"[^\W\d_]+", plain(re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name)))
@@ -81,7 +89,10 @@ def by_form(words: Collection[str]) -> str | None:
 
 
 def by_numbers(numbers: npt.NDArray[np.float64], min_group: int) -> str | None:
-    """Return why a column with these numbers may identify people, or None. A number with `min_group` rows would leave exactly."""
+    """Return why a column with these numbers may identify people, or None.
+
+    A number with `min_group` rows would leave exactly.
+    """
     different, rows = np.unique(numbers, return_counts=True)
     is_long = (different >= LONG) & (different % 1 == 0) & (different % ROUND != 0)
     if 2 * is_long.sum() <= len(different):

@@ -1,4 +1,7 @@
-"""A site's identity: it joins with an invitation's code, and leaves. Its private key is created in its own bucket or folder."""
+"""A site's identity: it joins with an invitation's code, and leaves.
+
+Its private key is created in its own bucket or folder.
+"""
 
 import time
 from collections.abc import Callable

@@ -24,10 +24,12 @@ MAX_NAME_BYTES: Final = 255
 def mirror(store: ObjectStore, prefix: str, folder: Path) -> str:
     """Copy the new and changed objects under `prefix` into `folder`, and delete the files of those that are gone.
 
-    `prefix` is a folder, with or without its `/`, or one object. Returns a SHA-256 over the keys and the versions of their content.
+    `prefix` is a folder, with or without its `/`, or one object.
+    Returns a SHA-256 over the keys and the versions of their content.
 
     Raises:
-        DataFileInvalid: a key is not a path inside the folder, the objects do not fit on the disk, or the folder has other files.
+        DataFileInvalid: a key is not a path inside the folder, the objects do not fit on the disk,
+            or the folder has other files.
             Nothing was changed.
         TransientError: an object changed while it was copied.
     """
@@ -44,8 +46,8 @@ def mirror(store: ObjectStore, prefix: str, folder: Path) -> str:
     room = shutil.disk_usage(folder).free + sum(_on_disk(present[name]) for name in stale)
     if (needed := sum(_on_disk(objects[name].size) for name in missing)) > room:
         raise DataFileInvalid(
-            f"the data under {prefix} need {-(-needed // limits.MIB):,} MB more on the disk, and {room // limits.MIB:,} MB are free: "
-            "expected a larger disk, or a prefix with only the task's files"
+            f"the data under {prefix} need {-(-needed // limits.MIB):,} MB more on the disk, "
+            f"and {room // limits.MIB:,} MB are free: expected a larger disk, or a prefix with only the task's files"
         )
     _record(folder, kept)
     _delete(folder, stale)
@@ -60,7 +62,10 @@ def mirror(store: ObjectStore, prefix: str, folder: Path) -> str:
 
 
 def data_objects(store: ObjectStore, prefix: str) -> dict[str, ListedObject]:
-    """Return the objects by the paths of their files. Keys that end in `/` are the folders that S3's console creates."""
+    """Return the objects by the paths of their files.
+
+    Keys that end in `/` are the folders that S3's console creates.
+    """
     below = prefix if not prefix or prefix.endswith("/") else f"{prefix}/"
     found = [one for one in store.listing(prefix) if not one.key.endswith("/")]
     objects = {one.key.removeprefix(below): one for one in found if one.key.startswith(below)}
@@ -71,8 +76,8 @@ def data_objects(store: ObjectStore, prefix: str) -> dict[str, ListedObject]:
             part in ("", ".", "..") or "\0" in part or len(part.encode()) > MAX_NAME_BYTES for part in parts
         ):
             raise DataFileInvalid(
-                f"the key {one.key!r} is not a valid path below {below}: rename the object, without `//`, `./` and `../`, and with names "
-                f"of at most {MAX_NAME_BYTES} bytes"
+                f"the key {one.key!r} is not a valid path below {below}: rename the object, without `//`, "
+                f"`./` and `../`, and with names of at most {MAX_NAME_BYTES} bytes"
             )
         if any(str(parent) in objects for parent in PurePosixPath(name).parents):
             raise DataFileInvalid(f"a folder of the key {one.key!r} is also the key of an object: rename one of them")

@@ -1,4 +1,6 @@
-"""The courier's part of masks against peers: the site's key, the seeds of a piece of work, and the memory of used masks."""
+"""The courier's part of masks against peers: the site's key, the seeds of a piece of work,
+and the memory of used masks.
+"""
 
 import hashlib
 import json
@@ -31,7 +33,9 @@ def renew_key(store: ObjectStore, policy: SitePolicy) -> str:
 
 
 def with_seeds(store: ObjectStore, policy: SitePolicy, order: SiteOrder) -> SiteOrder:
-    """Return the order with the seeds of its masks, if these are against peers. Its result is then named by their context.
+    """Return the order with the seeds of its masks, if these are against peers.
+
+    Its result is then named by their context.
 
     So a new ticket for the same work finds the stored result.
 
@@ -47,8 +51,8 @@ def with_seeds(store: ObjectStore, policy: SitePolicy, order: SiteOrder) -> Site
     group = group_hash({**policy.peers, order.site: public_text(key)})
     if masks.peers != group:
         raise WorkRefused(
-            "the work is for other keys than those in peers: compare `edgetrain site peers` with your partners; after a change of "
-            "keys, the operator has to start a new run",
+            "the work is for other keys than those in peers: compare `edgetrain site peers` with your partners; "
+            "after a change of keys, the operator has to start a new run",
             code="masks",
         )
     # An earlier release is not told of the local step, which sends nothing, and has to derive the same masks.
@@ -61,7 +65,9 @@ def with_seeds(store: ObjectStore, policy: SitePolicy, order: SiteOrder) -> Site
 
 
 def check_repeatable(store: ObjectStore, policy: SitePolicy, order: SiteOrder) -> None:
-    """Raise `WorkRefused` if an order's masks were used for a result that is not stored, and whose noise cannot be drawn again."""
+    """Raise `WorkRefused` if an order's masks were used for a result that is not stored,
+    and whose noise cannot be drawn again.
+    """
     if order.peers is None or not draws_noise(policy, order):
         return
     if store.find(layout.used_masks(order.peers.context)) and not store.find(layout.output(order.result)):
@@ -69,7 +75,9 @@ def check_repeatable(store: ObjectStore, policy: SitePolicy, order: SiteOrder) -
 
 
 def use_masks(store: ObjectStore, order: SiteOrder, output: SiteOutput) -> None:
-    """Record for ever what an order's masks cover, before it leaves. Two values under one mask would show their difference.
+    """Record for ever what an order's masks cover, before it leaves.
+
+    Two values under one mask would show their difference.
 
     Raises:
         WorkRefused: they cover something else already.
@@ -91,7 +99,10 @@ def use_masks(store: ObjectStore, order: SiteOrder, output: SiteOutput) -> None:
 
 
 def _chosen(store: ObjectStore, model: ModelOrder | None) -> list[object]:
-    """Return what the operator has chosen for work with a model. Each site has its own last update, but all have the same context of it."""
+    """Return what the operator has chosen for work with a model.
+
+    Each site has its own last update, but all have the same context of it.
+    """
     if model is None:
         return []
     try:
@@ -118,6 +129,7 @@ def _private_key(store: ObjectStore) -> X25519PrivateKey:
 
 def _used() -> WorkRefused:
     return WorkRefused(
-        "the masks of this work have covered a result that is no longer stored, and a new one differs: ask the operator for a new run",
+        "the masks of this work have covered a result that is no longer stored, and a new one differs: "
+        "ask the operator for a new run",
         code="repeated",
     )

@@ -28,8 +28,10 @@ class Remedies(NamedTuple):
 
 FOR_THE_ROLE: Final = Remedies(
     bucket="expected an existing bucket in the site's region, whose policy does not deny the site's role",
-    key="name the data's key as data_key in the site's policy (`edgetrain site check` shows it), and deploy the site; the key has to be "
-    "enabled, and its own policy has to allow kms:Decrypt to this role or to the account",
+    key=(
+        "name the data's key as data_key in the site's policy (`edgetrain site check` shows it), and deploy the site; "
+        "the key has to be enabled, and its own policy has to allow kms:Decrypt to this role or to the account"
+    ),
 )
 
 

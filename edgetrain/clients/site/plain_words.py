@@ -8,25 +8,37 @@ from edgetrain.contracts import Invitation, SitePolicy, TaskPolicy, TaskSpec
 from edgetrain.inputs.declarations import find_settings
 
 NO_BUDGET: Final = (
-    "This site trains without noise, so the operator can reconstruct rows of your data from the models, also with masks. "
+    "This site trains without noise, so the operator can reconstruct rows of your data from the models, "
+    "also with masks. "
     "A privacy budget prevents that (max_example_epsilon; `edgetrain site new --epsilon 8` writes such a policy)"
 )
 SUMS: Final = (
-    'With "sums" in shares, trees or a linear layer get exact sums about groups that the operator chooses. They can show single rows, '
+    'With "sums" in shares, trees or a linear layer get exact sums about groups that the operator chooses. '
+    "They can show single rows, "
     "also with masks: min_group holds only for an update as a whole, and min_steps does not apply"
 )
 ROUND_SIZES: Final = (10, 12, 15, 20, 25, 30, 40, 50, 60, 80, 100)
 NO_KEEPER: Final = "There is no mask keeper, so the operator can read this site's own updates"
 #: Whether the keeper is in the operator's account; None if the invitation does not say.
 KEEPERS: Final = {
-    True: "The mask keeper is the operator's own, so the operator can remove the masks and read this site's own updates",
-    False: "By its invitation, the mask keeper is not the operator's own. Ask the keeper's owner whether mask_keeper is its key",
-    None: "It is unknown whether the mask keeper is the operator's own. If it is, the operator can read this site's own updates",
+    True: (
+        "The mask keeper is the operator's own, so the operator can remove the masks and read this site's own updates"
+    ),
+    False: (
+        "By its invitation, the mask keeper is not the operator's own. "
+        "Ask the keeper's owner whether mask_keeper is its key"
+    ),
+    None: (
+        "It is unknown whether the mask keeper is the operator's own. "
+        "If it is, the operator can read this site's own updates"
+    ),
 }
 
 
 def name_example(spec: TaskSpec | None) -> str | None:
-    """Return the noun for what a budget protects in a task of logs or sound; None if that is a row or a file, or unknown."""
+    """Return the noun for what a budget protects in a task of logs or sound;
+    None if that is a row or a file, or unknown.
+    """
     settings = None if spec is None else find_settings(spec)
     return None if settings is None else settings.name_protected()
 
@@ -42,8 +54,8 @@ def budget_words(epsilon: float | None, specs: Iterable[TaskSpec | None], *, cou
         protected = "people"
         unit = "person"
     return (
-        f"This site trains only with noise (DP-SGD), which protects single {protected} also against the operator. All runs together "
-        f"may spend epsilon {epsilon:g} for each {unit}"
+        f"This site trains only with noise (DP-SGD), which protects single {protected} also against the operator. "
+        f"All runs together may spend epsilon {epsilon:g} for each {unit}"
     )
 
 
@@ -64,8 +76,9 @@ def round_size(examples: float) -> int:
 def exact_count_words(suggested: int | None) -> str:
     """Say what a budget without `declared_examples` reveals, and the remedy."""
     return (
-        "The budget does not cover the exact number of training examples, which shows when a row is added, and can show a value of "
-        f"one row: set declared_examples{' to about their number' if suggested is None else f' = {suggested}'} for this task"
+        "The budget does not cover the exact number of training examples, "
+        "which shows when a row is added, and can show a value of one row: "
+        f"set declared_examples{' to about their number' if suggested is None else f' = {suggested}'} for this task"
     )
 
 

@@ -30,7 +30,10 @@ POLICY_FILE: Final = "site.toml"
 COMMENT_WIDTH: Final = 118
 ASK_AGAIN: Final = "ask the operator for a new one (`edgetrain sites invite`)"
 OWN_ORDER: Final = (
-    "# The code makes its own batches, so this site can neither keep their order secret nor count the steps. Check its loop, too.",
+    (
+        "# The code makes its own batches, so this site can neither keep their order secret nor count the steps. "
+        "Check its loop, too."
+    ),
     'order = "trainer"',
     "min_steps = 1",
 )
@@ -69,7 +72,8 @@ def read_policy(file: Path) -> SitePolicy:
         number = re.search(r"at line (\d+)", str(error))
         line = "" if number is None else " in " + ascii(text.split("\n")[int(number[1]) - 1][:100])
         raise SiteInvalid(
-            f'{file} is not TOML: {error}{line}: expected lines such as name = "north", with plain spaces and straight quotes'
+            f'{file} is not TOML: {error}{line}: expected lines such as name = "north", '
+            "with plain spaces and straight quotes"
         ) from error
     _check_numbers(SitePolicy, parse_toml(text, parse_float=str), f"{file}: ")
     return policy_of(settings, str(file))
@@ -115,7 +119,8 @@ def check_epsilon(epsilon: object) -> None:
     is_number = isinstance(epsilon, int | float) and not isinstance(epsilon, bool)
     if epsilon is not None and not (is_number and MIN_BUDGET <= cast("float", epsilon) <= MAX_EXAMPLE_EPSILON):
         raise SiteInvalid(
-            f"epsilon is {epsilon!r}: expected a number from {MIN_BUDGET} to {MAX_EXAMPLE_EPSILON}, such as 8; smaller protects more"
+            f"epsilon is {epsilon!r}: expected a number from {MIN_BUDGET} to {MAX_EXAMPLE_EPSILON}, such as 8; "
+            "smaller protects more"
         )
 
 
@@ -128,14 +133,19 @@ def first_policy(
     epsilon: float | None = None,
     sizes: Mapping[str, int] | None = None,
 ) -> str:
-    """Return the text of a policy for an invitation. `data` has the place of each task's files, and `epsilon` is its budget.
+    """Return the text of a policy for an invitation.
+
+    `data` has the place of each task's files, and `epsilon` is its budget.
 
     `sizes` has the `declared_examples` of the tasks whose data could be counted.
     """
     shares = ["metrics", "statistics"] if epsilon is None else ["noisy_metrics"]
     defaults = TaskPolicy()
     lines = [
-        "# What this site allows. All settings: docs/site_policy.md. A change takes effect with the next deployment or start.",
+        (
+            "# What this site allows. All settings: docs/site_policy.md. "
+            "A change takes effect with the next deployment or start."
+        ),
         *_set(
             name=invitation.name,
             account=invitation.account,
@@ -165,7 +175,10 @@ def first_policy(
             *(OWN_ORDER if has_own_order else _set(min_steps=defaults.min_steps)),
             *_comment(keeper_words(invitation.mask_keeper, invitation)),
             *_set(mask_keeper=invitation.mask_keeper, min_sites=2, rounds_per_day=defaults.rounds_per_day),
-            "# Any of metrics, own_metrics, statistics and loss, which are exact; and noisy_metrics, which the budget covers.",
+            (
+                "# Any of metrics, own_metrics, statistics and loss, which are exact; "
+                "and noisy_metrics, which the budget covers."
+            ),
             *(_comment(SUMS) if sums else ()),
             *_set(shares=[share for share in shares if not reads or share != "statistics"] + sums),
             *_set(min_group=defaults.min_group),
@@ -194,7 +207,10 @@ def _trainer(task: InvitedTask, *, in_account: bool) -> list[str]:
         return []
     job = ["# It runs in a job: set instance_type, and its packages as requirements, above (docs/own_trainer.md)."]
     return [
-        f"# This task is Python code, which gets the data. Read {trainer.file}, and check that `edgetrain tasks hash` prints this hash.",
+        (
+            "# This task is Python code, which gets the data. "
+            f"Read {trainer.file}, and check that `edgetrain tasks hash` prints this hash."
+        ),
         *([f"# {json.dumps(describe_tunable(trainer.tunable))[1:-1]}."] if trainer.tunable else []),
         *(job if in_account else []),
         f'# trainers = ["{trainer.code}"]',
@@ -209,7 +225,10 @@ def _set(**settings: object) -> list[str]:
 
 
 def _check_numbers(kind: type[Contract], settings: Any, prefix: str) -> None:
-    """Refuse settings that would pass as 1 or 0: `true` for a number, and `1.000` for a count. `prefix` begins the message."""
+    """Refuse settings that would pass as 1 or 0: `true` for a number, and `1.000` for a count.
+
+    `prefix` begins the message.
+    """
     for name, value in settings.items() if isinstance(settings, dict) else ():
         annotation = kind.model_fields[name].annotation if name in kind.model_fields else None
         types = {annotation, *get_args(annotation)}

@@ -57,7 +57,10 @@ def keep_working(
     say: Callable[[str], None],
     sleep: Callable[[float], None] = time.sleep,
 ) -> None:
-    """Call `once` without end. The pauses grow while the API does not answer. Raises `DeviceRefused` as `work_once` does."""
+    """Call `once` without end.
+
+    The pauses grow while the API does not answer. Raises `DeviceRefused` as `work_once` does.
+    """
     pauses = Pauses(limits.SITE_POLL_SECONDS, limits.DEVICE_POLL_SECONDS)
     said = ""
     swept_at = -math.inf

@@ -1,4 +1,7 @@
-"""A site's copies of the files that trainers name. The courier stores them in the inbox, which the part that trains can read."""
+"""A site's copies of the files that trainers name.
+
+The courier stores them in the inbox, which the part that trains can read.
+"""
 
 from collections.abc import Callable, Sequence
 from datetime import date, timedelta

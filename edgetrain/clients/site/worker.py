@@ -1,7 +1,9 @@
-"""The part of a site that reads its data: it trains, evaluates, and answers questions. It has no identity, and cannot speak.
+"""The part of a site that reads its data: it trains, evaluates, and answers questions.
 
-Its only outputs are a `SiteOutput` for the courier, and notes for the owner. No error of the work is raised or logged, because its text
-may quote the data.
+It has no identity, and cannot speak.
+
+Its only outputs are a `SiteOutput` for the courier, and notes for the owner.
+No error of the work is raised or logged, because its text may quote the data.
 """
 
 import hashlib
@@ -72,7 +74,8 @@ class Worker:
     ) -> None:
         """`running` is the folder for a trainer's copy of its files; by default the temporary directory.
 
-        `limited` keeps a block within the policy's `cores`. If `load` accepts trainers, it has to bind their libraries, too.
+        `limited` keeps a block within the policy's `cores`.
+        If `load` accepts trainers, it has to bind their libraries, too.
         """
         self._store = store
         self._open_data = open_data
@@ -83,7 +86,9 @@ class Worker:
         self._examples: tuple[object, ClientExamples] | None = None
 
     def work(self, policy: SitePolicy, attempt: str, until: float = math.inf) -> None:
-        """Do an order's work before the time `until`, unless it is done with the current data. Only the first result for them is kept.
+        """Do an order's work before the time `until`, unless it is done with the current data.
+
+        Only the first result for them is kept.
 
         Raises:
             TransientError: the site's own storage does not answer.
@@ -108,7 +113,10 @@ class Worker:
         self._note(attempt, notes)
 
     def _find_current(self, order: SiteOrder, data: str) -> str | None:
-        """Return the name of a stored result of this order that was made from these data. The first has the order's own name."""
+        """Return the name of a stored result of this order that was made from these data.
+
+        The first has the order's own name.
+        """
         for name in (order.result, bind_to_data(order, data).result):
             if (found := open_output(self._store, name)) is not None and found[0].data == data:
                 return name
@@ -174,7 +182,10 @@ class Worker:
         )
 
     def read(self, policy: SitePolicy, attempt: str) -> None:
-        """Open the data of all tasks as a trial. If that fails, the attempt has an output and notes. Raises as `work` does."""
+        """Open the data of all tasks as a trial.
+
+        If that fails, the attempt has an output and notes. Raises as `work` does.
+        """
         notes: list[str] = []
         with self._quietly(attempt, notes), self._limited(policy.cores):
             for task, allowed in policy.tasks.items():
@@ -223,7 +234,10 @@ class Worker:
         deadline: float,
         notes: list[str],
     ) -> tuple[SiteOutput, bytes]:
-        """Do the work on the `opened` folder, which comes with the hash of its files. The caller has applied the policy."""
+        """Do the work on the `opened` folder, which comes with the hash of its files.
+
+        The caller has applied the policy.
+        """
         allowed = policy.tasks[order.terms.task]
         model = order.model
         if model is None:
@@ -257,7 +271,10 @@ class Worker:
         return SiteOutput(result=result, update=output.update), update
 
     def _limit_features(self, program: Program, site: str, deadline: float) -> AbstractContextManager[None]:
-        """Stop the frozen layers at the deadline. With heavy ones, a single step or measurement can outlast a function."""
+        """Stop the frozen layers at the deadline.
+
+        With heavy ones, a single step or measurement can outlast a function.
+        """
 
         def refuse_if_late() -> None:
             if self._clock() > deadline:

@@ -1,1 +1,3 @@
-"""Find the CDK application's files and the sources of each artifact, copy them, and install the application's npm packages."""
+"""Find the CDK application's files and the sources of each artifact, copy them,
+and install the application's npm packages.
+"""

@@ -16,7 +16,8 @@ def _packages(*names: str) -> tuple[str, ...]:
 _CORE: Final = ("edgetrain/*.py", *_packages("contracts", "common", "inputs", "federated", "models"))
 #: The code that builds a training program. A change to it invalidates the cached programs.
 PROGRAM: Final = (*_CORE, *_packages("tasks"))
-#: The code layer of all Lambda functions. To read its data, a site needs `datasets` and the definition of a task, but not its compiler.
+#: The code layer of all Lambda functions. To read its data, a site needs `datasets` and the definition of a task,
+#: but not its compiler.
 FUNCTIONS: Final = (*_CORE, *_packages("storage", "tasks/*.py", "datasets", "clients", "server", "deployment/handlers"))
 #: The build contexts of the Dockerfile's three targets.
 SERVING_IMAGE: Final = (

@@ -18,7 +18,8 @@ from edgetrain.common.whole_folders import recover_folder, update_folder
 from edgetrain.errors import UsageError
 
 SETTINGS: Final = "cdk.json"
-#: The CDK's command line and `edgetrain deploy` write this file. It does not make a copy a modified one, and an update leaves it.
+#: The CDK's command line and `edgetrain deploy` write this file.
+#: It does not make a copy a modified one, and an update leaves it.
 CONTEXT_FILE: Final = "cdk.context.json"
 #: Lists a copy's files with their SHA-256, in the format of `sha256sum --check`.
 SUMS: Final = ".application.sha256"
@@ -31,7 +32,9 @@ KEPT: Final = 3
 
 
 def cached_application() -> Path:
-    """Return the copy in the user's cache; write it first if it is missing. Its folder is named by a hash of its content.
+    """Return the copy in the user's cache; write it first if it is missing.
+
+    Its folder is named by a hash of its content.
 
     Raises:
         UsageError: the cache cannot be written.
@@ -86,7 +89,10 @@ def _remove_sourceless_parents(folder: Path, name: str) -> None:
 
 
 def _run_by_this_python(settings: bytes) -> bytes:
-    """Set this Python in the settings of the CDK's command line. It has the packages that the application imports; others may not."""
+    """Set this Python in the settings of the CDK's command line.
+
+    It has the packages that the application imports; others may not.
+    """
     changed = {**json.loads(settings), "app": f"{shlex.quote(sys.executable)} app.py"}
     return (json.dumps(changed, indent=2) + "\n").encode()
 

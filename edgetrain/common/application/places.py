@@ -18,8 +18,8 @@ EARLIER_LAYOUT: Final = "stacks/packaging/layers.py"
 def project_dir() -> Path:
     """Return the folder for a command's results and the embedded cloud's data.
 
-    It is the closest folder with an application (a checkout, or a folder of `edgetrain app`), starting from the current one; otherwise the
-    checkout that contains this package; otherwise the current folder.
+    It is the closest folder with an application (a checkout, or a folder of `edgetrain app`),
+    starting from the current one; otherwise the checkout that contains this package; otherwise the current folder.
     """
     here = Path.cwd()
     for folder in (here, *here.parents, CHECKOUT):
@@ -32,15 +32,16 @@ def application_dir() -> Path:
     """Return the application to deploy and train with: the project's own, or else the copy in the user's cache.
 
     Raises:
-        UsageError: there is no project, and the cache cannot be written; or the project's stacks are too old for this package.
+        UsageError: there is no project, and the cache cannot be written;
+            or the project's stacks are too old for this package.
     """
     folder = project_dir()
     if not is_application(folder):
         return cached_application()
     if (folder / EARLIER_LAYOUT).is_file():
         raise UsageError(
-            f"{folder} has the application of an earlier version of Edgetrain: update it with `edgetrain app {shlex.quote(str(folder))}` "
-            "(docs/upgrading.md)"
+            f"{folder} has the application of an earlier version of Edgetrain: "
+            f"update it with `edgetrain app {shlex.quote(str(folder))}` (docs/upgrading.md)"
         )
     return folder
 

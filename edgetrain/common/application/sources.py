@@ -29,7 +29,8 @@ def root_of(application: Path, name: str) -> Path:
 def find_sources(application: Path, patterns: Iterable[str]) -> dict[str, Path]:
     """Return name -> file for all files that match the patterns, sorted by name.
 
-    A folder stands for all its code and data, without hidden files and bytecode. The `__init__.py` of each enclosing package is added.
+    A folder stands for all its code and data, without hidden files and bytecode.
+    The `__init__.py` of each enclosing package is added.
 
     Raises:
         BuildFailed: a pattern matches no file, or a folder has a broken link.

@@ -15,7 +15,8 @@ EVERY: Final = {**ANSWERS, **DIGITS}
 def answers_among(values: Iterable[str]) -> dict[str, bool]:
     """Return those of a column's values that mean yes or no, by their plain form.
 
-    1 and 0 count unless there are other numbers. Spellings such as `Y` and `N` count if the column has only pairs of answers.
+    1 and 0 count unless there are other numbers.
+    Spellings such as `Y` and `N` count if the column has only pairs of answers.
     """
     keys = [*dict.fromkeys(map(plain, values))]
     meanings = [EVERY.get(key) for key in keys]
@@ -36,7 +37,9 @@ def one_spelling(values: Iterable[str]) -> dict[str, str]:
 
 
 def same_answers(known: Sequence[str], values: Sequence[str]) -> dict[str, int]:
-    """Return, for each of a column's values that is an answer, the position of the only `known` value with its meaning."""
+    """Return, for each of a column's values that is an answer,
+    the position of the only `known` value with its meaning.
+    """
     theirs = answers_among(known)
     own = answers_among(values)
     if len(theirs) == len(known) == len(DIGITS) and all(plain(value) in EVERY for value in values):
@@ -50,7 +53,10 @@ def same_answers(known: Sequence[str], values: Sequence[str]) -> dict[str, int]:
 
 
 def place_answers(known: Sequence[str]) -> dict[str, int]:
-    """Return the spellings of yes and no that mean one of the `known` values, with its position. No other row has a say in this."""
+    """Return the spellings of yes and no that mean one of the `known` values, with its position.
+
+    No other row has a say in this.
+    """
     theirs = answers_among(known)
     spellings = EVERY if len({*theirs.values()}) == len(DIGITS) else WORDS | DIGITS
     has_numbers = any(plain(name) not in DIGITS and number_of(name) is not None for name in known)

@@ -26,8 +26,8 @@ def choose_thresholds(model: TaskSpec | ModelInterface, given: Any, rare: str | 
 def name_chosen_thresholds(model: TaskSpec | ModelInterface, given: Any, rare: str | None = None) -> dict[str, float]:
     """Return the thresholds that are `given`, by the names of the model's classes.
 
-    They are a mapping by class, a text such as `fails=0.1`, or several texts. A number alone is for the `rare` one of two classes, by
-    default that with the lower threshold.
+    They are a mapping by class, a text such as `fails=0.1`, or several texts.
+    A number alone is for the `rare` one of two classes, by default that with the lower threshold.
 
     Raises:
         UsageError: the model is not a classifier, a class or a number is invalid, or a number lacks its class.
@@ -60,7 +60,10 @@ def name_chosen_thresholds(model: TaskSpec | ModelInterface, given: Any, rare: s
 def replace_thresholds(
     labels: Sequence[str], current: Sequence[float] | None, chosen: Mapping[str, float]
 ) -> tuple[float, ...]:
-    """Return every class's threshold. Those that are not `chosen` share the rest of 1 in the proportions of their `current` ones."""
+    """Return every class's threshold.
+
+    Those that are not `chosen` share the rest of 1 in the proportions of their `current` ones.
+    """
     before = dict(zip(labels, normalize_thresholds(current, len(labels)), strict=True))
     others = math.fsum(value for label, value in before.items() if label not in chosen)
     rest = 1 - math.fsum(chosen.values())

@@ -11,12 +11,15 @@ from edgetrain.common.text.classes import Classes
 from edgetrain.contracts.probabilities import THRESHOLD_DIGITS
 from edgetrain.errors import TaskInvalid
 
-#: How far the thresholds of all classes may add up to more or less than 1: as far as rounding each to two digits can take them.
+#: How far the thresholds of all classes may add up to more or less than 1:
+#: as far as rounding each to two digits can take them.
 SUM_TOLERANCE: Final = 0.05
 
 
 def number_classes(setting: str, given: Any, labels: Sequence[str], expected: str) -> dict[int, Any]:
-    """Return a setting's values by the classes' numbers. It is a mapping by name or number, or a list with a value for each class.
+    """Return a setting's values by the classes' numbers.
+
+    It is a mapping by name or number, or a list with a value for each class.
 
     Raises:
         TaskInvalid: it is neither, and the message ends with what is `expected`; or a class is unknown or repeated.
@@ -43,10 +46,12 @@ def number_classes(setting: str, given: Any, labels: Sequence[str], expected: st
 def parse_thresholds(given: Any, labels: Sequence[str], setting: str = "thresholds") -> tuple[float, ...] | None:
     """Return the threshold of each class in order. The classes that are left out share the rest of 1 equally.
 
-    The result is None if all are equal: then the most likely class is predicted, as without thresholds. Messages name the `setting`.
+    The result is None if all are equal: then the most likely class is predicted, as without thresholds.
+    Messages name the `setting`.
 
     Raises:
-        TaskInvalid: a class or a threshold is invalid, nothing is left for the other classes, or those of all do not add up to 1.
+        TaskInvalid: a class or a threshold is invalid, nothing is left for the other classes,
+            or those of all do not add up to 1.
     """
     stated = number_classes(setting, given, labels, 'probabilities by class, such as {"fails": 0.04}')
     for number, value in stated.items():

@@ -20,9 +20,9 @@ OTHER_CLASSES: Final = "of classes that the task does not have"
 class Classes:
     """The classes of a task, numbered from 0. Without names, every whole number from 0 is a class.
 
-    Text is a class's name, or else its number. If all names are numbers themselves (`3`, `4`, `5`), text can only be a name: the author of
-    a `0` would mean another class. The same holds if the classes are `yes` and `no`, in this order: 1 would be `no`. True and false mean
-    yes and no.
+    Text is a class's name, or else its number. If all names are numbers themselves (`3`,
+    `4`, `5`), text can only be a name: the author of a `0` would mean another class.
+    The same holds if the classes are `yes` and `no`, in this order: 1 would be `no`. True and false mean yes and no.
     """
 
     def __init__(self, names: Sequence[str]) -> None:
@@ -44,7 +44,10 @@ class Classes:
         return self._names
 
     def number_of(self, label: object) -> int | None:
-        """Return a label's class: text by its name, or else by its number (`1` or `1.0`). None: there is no such class."""
+        """Return a label's class: text by its name, or else by its number (`1` or `1.0`).
+
+        None: there is no such class.
+        """
         if isinstance(label, bool):
             return self._answers.get(label)
         if not isinstance(label, str):
@@ -112,7 +115,9 @@ class Classes:
 
 
 def advise_on_fraction(label: object) -> str:
-    """Return the end of a refusal of a label that lies between 0 and 1, which says how such labels are learned; otherwise nothing."""
+    """Return the end of a refusal of a label that lies between 0 and 1, which says how such labels are learned;
+    otherwise nothing.
+    """
     value = _value(str(label))
     if value is None or not 0 < value < 1:
         return ""

@@ -23,7 +23,9 @@ MAX_CELLS: Final = 1_000_000
 
 
 class TextEncoding(NamedTuple):
-    """A text's encoding, the length of its byte order `mark`, and a remark about doubts for the end of error messages."""
+    """A text's encoding, the length of its byte order `mark`,
+    and a remark about doubts for the end of error messages.
+    """
 
     name: str
     mark: int
@@ -33,8 +35,8 @@ class TextEncoding(NamedTuple):
 def decode_known(body: bytes, where: str, encoding: str | None, known: Collection[str]) -> tuple[str, str]:
     """Decode a table's text; return it with a remark about remaining doubts, for the end of an error message.
 
-    Text that is not Unicode is decoded with the code page that gives the most `known` words, the names of classes and columns. Numbers do
-    not depend on the code page.
+    Text that is not Unicode is decoded with the code page that gives the most `known` words,
+    the names of classes and columns. Numbers do not depend on the code page.
 
     Raises:
         DataFileInvalid: two code pages give different known words, or the bytes are not text in `encoding`.
@@ -99,7 +101,8 @@ def _code_page(cells: set[bytes], where: str, known: set[str]) -> str | None:
 def _find_known_words(words: str, known: set[str]) -> set[str]:
     """Return those of the `known` words that a line of `words` spells with a character beyond ASCII.
 
-    `plain` takes seconds for each code page if a file is rubbish, so it gets only the lines made of the known words' letters.
+    `plain` takes seconds for each code page if a file is rubbish,
+    so it gets only the lines made of the known words' letters.
     """
     letters = _list_letters("".join(known))
     fitting = "".join(one for one in set(words) - {"\n"} if _list_letters(one) <= letters)

@@ -1,4 +1,6 @@
-"""Tell the strings of a task's sources that may be paths from those that are data: classes, categories and names of columns (ADR 29)."""
+"""Tell the strings of a task's sources that may be paths from those that are data:
+classes, categories and names of columns (ADR 29).
+"""
 
 import ast
 from collections.abc import Iterable, Iterator, Mapping

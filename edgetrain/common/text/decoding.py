@@ -20,7 +20,8 @@ MARKS: Final = (
 )
 #: Bytes that show whether text without a byte order mark is UTF-16: for English, every second byte is zero.
 LOOKED_AT: Final = 4096
-#: The control characters other than white space. A text may have a few, such as a separator, or zeros after a power cut.
+#: The control characters other than white space.
+#: A text may have a few, such as a separator, or zeros after a power cut.
 CONTROLS: Final = frozenset(range(32)) - frozenset(b"\t\n\v\f\r")
 MAX_CONTROLS: Final = 6
 READ_BYTES: Final = 2**18
@@ -58,7 +59,10 @@ def decode(body: bytes, where: str, encoding: str | None = None) -> str:
 
 
 def choose_encoding(beginning: bytes, where: str, encoding: str | None) -> tuple[str, int]:
-    """Do the same as `encoding_of`, but prefer `encoding` unless there is a mark. Raise `DataFileInvalid` if it is unknown."""
+    """Do the same as `encoding_of`, but prefer `encoding` unless there is a mark.
+
+    Raise `DataFileInvalid` if it is unknown.
+    """
     detected, mark = encoding_of(beginning)
     if encoding is not None and not mark:
         detected = encoding

@@ -63,7 +63,9 @@ def find_months(given: object) -> float | None:
 
 
 def parse_duration(given: object, name: str = "the duration", *, at_least: int = 0) -> float:
-    """Return the seconds of a `timedelta`, or of a text such as `2.56s`. A bare number might mean rows, so it is refused.
+    """Return the seconds of a `timedelta`, or of a text such as `2.56s`.
+
+    A bare number might mean rows, so it is refused.
 
     Raises:
         UsageError: it is no positive duration, or has fewer seconds than `at_least`. The message begins with `name`.

@@ -14,7 +14,10 @@ NO_BREAK: Final = "\u00a0"
 
 
 def plain(value: float | None, digits: int = 3) -> str:
-    """Format a number with at least `digits` significant digits: `0.123`, `12`, `83,174`, `1.94e10`. None becomes a dash."""
+    """Format a number with at least `digits` significant digits: `0.123`, `12`, `83,174`, `1.94e10`.
+
+    None becomes a dash.
+    """
     if value is None:
         return "-"
     if not isfinite(value):

@@ -14,7 +14,10 @@ METADATA: Final = frozenset({"__MACOSX", "@eaDir"})
 
 
 def refuse_pipe(path: Path) -> None:
-    """Raise `DataFileInvalid` for a pipe or a device, where data are read more than once. A second reading would wait for ever."""
+    """Raise `DataFileInvalid` for a pipe or a device, where data are read more than once.
+
+    A second reading would wait for ever.
+    """
     if path.exists() and not (path.is_file() or path.is_dir()):
         raise DataFileInvalid(
             f"{path} is a pipe or a device, which can be read only once: save its data in a file first"
@@ -47,7 +50,9 @@ def files_below(
     excluded: Collection[Path] = (),
     faults: list[DataFileInvalid] | None = None,
 ) -> Iterator[Path]:
-    """Yield the visible files in a folder, then those in its subfolders, each sorted by name. Links are followed, but not in a circle.
+    """Yield the visible files in a folder, then those in its subfolders, each sorted by name.
+
+    Links are followed, but not in a circle.
 
     Subfolders whose real paths are `excluded` are skipped.
 

@@ -27,7 +27,8 @@ def read_json(file: Path, expected: str) -> Any:
     """Parse a whole file of settings, or standard input if its name is `-`. Error messages end with `expected`.
 
     Raises:
-        DataFileInvalid: it cannot be read, is too large, or is not JSON; the message has line, column, cause and the text around it.
+        DataFileInvalid: it cannot be read, is too large, or is not JSON; the message has line, column,
+            cause and the text around it.
     """
     name = name_of(file)
     try:
@@ -86,7 +87,9 @@ def read_member(file: Path, name: str, only: Collection[str] = ()) -> Any:
 
 
 class _Object(dict[str, Any]):
-    """An object parsed from a stream. It adds itself to `faulty` if a name occurs twice, because ijson does not pass on exceptions."""
+    """An object parsed from a stream. It adds itself to `faulty` if a name occurs twice,
+    because ijson does not pass on exceptions.
+    """
 
     __slots__ = ("_faulty", "_only")
 

@@ -5,7 +5,8 @@ from array import array
 from itertools import accumulate
 from typing import Final
 
-#: Of a user's file. Functions that copy or show a value call themselves for each level, and ijson's memory grows with its square.
+#: Of a user's file. Functions that copy or show a value call themselves for each level,
+#: and ijson's memory grows with its square.
 MAX_NESTING: Final = 100
 TOO_DEEP: Final = f"lists or objects are nested too deeply: expected at most {MAX_NESTING} levels"
 ESCAPE: Final = re.compile(rb"\\.", re.DOTALL)

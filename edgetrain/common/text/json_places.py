@@ -8,7 +8,8 @@ from edgetrain.common.text.json_text import JsonInvalid, place_fault
 
 #: Bytes kept before the last part, to show the text around an error.
 KEPT: Final = 256
-#: yajl, ijson's parser, shows the text around the position where it stopped: this many characters before it, the first ones blank.
+#: yajl, ijson's parser, shows the text around the position where it stopped: this many characters before it,
+#: the first ones blank.
 SHOWN_BEFORE = 40
 BLANKS = 10
 #: Bytes of UTF-8 that continue a character.

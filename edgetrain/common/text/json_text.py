@@ -71,7 +71,10 @@ def _finite(word: str) -> float:
 
 
 def _refused_at(text: str) -> Fault | None:
-    """Find the first duplicate name in an object, or the first number that is not finite. Up to there the text is valid JSON."""
+    """Find the first duplicate name in an object, or the first number that is not finite.
+
+    Up to there the text is valid JSON.
+    """
     names: list[set[str]] = []  # those of each open list (none) or object
     name = ""
     place = 0

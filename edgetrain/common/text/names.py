@@ -11,14 +11,19 @@ UNSEEN: Final = dict.fromkeys(map(ord, "\u00ad\u200b\u200c\u200d\u200e\u200f\u20
 
 
 def plain(text: str) -> str:
-    """Normalise text for comparison: ignore letter case, spaces, full-width letters, the form of accents, and invisible characters."""
+    """Normalise text for comparison: ignore letter case, spaces, full-width letters, the form of accents,
+    and invisible characters.
+    """
     if not text.isascii():
         text = unicodedata.normalize("NFKC", text.translate(UNSEEN))
     return " ".join(text.casefold().split())
 
 
 def merge_spellings(names: Iterable[str]) -> list[str]:
-    """Return the names that differ by `plain`, sorted. Each has its first spelling, with composed accents and without extra spaces."""
+    """Return the names that differ by `plain`, sorted.
+
+    Each has its first spelling, with composed accents and without extra spaces.
+    """
     first: dict[str, str] = {}
     for name in names:
         first.setdefault(plain(name), " ".join(unicodedata.normalize("NFC", name).split()) or name)

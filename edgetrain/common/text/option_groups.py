@@ -1,4 +1,7 @@
-"""Groups of data options, by their names in Python. The command line needs them before it imports the kinds of input."""
+"""Groups of data options, by their names in Python.
+
+The command line needs them before it imports the kinds of input.
+"""
 
 from typing import Final
 

@@ -23,7 +23,9 @@ def option(name: str, value: str = "") -> str:
 
 
 def or_option(name: str, value: str, other: str) -> str:
-    """Return `, or --name value or other` for the end of a message; nothing where the words for the option are empty."""
+    """Return `, or --name value or other` for the end of a message;
+    nothing where the words for the option are empty.
+    """
     words = option(name, value)
     return words and f", or {words} or {other}"
 

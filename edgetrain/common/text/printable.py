@@ -13,7 +13,8 @@ REPLACEMENT: Final = "\ufffd"
 MAX_NOTE_LENGTH: Final = 800
 #: The first ten entries of a longer list of lines or rows, and the others.
 MANY_LINES: Final = re.compile(r"\b((?:lines|rows) \d[\d-]*(?:, \d[\d-]*){9})((?:, \d+(?:-\d+)?(?=[,)]|$))+)")
-#: The places from which a spreadsheet would run text as a formula. One that splits at another separator ignores our quotes.
+#: The places from which a spreadsheet would run text as a formula.
+#: One that splits at another separator ignores our quotes.
 FORMULA: Final = re.compile(r"""(?:^|(?<=[,;|]))(?=[\s"]*[=+\-@\uff1d\uff0b\uff0d\uff20])""")
 
 

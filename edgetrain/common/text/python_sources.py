@@ -1,4 +1,6 @@
-"""Read a user's Python file without executing it: the file, the modules in its folder that it imports, and models that it reads."""
+"""Read a user's Python file without executing it: the file, the modules in its folder that it imports,
+and models that it reads.
+"""
 
 import ast
 import dis
@@ -27,10 +29,12 @@ REMEMBERED_BYTES: Final = 64 * limits.MIB
 
 
 def read_sources(file: Path, module: str | None = None) -> dict[str, bytes | Path]:
-    """Return module name -> source for the file and every module of its folder that it imports, directly or indirectly, even in a function.
+    """Return module name -> source for the file and every module of its folder that it imports, directly or indirectly,
+    even in a function.
 
-    Files with a model or settings that the code names are included by their places, because they may be large. The file itself has an
-    empty name. For an installed task, `module` is the full name of its module, and the others are those of its package.
+    Files with a model or settings that the code names are included by their places, because they may be large.
+    The file itself has an empty name. For an installed task, `module` is the full name of its module,
+    and the others are those of its package.
     """
     root = file.parent
     if module is not None:
@@ -60,7 +64,10 @@ def read_sources(file: Path, module: str | None = None) -> dict[str, bytes | Pat
 
 
 def files_of(file: Path) -> dict[str, bytes | Path]:
-    """Return the result of `read_sources` by paths relative to the file's folder. Files that the source names outside it are left out."""
+    """Return the result of `read_sources` by paths relative to the file's folder.
+
+    Files that the source names outside it are left out.
+    """
     files = {}
     for name, body in read_sources(file).items():
         module = file_of_module(file.parent, name) if name and isinstance(body, bytes) else None
@@ -71,7 +78,10 @@ def files_of(file: Path) -> dict[str, bytes | Path]:
 
 
 def find_possible_paths(files: Mapping[str, bytes], main: str) -> dict[str, set[str]]:
-    """Return the strings that may name a file, for each Python file among a task's `files`. `main` is the path of the task's own file."""
+    """Return the strings that may name a file, for each Python file among a task's `files`.
+
+    `main` is the path of the task's own file.
+    """
     names = {path: _name_module(path) for path in files if path.endswith(".py")} | {main: ""}
     modules = {
         name: ParsedModule(tree_of(files[path]), ".".join(PurePosixPath(path).parent.parts))
@@ -86,7 +96,10 @@ def _name_module(path: str) -> str:
 
 
 def find_stray_files(files: Mapping[str, bytes], main: str) -> list[str]:
-    """Return the paths among a task's `files` that are neither code nor named by the code. `main` is the path of the task's own file."""
+    """Return the paths among a task's `files` that are neither code nor named by the code.
+
+    `main` is the path of the task's own file.
+    """
     texts = find_possible_paths(files, main)
     named = {PurePosixPath(text).as_posix() for own in texts.values() for text in own}
     return sorted(files.keys() - texts.keys() - named)
@@ -123,7 +136,10 @@ def tree_of(source: bytes) -> ast.Module:
 
 
 def globals_read(source: bytes) -> frozenset[str]:
-    """Return the global names whose values a source uses anywhere, without executing it. One with a mistake has none."""
+    """Return the global names whose values a source uses anywhere, without executing it.
+
+    One with a mistake has none.
+    """
     try:
         return frozenset(_loaded(compile(tree_of(source), "", "exec", dont_inherit=True)))
     except SyntaxError:

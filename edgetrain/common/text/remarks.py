@@ -4,7 +4,9 @@ from collections import Counter
 
 
 class Remarks:
-    """Sentences with the names that they concern: `Boxes without area, left out: 2 (000000200365.jpg, 000000550395.jpg)`."""
+    """Sentences with the names that they concern:
+    `Boxes without area, left out: 2 (000000200365.jpg, 000000550395.jpg)`.
+    """
 
     def __init__(self) -> None:
         self._counts = Counter[str]()

@@ -15,7 +15,9 @@ LINE_END: Final = re.compile(rb"[ \t]*(#[^\r\n]*)?(?=[\r\n])")
 
 
 class SourceFile:
-    """A file's text with its `tree`. Each change parses it again, so earlier nodes become invalid, and may raise `SyntaxError`."""
+    """A file's text with its `tree`. Each change parses it again, so earlier nodes become invalid,
+    and may raise `SyntaxError`.
+    """
 
     def __init__(self, body: bytes) -> None:
         self._encoding = tokenize.detect_encoding(io.BytesIO(body).readline)[0]

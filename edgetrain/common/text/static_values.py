@@ -1,4 +1,6 @@
-"""Find the literals that an expression stands for, through variables, imports and containers, without executing anything."""
+"""Find the literals that an expression stands for, through variables, imports and containers,
+without executing anything.
+"""
 
 import ast
 from collections import defaultdict
@@ -39,12 +41,15 @@ class AnyItem(ast.expr):
 
 #: A variable, by its scope and its name.
 Variable = tuple[ast.AST, str]
-#: A value, with the variables that led to it. Its parts are resolved without these, because `x = list(x)` would lead in a circle.
+#: A value, with the variables that led to it.
+#: Its parts are resolved without these, because `x = list(x)` would lead in a circle.
 Reached = tuple[ast.AST, frozenset[Variable]]
 
 
 class StaticValues:
-    """The variables of some modules, by the modules' full names. A variable has every value that its scope assigns to it."""
+    """The variables of some modules, by the modules' full names.
+    A variable has every value that its scope assigns to it.
+    """
 
     def __init__(self, modules: Mapping[str, ParsedModule]) -> None:
         self._modules = modules
@@ -65,11 +70,17 @@ class StaticValues:
         return [Imported(f"{package.name}.{name}") for package in packages if isinstance(package, Imported)]
 
     def follow(self, node: ast.AST) -> Iterator[ast.AST]:
-        """Yield the expressions, definitions and outside imports for which a name or an attribute stands. Other nodes yield themselves."""
+        """Yield the expressions, definitions and outside imports for which a name or an attribute stands.
+
+        Other nodes yield themselves.
+        """
         return (value for value, _ in self._follow(node, frozenset()))
 
     def resolve(self, node: ast.AST) -> Iterator[ast.Constant]:
-        """Yield the constants that an expression may have as its value. The result of a call that computes or reads is unknown."""
+        """Yield the constants that an expression may have as its value.
+
+        The result of a call that computes or reads is unknown.
+        """
         return (value for value, _ in self._resolve(node, frozenset()) if isinstance(value, ast.Constant))
 
     def _follow(self, node: ast.AST, pending: frozenset[Variable]) -> Iterator[Reached]:
@@ -159,7 +170,9 @@ class StaticValues:
 
 
 def resolve_import(node: ast.ImportFrom, package: str) -> str | None:
-    """Return the full name of the module in `from MODULE import ...`, or None if the import starts above the package."""
+    """Return the full name of the module in `from MODULE import ...`,
+    or None if the import starts above the package.
+    """
     try:
         return resolve_name("." * node.level + (node.module or ""), package)
     except ImportError:

@@ -42,7 +42,10 @@ def sentence_of(error: ValidationError, kind: type[Contract]) -> str:
     if first["type"] == "extra_forbidden":
         return _unknown(path, kind)
     if first["type"] == "model_type":
-        return f"{field} is {short(first['input'])}: expected an object with {', '.join(_fields(_contract_at(path, kind)))}"
+        return (
+            f"{field} is {short(first['input'])}: "
+            f"expected an object with {', '.join(_fields(_contract_at(path, kind)))}"
+        )
     if first.get("ctx", {}).get("pattern") == ID_PATTERN:
         return f"{field} is {short(first['input'])}: expected {ID_CHARACTERS}"
     quoted = isinstance(first["input"], str) and number_of(first["input"]) is not None
@@ -70,7 +73,8 @@ def _unknown(path: Sequence[str], kind: type[Contract]) -> str:
     meant = meant or next(_meant(path[-1], _nested(kind)), None)
     return (
         f"{name if name.isprintable() and len(name) <= SHOWN_CHARACTERS else short(name)} is not a field of "
-        f"{'.'.join(path[:-1]) or 'the input'}{f' (did you mean {meant}?)' if meant else ''}: expected one of {', '.join(beside)}"
+        f"{'.'.join(path[:-1]) or 'the input'}{f' (did you mean {meant}?)' if meant else ''}: "
+        f"expected one of {', '.join(beside)}"
     )
 
 

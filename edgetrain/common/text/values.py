@@ -48,7 +48,10 @@ def whole_of(value: object) -> int | None:
 
 
 def flag_of(value: object) -> bool | None:
-    """Parse yes or no: a boolean, 0 or 1, or a word for them. Null and empty text are no. None: it is something else."""
+    """Parse yes or no: a boolean, 0 or 1, or a word for them.
+
+    Null and empty text are no. None: it is something else.
+    """
     if value is None or isinstance(value, bool):
         return bool(value)
     if isinstance(value, str):

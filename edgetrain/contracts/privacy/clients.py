@@ -46,8 +46,8 @@ class PrivacySettings(Contract):
             raise ValueError("expected either epsilon or noise_multiplier")
         if self.where == "client" and self.clip_norm == ADAPTIVE:
             raise ValueError(
-                "privacy.clip_norm is 'adaptive': expected a number if clients add the noise, because the service cannot see which "
-                "updates were clipped"
+                "privacy.clip_norm is 'adaptive': expected a number if clients add the noise, "
+                "because the service cannot see which updates were clipped"
             )
         return self
 
@@ -62,9 +62,9 @@ class ClientPrivacy(Contract):
 class RoundPrivacy(Contract):
     """The privacy parameters of a round, fixed before the training.
 
-    `epsilon` and `delta` bound the privacy loss of a client over the run's rounds until this one. The sum is divided by `expected_clients`,
-    not by the actual number of clients. The noise is derived from a secret whose SHA-256 is `seed_sha256`. `model` is what the
-    round's model reveals with all that it depends on.
+    `epsilon` and `delta` bound the privacy loss of a client over the run's rounds until this one.
+    The sum is divided by `expected_clients`, not by the actual number of clients. The noise is derived from a secret
+    whose SHA-256 is `seed_sha256`. `model` is what the round's model reveals with all that it depends on.
     """
 
     clip_norm: float = Field(gt=0)
@@ -93,7 +93,9 @@ class ReservedRound(Contract):
 
 
 class SpentPrivacy(Contract):
-    """The privacy part of a closed round's record: the run's privacy loss until then, and the clip norm of the next round."""
+    """The privacy part of a closed round's record: the run's privacy loss until then,
+    and the clip norm of the next round.
+    """
 
     epsilon: float = Field(ge=0)
     delta: float

@@ -64,7 +64,8 @@ class ExamplePrivacySettings(Contract):
         description="Probability that an example is in a step's batch.",
     )
     scaling_rounds: int | None = optional(
-        "The first rounds, which measure how to centre and scale the inputs and labels. By default the task's `dp_sgd` decides.",
+        "The first rounds, which measure how to centre and scale the inputs and labels. "
+        "By default the task's `dp_sgd` decides.",
         ge=0,
     )
 
@@ -84,7 +85,9 @@ class ExampleUse(Contract):
 
 
 class ExampleUses(Contract):
-    """The uses of the examples that a model depends on. `unprotected` says why it has no epsilon per example, if it has none."""
+    """The uses of the examples that a model depends on. `unprotected` says why it has no epsilon per example,
+    if it has none.
+    """
 
     uses: tuple[ExampleUse, ...] = ()
     unprotected: str | None = optional()

@@ -1,4 +1,6 @@
-"""Secure aggregation (docs/secure_aggregation.md): its settings for clients, and the aggregator's questions to the mask keeper."""
+"""Secure aggregation (docs/secure_aggregation.md): its settings for clients,
+and the aggregator's questions to the mask keeper.
+"""
 
 from typing import Annotated, Final, Literal, Self
 
@@ -100,7 +102,9 @@ KeeperQuestion = Annotated[KeyQuestion | SeedsQuestion | SumQuestion, Field(disc
 
 
 class AnsweredRound(Contract):
-    """The keeper's row of a round whose masks it has summed. It answers again for the same clients, but for no others."""
+    """The keeper's row of a round whose masks it has summed.
+    It answers again for the same clients, but for no others.
+    """
 
     clients: int
     question_sha256: Sha256

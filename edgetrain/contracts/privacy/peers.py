@@ -29,7 +29,9 @@ class PeerMasks(Contract):
 
 
 class PeerSeeds(Contract):
-    """A site's secrets for one piece of work, one for each peer. `context` is the hash of all that they are bound to."""
+    """A site's secrets for one piece of work, one for each peer.
+    `context` is the hash of all that they are bound to.
+    """
 
     context: Sha256
     added: tuple[PeerSeed, ...] = Field(repr=False)

@@ -1,4 +1,6 @@
-"""The uses of a task's data that epsilon counts, their budget in the state table, and the origins of what a private run publishes."""
+"""The uses of a task's data that epsilon counts, their budget in the state table,
+and the origins of what a private run publishes.
+"""
 
 from typing import Final, Literal, Self
 
@@ -7,17 +9,17 @@ from pydantic import Field, model_validator
 from edgetrain.contracts.base import Contract, Identifier, optional
 
 DEFAULT_DELTA: Final = 1e-5
-#: Where something comes from: it is known without the clients' data, was computed from them with noise and charged to their budget,
-#: or was taken from them as they are.
+#: Where something comes from: it is known without the clients' data,
+#: was computed from them with noise and charged to their budget, or was taken from them as they are.
 Origin = Literal["public", "noise", "clients"]
 
 
 class RunShare(Contract):
     """A run's use of the data: a number of rounds with this noise, and `measurements` of a metric with `metric_noise`.
 
-    Each round has a sample of the imported clients, of this probability. A device is not drawn, and takes part in at most
-    `device_rounds`. `clients` says which of the two kinds train; earlier versions did not write it. `reserved` is the number of rounds
-    for which the budget keeps room while the run is in progress.
+    Each round has a sample of the imported clients, of this probability. A device is not drawn, and takes
+    part in at most `device_rounds`. `clients` says which of the two kinds train; earlier versions did not write it.
+    `reserved` is the number of rounds for which the budget keeps room while the run is in progress.
     """
 
     run_id: Identifier
@@ -37,7 +39,10 @@ class RunShare(Contract):
 
     @property
     def rounds_of_a_device(self) -> int:
-        """Return the most rounds that a device has in it. A run of an earlier version may have had devices if it drew no sample."""
+        """Return the most rounds that a device has in it.
+
+        A run of an earlier version may have had devices if it drew no sample.
+        """
         if self.clients is None:
             return self.rounds if self.sampling_probability == 1 else 0
         if self.clients == "imported":
@@ -46,7 +51,9 @@ class RunShare(Contract):
 
 
 class StatisticsShare(Contract):
-    """The means and deviations of a generated task, which were computed once from all imported clients with this noise."""
+    """The means and deviations of a generated task,
+    which were computed once from all imported clients with this noise.
+    """
 
     release: Identifier
     noise_multiplier: float = Field(gt=0)
@@ -75,7 +82,8 @@ class PrivacyBudget(Uses):
     task: Identifier
     epsilon: float | None = Field(default=None, gt=0)
     delta: float = Field(default=DEFAULT_DELTA, gt=0, lt=1)
-    #: What an operator has entered for runs whose records a restore has lost. It is added to the epsilon of the other uses.
+    #: What an operator has entered for runs whose records a restore has lost.
+    #: It is added to the epsilon of the other uses.
     lost_epsilon: float = Field(default=0, ge=0, exclude_if=lambda epsilon: not epsilon)
     exposing_programs: tuple[Identifier, ...] = Field(default=(), exclude_if=lambda programs: not programs)
 
@@ -83,8 +91,8 @@ class PrivacyBudget(Uses):
 class TaskOrigin(Contract):
     """The origin of a task's classes, columns, first weights and settings (docs/privacy.md).
 
-    With `noise`, `release` names the one computation of its statistics. `given` is a checksum of the public values from which the task was
-    generated.
+    With `noise`, `release` names the one computation of its statistics.
+    `given` is a checksum of the public values from which the task was generated.
     """
 
     kind: Origin
@@ -109,8 +117,8 @@ class TaskOrigin(Contract):
 class RunOrigins(Contract):
     """The origins of all that a private run publishes besides its noisy sums. None of them can be `clients`.
 
-    `metrics` is None if they are left out. `earlier` are the uses that the task and the base versions bring along. `unprotected` says why
-    the run's models have no epsilon, if they have none.
+    `metrics` is None if they are left out. `earlier` are the uses that the task and the base versions bring along.
+    `unprotected` says why the run's models have no epsilon, if they have none.
     """
 
     task: Literal["public", "noise"]
@@ -128,7 +136,9 @@ class PrivacyLoss(Contract):
 
 
 class ModelPrivacy(Contract):
-    """What a private run's model reveals: the `loss` of its run's `share` so far and of all earlier uses; None if it has no epsilon."""
+    """What a private run's model reveals: the `loss` of its run's `share` so far and of all earlier uses;
+    None if it has no epsilon.
+    """
 
     share: RunShare
     loss: PrivacyLoss | None
@@ -137,7 +147,9 @@ class ModelPrivacy(Contract):
 
 
 class VersionPrivacy(Contract):
-    """The entry `privacy` in the lineage of a private run's version. Runs that start from the version are charged its `uses`."""
+    """The entry `privacy` in the lineage of a private run's version.
+    Runs that start from the version are charged its `uses`.
+    """
 
     origins: RunOrigins
     share: RunShare

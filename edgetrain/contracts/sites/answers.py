@@ -1,4 +1,7 @@
-"""What a site says about its work besides an update: counts and sums, its own metrics, or the code of a refusal. Never free text."""
+"""What a site says about its work besides an update: counts and sums, its own metrics, or the code of a refusal.
+
+Never free text.
+"""
 
 from collections.abc import Iterable
 from typing import Annotated, Final, Literal
@@ -21,11 +24,21 @@ REFUSALS: Final[dict[RefusalCode, str]] = {
     "task": "its policy does not have this task",
     "program": "its owner has not approved this program with `edgetrain site approve`",
     "strategy": "its policy does not name the SHA-256 of this strategy's file under strategies",
-    "trainer": "its policy does not name the hash of this task's code under trainers; in an AWS account that also needs an instance_type",
-    "examples": "its policy requires more examples or steps in a round, by default 2 steps, which --epochs or --steps gives",
-    "masks": "its policy requires masks for the keeper that it trusts, or against the keys of its peers, which --secure-aggregation gives",
+    "trainer": (
+        "its policy does not name the hash of this task's code under trainers; "
+        "in an AWS account that also needs an instance_type"
+    ),
+    "examples": (
+        "its policy requires more examples or steps in a round, by default 2 steps, which --epochs or --steps gives"
+    ),
+    "masks": (
+        "its policy requires masks for the keeper that it trusts, or against the keys of its peers, "
+        "which --secure-aggregation gives"
+    ),
     "cohort": "its policy requires more sites in each sum, or exactly its peers",
-    "repeated": "it has used this round's masks for a result that it no longer has, and may not use them again; start a new run",
+    "repeated": (
+        "it has used this round's masks for a result that it no longer has, and may not use them again; start a new run"
+    ),
     "noise": "its policy requires noise that the run does not have, such as that of --example-epsilon",
     "budget": "its privacy budget has no room for this round",
     "rate": "it has reached its limit of rounds for today",
@@ -35,7 +48,8 @@ REFUSALS: Final[dict[RefusalCode, str]] = {
     "failed": "the work has failed; its owner finds the cause with `edgetrain site log`",
 }
 
-#: Why a site cannot be woken: it is not there for this account, AWS rejects the account's credentials in its region, or AWS is away.
+#: Why a site cannot be woken: it is not there for this account, AWS rejects the account's credentials in its region,
+#: or AWS is away.
 Obstacle = Literal["gone", "region", "outage"]
 OBSTACLES: Final[dict[Obstacle, str]] = {
     "gone": "it has left, was removed or is suspended, its stack is gone, or it does not admit this account",
@@ -56,7 +70,8 @@ class Tally(Contract):
     seed: SealedSeed | None = optional("The seed of the mask, encrypted for the mask keeper.")
     context: Sha256 | None = optional("With masks against peers: the hash of all that they are bound to.")
     omissions: str | None = optional(
-        "If the ticket wants them: further integers, which count the examples that were left out. The mask continues over them.",
+        "If the ticket wants them: further integers, which count the examples that were left out. "
+        "The mask continues over them.",
         max_length=4 * -(-8 * limits.OMISSION_NUMBERS // 3),
         pattern=r"^[A-Za-z0-9+/]*={0,2}$",
     )
@@ -80,12 +95,14 @@ class SiteResult(Contract):
     own: OwnMetrics | None = optional("The same model's metrics at this site alone.")
     columns: SiteColumns | None = optional("The names and kinds of its tables' columns.")
     input_order: Sha256 | None = optional(
-        "With an update from tables whose columns the task does not name: a checksum of the run's id and their names, in order."
+        "With an update from tables whose columns the task does not name: "
+        "a checksum of the run's id and their names, in order."
     )
 
 
 class SiteOutcome(Contract):
-    """The outcome of a site's work: how often the site was woken, whether it was reachable, whether it asked for work, and its result.
+    """The outcome of a site's work: how often the site was woken, whether it was reachable, whether it asked for work,
+    and its result.
 
     The `obstacle` has a meaning only if the site is not reachable.
     """

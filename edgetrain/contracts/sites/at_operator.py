@@ -1,4 +1,6 @@
-"""Sites at the operator: their invitations, their rows in the state table, and the work that they get (docs/sites.md)."""
+"""Sites at the operator: their invitations, their rows in the state table,
+and the work that they get (docs/sites.md).
+"""
 
 from typing import Annotated, Final, Literal
 
@@ -17,13 +19,15 @@ from edgetrain.contracts.tasks import TaskSpec
 from edgetrain.contracts.tickets import OpenRound, StoredFile, TaskFile, Ticket, TicketId, UpdateOffer
 from edgetrain.contracts.training_settings import ClientSettings
 
-#: The beginning of the name of each function that wakes a site. The operator's role may invoke no other function of other accounts.
+#: The beginning of the name of each function that wakes a site.
+#: The operator's role may invoke no other function of other accounts.
 WAKE_PREFIX: Final = "edgetrain-site-"
-#: Whether the mask keeper is in the operator's account -> the first character of an invitation's code, which no random code has.
+#: Whether the mask keeper is in the operator's account -> the first character of an invitation's code,
+#: which no random code has.
 #: A field would make earlier sites refuse every invitation.
 KEEPER_MARKS: Final = {True: "0", False: "1"}
-#: The beginning of the nonce of masks that cover noisy tallies. The masks follow from the nonce, so tallies of the other kind never
-#: enter their sum. A field would make earlier sites refuse the work.
+#: The beginning of the nonce of masks that cover noisy tallies. The masks follow from the nonce,
+#: so tallies of the other kind never enter their sum. A field would make earlier sites refuse the work.
 NOISY_TALLY_MARK: Final = "0" * 12
 
 
@@ -117,7 +121,9 @@ class SiteTerms(Contract):
 
     @property
     def wants_noisy_tally(self) -> bool:
-        """Return whether the masked tallies of all sites have only right and wrong answers, because some of them add noise."""
+        """Return whether the masked tallies of all sites have only right and wrong answers,
+        because some of them add noise.
+        """
         return self.masks is not None and self.masks.nonce.startswith(NOISY_TALLY_MARK)
 
 
@@ -129,7 +135,9 @@ class SiteVisit(Contract):
 
 
 class SiteJob(Contract):
-    """The state table's row of a site's latest work in a run. `training` is set for the work with a model, and `first` with `alone`."""
+    """The state table's row of a site's latest work in a run.
+    `training` is set for the work with a model, and `first` with `alone`.
+    """
 
     terms: SiteTerms
     outcome: SiteOutcome

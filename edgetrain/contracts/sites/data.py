@@ -21,7 +21,9 @@ Texts = Annotated[tuple[Text, ...], BeforeValidator(_several)]
 
 
 class SiteData(Contract):
-    """The owner's settings for its files. They have the names and the meaning of the data options (docs/data.md, docs/data.md#tables)."""
+    """The owner's settings for its files. They have the names and the meaning of the data options (docs/data.md,
+    docs/data.md#tables).
+    """
 
     format: str | None = optional(
         "The files' format; `csv` means any table. Default: detected from the task and the files."
@@ -33,7 +35,9 @@ class SiteData(Contract):
     test_by: Literal["content", "position"] = Field(
         default="content",
         exclude_if=lambda by: by == "content",
-        description="What decides an example's set: its input or its person; or its position, which new examples change.",
+        description=(
+            "What decides an example's set: its input or its person; or its position, which new examples change."
+        ),
     )
     label_column: Text | None = optional("The label column of tables. Default: the task's.")
     labels_from: str | None = optional(
@@ -75,7 +79,10 @@ class SiteData(Contract):
         return self
 
     def name_counted(self, *, are_grouped: bool) -> str:
-        """Return the word for what the rules count. Without `person_column`, examples `are_grouped` if one file gives several."""
+        """Return the word for what the rules count.
+
+        Without `person_column`, examples `are_grouped` if one file gives several.
+        """
         if self.person_column is not None:
             return "people"
         return "recordings" if are_grouped else "examples"

@@ -1,4 +1,7 @@
-"""A site declares its requirements to the operator. They follow from its policy and from earlier requests, never from its data."""
+"""A site declares its requirements to the operator.
+
+They follow from its policy and from earlier requests, never from its data.
+"""
 
 from typing import Annotated, Literal
 
@@ -46,7 +49,9 @@ class SiteDeclaration(Contract):
         default={},
         max_length=limits.MAX_SITES,
         exclude_if=lambda peers: not peers,
-        description="The other sites with which it masks, and without which it does no work; and the keys that it has pinned.",
+        description=(
+            "The other sites with which it masks, and without which it does no work; and the keys that it has pinned."
+        ),
     )
 
     @property

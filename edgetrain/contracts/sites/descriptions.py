@@ -1,4 +1,6 @@
-"""Statistics of the tables at all sites: what sites say about their columns, what they are asked to count, and the result."""
+"""Statistics of the tables at all sites: what sites say about their columns, what they are asked to count,
+and the result.
+"""
 
 from itertools import pairwise
 from typing import Annotated, Final, Literal, Self
@@ -19,7 +21,8 @@ COUNTS: Final = 3
 
 Word = Annotated[str, Field(min_length=1, max_length=MAX_WORD_LENGTH)]
 Words = Annotated[tuple[Word, ...], Field(max_length=MAX_WORDS)]
-#: `codes` are a few different whole numbers. `other` are ids, free text or too many categories. `mixed`: the sites disagree.
+#: `codes` are a few different whole numbers. `other` are ids, free text or too many categories.
+#: `mixed`: the sites disagree.
 SiteKind = Literal["numbers", "codes", "words", "dates", "other", "empty"]
 ColumnKind = Literal[SiteKind, "mixed"]
 DatePart = Literal["hour", "weekday", "season", "year"]
@@ -30,7 +33,8 @@ Mark = Literal[".", ","]
 class SiteColumn(Contract):
     """A column at one site. `words` are those words or codes that at least `min_group` of its rows have.
 
-    `unit` is text around its numbers. Dates have the `parts` that may be inputs, and `day_first` if they are written like 01/02/2024.
+    `unit` is text around its numbers.
+    Dates have the `parts` that may be inputs, and `day_first` if they are written like 01/02/2024.
     `zone`, `decimal` and `thousands` are those of `edgetrain.tables`.
     """
 
@@ -46,7 +50,9 @@ class SiteColumn(Contract):
 
 
 class SiteColumns(Contract):
-    """What a site says about its tables without a mask. A site with fewer than `min_group` rows has only empty columns."""
+    """What a site says about its tables without a mask.
+    A site with fewer than `min_group` rows has only empty columns.
+    """
 
     columns: tuple[SiteColumn, ...] = Field(max_length=MAX_COLUMNS)
     min_group: int = Field(ge=1)
@@ -54,7 +60,10 @@ class SiteColumns(Contract):
 
     @property
     def can_tally(self) -> bool:
-        """True if the site has a column that is not empty. A site with too few rows has none, and would refuse a tally."""
+        """True if the site has a column that is not empty.
+
+        A site with too few rows has none, and would refuse a tally.
+        """
         return any(column.kind != "empty" for column in self.columns)
 
     @model_validator(mode="after")
@@ -67,8 +76,9 @@ class SiteColumns(Contract):
 class ColumnQuestion(Contract):
     """What to count in a column. Its part of a tally has, in this order:
 
-    the `COUNTS`; with `sums`, the sum of its numbers and that of their squares (`edgetrain.federated.sums.wide_sums`); the rows with each
-    of `words`; and with `edges`, the numbers below the first, from each edge to below the next, and from the last.
+    the `COUNTS`; with `sums`, the sum of its numbers and that of their squares (`edgetrain.federated.sums.wide_sums`);
+    the rows with each of `words`; and with `edges`, the numbers below the first, from each edge to below the next,
+    and from the last.
     """
 
     name: Word
@@ -89,7 +99,9 @@ class ColumnQuestion(Contract):
 
 
 class TallyQuestion(Contract):
-    """The layout of a tally of tables: the number of rows, then the part of each column. A site that lacks a column leaves zeros."""
+    """The layout of a tally of tables: the number of rows, then the part of each column.
+    A site that lacks a column leaves zeros.
+    """
 
     columns: tuple[ColumnQuestion, ...] = Field(max_length=MAX_COLUMNS)
 
@@ -106,11 +118,14 @@ class TallyQuestion(Contract):
 
 
 class ColumnDescription(Contract):
-    """A column over all `sites` that have it: the rows with `values` and with `gaps`, and those of the values that are `numbers`.
+    """A column over all `sites` that have it: the rows with `values` and with `gaps`,
+    and those of the values that are `numbers`.
 
-    `deviation` divides by the count. Dates are measured in calendar years. `words` has the rows of each word or code, the most frequent
-    first; a site does not count a word that is rare there. `bins` count the numbers below, between and above the `edges`.
-    `day_first` and `month_first` say that some site writes its dates so; `zone` and the marks are those that the sites agree on.
+    `deviation` divides by the count. Dates are measured in calendar years.
+    `words` has the rows of each word or code, the most frequent first; a site does not count a word that is rare there.
+    `bins` count the numbers below, between and above the `edges`.
+    `day_first` and `month_first` say that some site writes its dates so;
+    `zone` and the marks are those that the sites agree on.
     """
 
     name: str

@@ -14,7 +14,8 @@ from edgetrain.contracts.privacy.peers import PeerKey
 from edgetrain.contracts.privacy.uses import DEFAULT_DELTA
 from edgetrain.contracts.sites.data import SiteData
 
-#: What may leave besides updates: tallies of the test set, exact or with noise; a site's own metrics; answers about tables; the loss.
+#: What may leave besides updates: tallies of the test set, exact or with noise; a site's own metrics;
+#: answers about tables; the loss.
 #: And a learner's sums in place of an update, and the counts of a device's input and answers.
 Share = Literal["metrics", "noisy_metrics", "own_metrics", "statistics", "loss", "sums", "counts"]
 #: A bucket and a prefix. The prefix becomes part of a grant, so it has none of IAM's special characters.
@@ -41,7 +42,8 @@ class TaskPolicy(Contract):
         default=50, ge=1, description="The fewest different examples that an update is trained on."
     )
     declared_examples: int | None = optional(
-        "With `max_example_epsilon`: about how many training examples there are. It leaves in place of their exact number.",
+        "With `max_example_epsilon`: about how many training examples there are. "
+        "It leaves in place of their exact number.",
         ge=1,
     )
     min_steps: int = Field(default=2, ge=1, description="The fewest training steps of an update.")
@@ -57,9 +59,9 @@ class TaskPolicy(Contract):
         description="Nothing is reported about fewer examples. With `sums`, that holds only for a whole update.",
     )
     order: Literal["secret", "seed", "trainer"] | None = optional(
-        "What decides the order of the examples without DP-SGD. `seed` gives a simulation's batches, and lets the operator single out "
-        "rows. `trainer` is `secret`, but accepts a trainer with `read` that makes its own batches. Default: `secret` at a site, "
-        "`seed` on a device."
+        "What decides the order of the examples without DP-SGD. "
+        "`seed` gives a simulation's batches, and lets the operator single out rows. `trainer` is `secret`, but "
+        "accepts a trainer with `read` that makes its own batches. Default: `secret` at a site, `seed` on a device."
     )
     test_recent: int | None = optional("A device measures only on this many of its newest test examples.", ge=1)
     read: SiteData = Field(default=SiteData(), description="How the files are read.")
@@ -101,13 +103,17 @@ class SitePolicy(Contract):
         default=1000, ge=1, le=limits.MAX_WAKES_PER_DAY, description="Further wake-ups of a day (UTC) are ignored."
     )
     instance_type: str | None = optional(
-        "Train in SageMaker jobs on this type of instance, for work of more than 15 minutes. Runs then need `--device-wait`.",
+        "Train in SageMaker jobs on this type of instance, for work of more than 15 minutes. "
+        "Runs then need `--device-wait`.",
         pattern=r"^ml\.[a-z0-9-]+\.[0-9a-z]+$",
     )
     requirements: tuple[Annotated[str, Field(pattern=r"^[^\r\n]+$")], ...] = Field(
         default=(),
         exclude_if=lambda lines: not lines,
-        description="Further packages of the jobs' image, for a trainer or for Parquet: the lines of a requirements file of pip.",
+        description=(
+            "Further packages of the jobs' image, for a trainer or for Parquet: "
+            "the lines of a requirements file of pip."
+        ),
     )
     peers: dict[Identifier, PeerKey] = Field(
         default={},
@@ -132,11 +138,13 @@ class SitePolicy(Contract):
         for name, task in self.tasks.items():
             if self.account is not None and task.in_s3 is None:
                 raise ValueError(
-                    f"tasks.{name}.data is {task.data!r}: expected s3://BUCKET/PREFIX/ without * ? $, because the site is in an AWS account"
+                    f"tasks.{name}.data is {task.data!r}: expected s3://BUCKET/PREFIX/ without * ? "
+                    "$, because the site is in an AWS account"
                 )
             if self.account is None and "://" in (task.data or ""):
                 raise ValueError(
-                    f"tasks.{name}.data is {task.data!r}: expected a folder, because a site without an account is a server"
+                    f"tasks.{name}.data is {task.data!r}: "
+                    "expected a folder, because a site without an account is a server"
                 )
         if self.account is None and (found := [name for name in OF_STACKS if name in self.model_fields_set]):
             raise ValueError(f"{found[0]} is for a site in an AWS account: remove it")
@@ -196,7 +204,8 @@ class SitePolicy(Contract):
             raise ValueError("trainers run only in jobs, and not in a site's function: set instance_type")
         if self.instance_type is None and self.disk_mb > FUNCTION_DISK_MB:
             raise ValueError(
-                f"disk_mb is {self.disk_mb}: expected at most {FUNCTION_DISK_MB}, or an instance_type for a job with a larger disk"
+                f"disk_mb is {self.disk_mb}: expected at most {FUNCTION_DISK_MB}, "
+                "or an instance_type for a job with a larger disk"
             )
         return self
 
@@ -210,7 +219,8 @@ class SitePolicy(Contract):
         for name, key in self.peers.items():
             if owners.setdefault(key, name) != name:
                 raise ValueError(
-                    f"peers.{name} has the same key as peers.{owners[key]}: expected what `site key` prints at each site"
+                    f"peers.{name} has the same key as peers.{owners[key]}: "
+                    "expected what `site key` prints at each site"
                 )
         return self
 

@@ -67,7 +67,8 @@ class SentUpdate(Contract):
 
 
 class SiteOutput(Contract):
-    """All that the function that trains hands to the one that speaks. `data` is a hash over the versions of the data's files.
+    """All that the function that trains hands to the one that speaks.
+    `data` is a hash over the versions of the data's files.
 
     `attempt` is the one that has made it, and whose order has the weights.
     """
@@ -79,7 +80,9 @@ class SiteOutput(Contract):
 
 
 class SiteComparison(Contract):
-    """Metrics on a site's own test set: of the shared model, and of one that was trained in the same way on the site's data alone."""
+    """Metrics on a site's own test set:
+    of the shared model, and of one that was trained in the same way on the site's data alone.
+    """
 
     task: Identifier
     run_id: Identifier
@@ -99,14 +102,17 @@ class SiteNotes(Contract):
 
 
 class Spent(Contract):
-    """The site's privacy ledger after a record: the pieces of work of one `day` by task, and what all updates have revealed."""
+    """The site's privacy ledger after a record: the pieces of work of one `day` by task,
+    and what all updates have revealed.
+    """
 
     day: str = ""
     today: dict[Identifier, int] = Field(default_factory=dict)
     #: As `edgetrain.federated.privacy.gaussian` defines it.
     cost: float = 0.0
     example_steps: Steps = ()
-    #: The latest results, each by the beginnings of its name and of its SHA-256. Sending one of them again reveals nothing new.
+    #: The latest results, each by the beginnings of its name and of its SHA-256.
+    #: Sending one of them again reveals nothing new.
     recent: dict[str, str] = Field(default_factory=dict)
     #: For each run whose noise a mask keeper adds: the last round whose sum has an update.
     sums: dict[str, int] = Field(default_factory=dict, exclude_if=lambda sums: not sums)
@@ -123,7 +129,10 @@ class Spent(Contract):
         return hashlib.sha256(charged.encode()).hexdigest() if self.cost or steps else None
 
     def including_steps(self, name: str, steps: Steps) -> Self:
-        """Return totals that include a device's steps of DP-SGD. Those that they include already are not added again."""
+        """Return totals that include a device's steps of DP-SGD.
+
+        Those that they include already are not added again.
+        """
         known = Counter(dict(self.example_parts.get(name, ())))
         added = Counter(dict(steps)) - known
         if not added:
@@ -192,8 +201,8 @@ class AuditRecord(Contract):
     counts: dict[Identifier, CountsPart] | None = optional("The counts that leave a device, under their task.")
     reason: str | None = optional("For the owner. It has nothing from the data.")
     charged: Literal["work", "budget"] | None = optional(
-        "Of work that had access to the data, but whose result has not left: it counts against `rounds_per_day`, and with `budget` also "
-        "against the privacy budgets."
+        "Of work that had access to the data, but whose result has not left: it counts against `rounds_per_day`, "
+        "and with `budget` also against the privacy budgets."
     )
     spent: Spent = Spent()
     checksum: Sha256 | None = optional("Of `spent`: no later record protects the newest one.")
@@ -212,7 +221,9 @@ class SiteStep(Contract):
 
 
 class Asked(Contract):
-    """The reply of the step `ask`. Without an `attempt` there is nothing to do. `seconds` is the time limit of a job."""
+    """The reply of the step `ask`. Without an `attempt` there is nothing to do.
+    `seconds` is the time limit of a job.
+    """
 
     attempt: Identifier | None = optional()
     compares: bool = False

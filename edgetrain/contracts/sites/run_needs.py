@@ -10,7 +10,9 @@ from edgetrain.contracts.run_input import RunInput
 
 
 class BudgetUse(Contract):
-    """A site's budget per example, and the epsilon that it has spent before a run and will have spent after all its rounds."""
+    """A site's budget per example, and the epsilon that it has spent before a run and will have spent after
+    all its rounds.
+    """
 
     site: Identifier
     budget: float
@@ -52,8 +54,8 @@ class SiteNeeds(Contract):
         said = [f"Updates are masked, as required by {', '.join(self.masks_for)}."] if self.masks_for else []
         if self.example_privacy is not None:
             said.append(
-                f"All sites train by DP-SGD, at an epsilon of at most {self.example_privacy.epsilon:g} per example. That leaves "
-                "room for as much training again; you can also give an epsilon (--example-epsilon)."
+                f"All sites train by DP-SGD, at an epsilon of at most {self.example_privacy.epsilon:g} per example. "
+                "That leaves room for as much training again; you can also give an epsilon (--example-epsilon)."
             )
         alike: dict[str, list[str]] = {}
         for use in self.budgets:

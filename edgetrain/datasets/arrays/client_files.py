@@ -63,10 +63,11 @@ def list_client_files(folder: Path, endings: Sequence[str], owner: str | None, r
 
 
 class ClientFolder:
-    """The `files` below a folder with their `hashes` and `clients`, each by a key: its client if it is named after one, or else its path.
+    """The `files` below a folder with their `hashes` and `clients`, each by a key: its client if it is named after one,
+    or else its path.
 
-    Each file and each folder at the top is a client: `Station 7.csv` and `Station 7/2025/may.csv` are of the client `Station-7`. With an
-    `owner`, all files are this client's, except the `tests`: those of a test or validation split.
+    Each file and each folder at the top is a client: `Station 7.csv` and `Station 7/2025/may.csv` are of the client
+    `Station-7`. With an `owner`, all files are this client's, except the `tests`: those of a test or validation split.
     """
 
     def __init__(
@@ -80,7 +81,8 @@ class ClientFolder:
     ) -> None:
         """List the files with these endings, and read their hashes. `folder` may be a single file.
 
-        A caller that has chosen the files passes their `listing`. Unless the owner `trains`, any `tests` replace the other files.
+        A caller that has chosen the files passes their `listing`.
+        Unless the owner `trains`, any `tests` replace the other files.
 
         Raises:
             DataFileInvalid: there are none, one is empty, or the names do not show their clients.
@@ -113,7 +115,9 @@ class ClientFolder:
         self.clients = {key: clients[name] for name, key in keys.items()}
 
     def remarks(self, *, are_clients: bool = True) -> Remarks:
-        """Return new remarks, which name the files that are left out, and the clients, unless the rows are given to others."""
+        """Return new remarks, which name the files that are left out, and the clients,
+        unless the rows are given to others.
+        """
         remarks = deepcopy(self._remarks)
         for remark in () if are_clients else (RENAMED, FOLDERS):
             remarks.drop(remark)
@@ -157,7 +161,9 @@ class ArrayFiles:
 
 
 class NpzSource(ClientSource):
-    """`x` [n, ...], `y` [n] and perhaps `sample_weight` [n] of each client; `test_x` and `test_y`, if present, are its test part."""
+    """`x` [n, ...], `y` [n] and perhaps `sample_weight` [n] of each client; `test_x` and `test_y`, if present,
+    are its test part.
+    """
 
     kind: ClassVar[str] = "npz"
 
@@ -244,7 +250,10 @@ class NpzSource(ClientSource):
 
 
 def _skip_new_classes(arrays: dict[str, Array], labels: Sequence[str], counts: SourceCounts) -> dict[str, Array]:
-    """Return a file's arrays without the examples of further classes, and count those. Invalid arrays stay as they are."""
+    """Return a file's arrays without the examples of further classes, and count those.
+
+    Invalid arrays stay as they are.
+    """
     for y, *others in (("y", "x", SAMPLE_WEIGHT), ("test_y", "test_x")):
         names = name_labels(arrays.get(y, np.empty(0)), labels)
         is_new = np.isin(names, Classes(labels).find_new(np.unique(names).tolist()))
@@ -274,7 +283,8 @@ def _assign_clients(folder: Path, paths: Sequence[str], remarks: Remarks) -> dic
     for top in filter(lambda top: top.endswith("/"), names):
         if is_held_out(names[top]):
             raise DataFileInvalid(
-                f"{folder}: {top} may be a test set or a client: move it elsewhere, or rename it if its examples may be trained on"
+                f"{folder}: {top} may be a test set or a client: "
+                "move it elsewhere, or rename it if its examples may be trained on"
             )
         remarks.name(FOLDERS, top)
     if tests := _find_test_files(paths, remarks):

@@ -16,7 +16,9 @@ SKIPPED_COPIES: Final = "Skipped, because they are copies of other files"
 
 
 def find_copies(hashes: Mapping[str, str]) -> set[str]:
-    """Return the files that are named like copies and have the hash of a file that is not, or have the name and hash of one at the top."""
+    """Return the files that are named like copies and have the hash of a file that is not,
+    or have the name and hash of one at the top.
+    """
     originals = {digest for name, digest in hashes.items() if not COPY.search(name)}
     return {
         name
@@ -27,7 +29,9 @@ def find_copies(hashes: Mapping[str, str]) -> set[str]:
 
 
 class Beginnings:
-    """The first examples of each file. Copies have the same ones, and so has a file with the examples of all clients."""
+    """The first examples of each file.
+    Copies have the same ones, and so has a file with the examples of all clients.
+    """
 
     def __init__(self) -> None:
         self._files: dict[bytes, str] = {}

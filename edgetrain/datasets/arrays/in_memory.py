@@ -23,7 +23,9 @@ Arrays = tuple[npt.NDArray[Any], ...]
 
 
 class ArraySource(ClientSource):
-    """`x` [n, ...] and `y` [n, ...] of each client, by its name. `columns` name an example's numbers, if they came from a table."""
+    """`x` [n, ...] and `y` [n, ...] of each client, by its name.
+    `columns` name an example's numbers, if they came from a table.
+    """
 
     kind: ClassVar[str] = "arrays"
     #: All examples in their original order, if Edgetrain has divided them.
@@ -79,7 +81,9 @@ class ArraySource(ClientSource):
 
 
 class WithTestSet(ClientSource):
-    """Another source, and the examples on which each round's model is measured instead of the clients' test examples."""
+    """Another source, and the examples on which each round's model is measured instead of the clients'
+    test examples.
+    """
 
     has_common_test: ClassVar[bool] = True
 

@@ -1,8 +1,9 @@
 """Read LEAF's JSON layout as a stream: one writer at a time, for files of any size.
 
-`train/*.json` and `test/*.json` contain `users`, `num_samples` and `user_data: {user: {"x": [[...], ...], "y": [...]}}`; each user is a
-client. Examples of text are strings, and their labels characters (`edgetrain.datasets.arrays.leaf_text`). S. Caldas et al.: "LEAF: A
-Benchmark for Federated Settings" (2018).
+`train/*.json` and `test/*.json` contain `users`,
+`num_samples` and `user_data: {user: {"x": [[...], ...], "y": [...]}}`; each user is a client.
+Examples of text are strings, and their labels characters (`edgetrain.datasets.arrays.leaf_text`). S.
+Caldas et al.: "LEAF: A Benchmark for Federated Settings" (2018).
 """
 
 import hashlib
@@ -55,7 +56,8 @@ class LeafSource(ClientSource):
         for file in self._files:
             if file.held_out and file.sha256 in learned:
                 raise DataFileInvalid(
-                    f"{file.path} is a copy of {learned[file.sha256]}: expected different samples for training and testing"
+                    f"{file.path} is a copy of {learned[file.sha256]}: "
+                    "expected different samples for training and testing"
                 )
 
     def description(self) -> Mapping[str, Any]:
@@ -75,7 +77,9 @@ class LeafSource(ClientSource):
 
 
 def _files(folder: Path) -> list[tuple[Path, bool]]:
-    """Return the files of both halves: `train/*.json`, or one `train.json`; the same for `test`. Letter case is ignored.
+    """Return the files of both halves: `train/*.json`, or one `train.json`; the same for `test`.
+
+    Letter case is ignored.
 
     Raises:
         DataFileInvalid: a half is missing.
@@ -159,7 +163,8 @@ def _list(path: Path, name: str) -> list[Any]:
 def _parts(task: Task, file: LeafFile) -> Iterator[ClientPart]:
     """Yield the writers of one file: exactly those in `users`, with as many samples as `num_samples` says.
 
-    For test text LEAF also counts samples that it leaves out: the first ones, which have characters from the training half.
+    For test text LEAF also counts samples that it leaves out:
+    the first ones, which have characters from the training half.
     """
     seen: set[str] = set()
     for name, data in read_members(file.path, "user_data"):

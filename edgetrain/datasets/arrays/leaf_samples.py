@@ -30,7 +30,9 @@ def read_user_lists(where: str, data: Any) -> tuple[list[Any], list[Any]]:
 
 
 def read_samples(task: Task, where: str, x: list[Any], y: list[Any]) -> tuple[Array, Array]:
-    """Return samples in the task's format, `x` [n, ...] and `y` [n]. Labels are the classes' numbers or names, or characters.
+    """Return samples in the task's format, `x` [n, ...] and `y` [n].
+
+    Labels are the classes' numbers or names, or characters.
 
     Raises:
         DataFileInvalid: the message names the first wrong sample, and what was expected.

@@ -30,7 +30,8 @@ def read_texts(task: Task, where: str, texts: list[Any]) -> npt.NDArray[np.uint8
         if not isinstance(text, str) or len(text) != length:
             shown = f"{len(text)} characters" if isinstance(text, str) else reprlib.repr(text)
             raise DataFileInvalid(
-                f"{where}, sample {sample} has {shown}: expected {length} characters, as LEAF's preprocess.sh writes them"
+                f"{where}, sample {sample} has {shown}: expected {length} characters, "
+                "as LEAF's preprocess.sh writes them"
             )
     return _numbers(task, where, texts)
 

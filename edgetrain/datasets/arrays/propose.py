@@ -56,7 +56,10 @@ def propose_task(request: TaskRequest) -> Proposal:
     is_weighted = any(SAMPLE_WEIGHT in file for file in files.values())
     reasons = [
         explain_classes(classes, request.classes) if classes else "It takes the mean and the deviation of the labels.",
-        f"It takes the shape of an example ({' x '.join(map(str, shape))}), and the means and deviations of its numbers.",
+        (
+            f"It takes the shape of an example ({' x '.join(map(str, shape))}), "
+            "and the means and deviations of its numbers."
+        ),
         "The model is a small dense network. For images or sequences, add convolutions to it.",
     ]
     return Proposal(_write_source(x, y, classes, request, is_weighted=is_weighted), reasons)
@@ -83,7 +86,8 @@ def _find_classes(y: Array, request: TaskRequest) -> tuple[str, ...]:
         check_whole_labels("y", counts)
     if int(y.max()) >= len(request.classes or counts):
         raise UsageError(
-            f"y goes up to {int(y.max())}, and classes count from 0: expected --classes with all their names, or --learn numbers"
+            f"y goes up to {int(y.max())}, and classes count from 0: expected --classes with all their names, "
+            "or --learn numbers"
         )
     return choose_classes((), request.classes or [*counts])
 
@@ -144,4 +148,4 @@ def model():
         [
 {layers}        ]
     )
-'''
+'''  # noqa: E501

@@ -17,7 +17,10 @@ CORNER_HZ: Final = 100
 
 
 def add_copies(x: Float32, copies: int) -> Float32:
-    """Return examples [n, samples], each followed by so many shifted, noisy copies. These depend only on their example."""
+    """Return examples [n, samples], each followed by so many shifted, noisy copies.
+
+    These depend only on their example.
+    """
     examples = np.repeat(x[:, None], 1 + copies, 1)
     length = x.shape[1]
     frequencies = np.maximum(np.fft.rfftfreq(length, 1 / RATE), CORNER_HZ)

@@ -59,9 +59,12 @@ def propose_task(request: TaskRequest) -> Proposal:
         except HubUnavailable as error:
             raise HubUnavailable(f"{error}. --model {SMALL} needs no download, but is less accurate") from error
     reasons += [
-        f"A clip of up to {CLIP_WINDOWS * settings.window / RATE:g} s is one example of {settings.window / RATE:g} s. A longer "
-        f"recording gives one every {settings.hop / RATE:g} s (use --window and --hop to change that).",
-        f"The model is {network}, {describe_network(network)} (use --model {' or '.join(sorted({*networks} - {network}))} to change it).",
+        f"A clip of up to {CLIP_WINDOWS * settings.window / RATE:g} s is one example of {settings.window / RATE:g} s. "
+        f"A longer recording gives one every {settings.hop / RATE:g} s (use --window and --hop to change that).",
+        (
+            f"The model is {network}, {describe_network(network)} (use --model "
+            f"{' or '.join(sorted({*networks} - {network}))} to change it)."
+        ),
         *_explain_silence(below_db, steady, background),
     ]
     if request.sample is not None:
@@ -70,15 +73,19 @@ def propose_task(request: TaskRequest) -> Proposal:
 
 
 def _may_be_private(request: TaskRequest, network: str) -> bool:
-    """Return whether the task is meant for private runs: it is from a public sample, or `--classes` is given with an import.
+    """Return whether the task is meant for private runs: it is from a public sample,
+    or `--classes` is given with an import.
 
-    A task without files is for sites and devices, whose privacy budgets count whole recordings, so it keeps its copies and overlap.
+    A task without files is for sites and devices, whose privacy budgets count whole recordings,
+    so it keeps its copies and overlap.
     """
     return request.origin.kind == "public" and (request.folder is not None or network == SMALL)
 
 
 def _find_classes(request: TaskRequest) -> tuple[Sequence[str], dict[str, list[Path]], list[str]]:
-    """Return the classes, a sample of the training files by their class's plain name, and a sentence on where the classes come from."""
+    """Return the classes, a sample of the training files by their class's plain name,
+    and a sentence on where the classes come from.
+    """
     if request.sample is not None and request.folder is not None:
         classes, files, reasons = list_class_files(request.folder, FILES)
         return classes, _draw_training_files(files), reasons
@@ -90,8 +97,8 @@ def _find_classes(request: TaskRequest) -> tuple[Sequence[str], dict[str, list[P
     labels = merge_spellings(one.label for one in layout.files)
     if len(labels) == 1:
         lack = (
-            f"{request.folder.path} has only the class {labels[0]}: expected at least one more folder, such as background; or "
-            f"{advise_label_places()}"
+            f"{request.folder.path} has only the class {labels[0]}: expected at least one more folder, "
+            f"such as background; or {advise_label_places()}"
         )
         raise UsageError(". ".join([lack, *layout.remarks.sentences()]))
     return labels, _draw_training_files(layout.files), [layout.reason]
@@ -107,7 +114,10 @@ def _draw_training_files(files: Sequence[Sorted]) -> dict[str, list[Path]]:
 
 
 def _make_settings(request: TaskRequest, seconds: float, *, may_be_private: bool) -> Sound:
-    """Return the options' settings. A task for private runs has no copies and no overlap, because noise hides only one example."""
+    """Return the options' settings.
+
+    A task for private runs has no copies and no overlap, because noise hides only one example.
+    """
     window = count_samples("window", request.options.window or f"{seconds}s")
     hop = window if may_be_private else window // 2
     if request.options.hop is not None:
@@ -125,7 +135,10 @@ def _explain_silence(below_db: int, steady: Sequence[str], background: str | Non
         return [f"{silence}, and gets the class {background}."]
     return [
         f"{silence}, and gets no class.",
-        "Any other sound gets one of the classes. For a microphone, add a class named background, with everything else that it hears.",
+        (
+            "Any other sound gets one of the classes. "
+            "For a microphone, add a class named background, with everything else that it hears."
+        ),
     ]
 
 

@@ -67,8 +67,8 @@ class SoundFolders(ClassFolders):
         for name, own in (("window", self._settings.window), ("hop", self._settings.hop)):
             if (given := options.input_options.get(name)) is not None and count_samples(name, given) != own:
                 raise UsageError(
-                    f"{option(name)} is {given}, but task {task.name} has {own / RATE:g}s: leave it out, or change `input_kind` in "
-                    "the task's file"
+                    f"{option(name)} is {given}, but task {task.name} has {own / RATE:g}s: "
+                    "leave it out, or change `input_kind` in the task's file"
                 )
         super().__init__(task, folder, options)
 
@@ -81,7 +81,10 @@ class SoundFolders(ClassFolders):
         return digest.digest()
 
     def encode_file(self, path: Path, remarks: Remarks, *, is_training: bool) -> Array:
-        """Return a file's examples, with their copies if it `is_training`. Raises `DataFileInvalid` if they are too many."""
+        """Return a file's examples, with their copies if it `is_training`.
+
+        Raises `DataFileInvalid` if they are too many.
+        """
         settings = self._settings
         examples = list[Array]()
         most = limits.RECORDING_EXAMPLES_BYTES // (4 * settings.window * (1 + settings.copies))
@@ -90,8 +93,8 @@ class SoundFolders(ClassFolders):
                 examples.extend(batch.x)
                 if len(examples) > most:
                     raise DataFileInvalid(
-                        f"{path} is too long for a labelled recording: expected at most {most * settings.hop // RATE:,} s; split it, "
-                        "or give the task a longer hop"
+                        f"{path} is too long for a labelled recording: "
+                        f"expected at most {most * settings.hop // RATE:,} s; split it, or give the task a longer hop"
                     )
         if len(examples) > 1:
             remarks.add(
@@ -100,7 +103,8 @@ class SoundFolders(ClassFolders):
         if not is_training or not settings.copies:
             return np.stack(examples)
         remarks.state(
-            f"The numbers of training examples include shifted, noisy copies, {settings.copies} for each original. Test sets have none"
+            f"The numbers of training examples include shifted, noisy copies, {settings.copies} for each original. "
+            "Test sets have none"
         )
         return add_copies(np.stack(examples), settings.copies)
 

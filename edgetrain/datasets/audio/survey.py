@@ -82,7 +82,9 @@ def choose_silence_level(settings: Sound, classes: Mapping[str, Sequence[Path]])
 
 
 def choose_edge(settings: Sound, paths: Iterable[Path], below_db: int) -> int:
-    """Return `EDGE`, or 0 if windows overlap too little for it, or if it would turn one of these recordings into silence."""
+    """Return `EDGE`, or 0 if windows overlap too little for it,
+    or if it would turn one of these recordings into silence.
+    """
     if settings.window < MIN_CHOSEN_SECONDS * RATE or settings.window - settings.hop < 2 * EDGE:
         return 0
     for x in (_read_start(path, settings) for path in paths):

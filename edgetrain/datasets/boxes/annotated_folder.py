@@ -36,7 +36,8 @@ AT_ONCE: Final = 256
 SAMPLE: Final = 100
 #: Headers that are remembered, because an import goes through its images several times, and a device after each change.
 MAX_HEADERS: Final = 500_000
-#: How far boxes extend beyond an image, as a fraction, if its size was recorded before the rotation and the boxes after it.
+#: How far boxes extend beyond an image, as a fraction,
+#: if its size was recorded before the rotation and the boxes after it.
 BEYOND: Final = 0.02
 
 OTHER_SHAPE: Final = "Skipped images whose shape differs from the annotation file"
@@ -47,12 +48,13 @@ UPRIGHT: Final = "Images with an EXIF orientation, whose boxes are applied to th
 
 
 class AnnotatedFolder(ImageCollection):
-    """The subsets that a format's reader found in `source`, with their images in `folder`. The constructor checks which of them exist.
+    """The subsets that a format's reader found in `source`, with their images in `folder`.
+    The constructor checks which of them exist.
 
-    With `clients`, the images are spread evenly over that many clients, always in the same way. Otherwise an image's client is its
-    `camera` (an extension of COCO), or the first folder that not all paths share; images with neither are spread. No client may have more
-    than `most_images`. `classes` are those of a task that defines its own; otherwise the categories are the classes. `left_out` has the
-    reader's remarks.
+    With `clients`, the images are spread evenly over that many clients, always in the same way.
+    Otherwise an image's client is its `camera` (an extension of COCO), or the first folder that not all paths share;
+    images with neither are spread. No client may have more than `most_images`. `classes` are those of a task that
+    defines its own; otherwise the categories are the classes. `left_out` has the reader's remarks.
     """
 
     #: What a data set without boxes is refused with.
@@ -136,7 +138,9 @@ class AnnotatedFolder(ImageCollection):
         return sorted({image.client for image in self._images})
 
     def __iter__(self) -> Iterator[AnnotatedImage]:
-        """Yield the images, client by client, sorted by split and id. Images that are useless for training are left out.
+        """Yield the images, client by client, sorted by split and id.
+
+        Images that are useless for training are left out.
 
         If this leaves a client without training images, its other images go to a neighbour in the list of clients.
         """
@@ -159,7 +163,9 @@ class AnnotatedFolder(ImageCollection):
         """Refuse boxes that seem to have another meaning than the format's, if its reader cannot see that."""
 
     def _is_from_label_studio(self) -> bool:
-        """Return whether the annotations have Label Studio's mix of sizes from before a rotation and boxes from after it."""
+        """Return whether the annotations have Label Studio's mix of sizes from before a rotation and boxes
+        from after it.
+        """
         return False
 
     # --- reading ----------------------------------------------------------------------------------------------
@@ -205,7 +211,9 @@ class AnnotatedFolder(ImageCollection):
             return PictureInvalid(error.strerror or str(error))
 
     def _find_frame(self) -> tuple[bool, Frame]:
-        """Find out from some images whether sizes and boxes refer to the rotated image, and whether Label Studio wrote them."""
+        """Find out from some images whether sizes and boxes refer to the rotated image,
+        and whether Label Studio wrote them.
+        """
         turned = False
         beyond = False
         for place in range(0, len(self._images), -(-len(self._images) // SAMPLE)):

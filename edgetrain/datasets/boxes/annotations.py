@@ -10,7 +10,8 @@ import numpy.typing as npt
 
 from edgetrain.common.text.values import number_of
 
-#: An object in an image: the rows of its image and category, and its box (x, y, width, height) in pixels. `drawn`: as an outline.
+#: An object in an image: the rows of its image and category, and its box (x, y, width, height) in pixels.
+#: `drawn`: as an outline.
 THING: Final = np.dtype(
     [("id", "i8"), ("image", "i4"), ("category", "i4"), ("box", "f8", 4), ("crowd", "?"), ("drawn", "?")]
 )
@@ -67,7 +68,10 @@ class AnnotationTable:
 
 
 def each_once(annotations: Annotations) -> Annotations:
-    """Remove duplicates: objects in the same image, with the same category and box. Merged files have them under two ids."""
+    """Remove duplicates: objects in the same image, with the same category and box.
+
+    Merged files have them under two ids.
+    """
     mixed = np.zeros(len(annotations), np.uint64)
     for numbers in (annotations["image"], annotations["category"], *annotations["box"].T):
         mixed = (mixed ^ numbers.astype(np.float64).view(np.uint64)) * MIXER
@@ -82,7 +86,9 @@ def each_once(annotations: Annotations) -> Annotations:
 
 
 def count_corners(boxes: npt.NDArray[np.float64], areas: npt.NDArray[np.float64]) -> tuple[int, int]:
-    """Count the boxes [n, 4] whose area is that of [xmin, ymin, xmax, ymax], and those with another area (0: unknown)."""
+    """Count the boxes [n, 4] whose area is that of [xmin, ymin, xmax, ymax],
+    and those with another area (0: unknown).
+    """
     x, y, third, fourth = boxes.T
     known = areas > 0
     sizes = known & ((third <= x) | np.isclose(third * fourth, areas, rtol=ROUNDED, atol=0))
@@ -124,7 +130,10 @@ def around_rotated(box: BoxNumbers, degrees: float) -> BoxNumbers:
 
 
 def _read_coordinate(value: object) -> float | None:
-    """Parse a number of pixels. A huge one is clipped, so that no sum or area overflows; its box is cut to the image anyway."""
+    """Parse a number of pixels.
+
+    A huge one is clipped, so that no sum or area overflows; its box is cut to the image anyway.
+    """
     number = number_of(value)
     if number is None or abs(number) <= MAX_COORDINATE:
         return number

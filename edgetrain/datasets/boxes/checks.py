@@ -13,7 +13,8 @@ from edgetrain.models.detection.centres import OBJECT_NUMBERS
 Numbers = npt.NDArray[np.float64]
 
 EXPECTED: Final = "expected [x, y, width, height] in pixels"
-#: If a larger fraction of boxes extends beyond the images, and all could be corners, they are read as corners; likewise for centres.
+#: If a larger fraction of boxes extends beyond the images, and all could be corners, they are read as corners;
+#: likewise for centres.
 OUTSIDE: Final = 0.2
 #: A row of `Boxes`.
 BOX: Final = np.dtype([("id", "i8"), ("label", "i4"), ("box", "f8", 4), ("crowd", "?")])
@@ -21,7 +22,9 @@ BOX: Final = np.dtype([("id", "i8"), ("label", "i4"), ("box", "f8", 4), ("crowd"
 
 @dataclass(frozen=True, slots=True)
 class Box:
-    """An object in an image: `label` is its class's number, the box is in pixels of the upright image, `crowd` is COCO's."""
+    """An object in an image: `label` is its class's number, the box is in pixels of the upright image,
+    `crowd` is COCO's.
+    """
 
     id: int
     label: int
@@ -54,7 +57,10 @@ class Boxes(Sequence[Box]):
 
 
 def cut(boxes: Numbers, width: float, height: float) -> Numbers:
-    """Clip boxes [n, 4] (x, y, width, height) to the image. A box outside the image, or without area, has no area afterwards."""
+    """Clip boxes [n, 4] (x, y, width, height) to the image.
+
+    A box outside the image, or without area, has no area afterwards.
+    """
     edges = np.array([width, height])
     low = np.clip(boxes[:, :2], 0, edges)
     high = np.clip(boxes[:, :2] + boxes[:, 2:], 0, edges)
@@ -64,7 +70,8 @@ def cut(boxes: Numbers, width: float, height: float) -> Numbers:
 
 
 def check_boxes(boxes: Numbers, sizes: Numbers) -> None:
-    """Check that boxes [n, 4] are (x, y, width, height) in pixels; `sizes` [n, 2] are those of their images (0: unknown).
+    """Check that boxes [n, 4] are (x, y, width, height) in pixels;
+    `sizes` [n, 2] are those of their images (0: unknown).
 
     Raises:
         DataFileInvalid: they seem to be fractions of the image, corners, or to begin with their centres.
@@ -88,7 +95,9 @@ def check_boxes(boxes: Numbers, sizes: Numbers) -> None:
 
 
 def encode_objects(boxes: Iterable[Box], width: int, height: int, most: int) -> npt.NDArray[np.float32]:
-    """Return rows [most, 6] for an image's boxes, the largest first (`edgetrain.models.detection.centres`); the rest is -1 and zeros."""
+    """Return rows [most, 6] for an image's boxes, the largest first (`edgetrain.models.detection.centres`);
+    the rest is -1 and zeros.
+    """
     rows: list[tuple[Any, ...]] = []
     for box in sorted(boxes, key=lambda box: -box.width * box.height)[:most]:
         edges = (box.xmin / width, box.ymin / height, (box.xmin + box.width) / width, (box.ymin + box.height) / height)

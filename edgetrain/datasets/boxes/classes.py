@@ -25,7 +25,8 @@ def own_classes(
 ) -> tuple[tuple[str, ...], Numbers]:
     """Return the names of the classes, in the order of the categories, and each category's class (-1: none).
 
-    Some programs list the name of the whole data set, or of the background, as a category. Two categories with the same name are one class.
+    Some programs list the name of the whole data set, or of the background, as a category.
+    Two categories with the same name are one class.
 
     Raises:
         DataFileInvalid: two categories of different groups have the same name.
@@ -41,7 +42,8 @@ def own_classes(
         first = classes.setdefault(category.name, category)
         if first.group != category.group:
             raise DataFileInvalid(
-                f"two categories are named {category.name!r}, in {first.group!r} and in {category.group!r}: expected different names"
+                f"two categories are named {category.name!r}, in {first.group!r} and in {category.group!r}: "
+                "expected different names"
             )
         numbers[place] = list(classes).index(category.name)
     return tuple(classes), numbers

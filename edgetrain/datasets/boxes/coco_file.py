@@ -1,6 +1,7 @@
 """Read the relevant parts of a COCO file, in the variants that programs write.
 
-T.-Y. Lin et al.: "Microsoft COCO: Common Objects in Context" (ECCV 2014); `images`, `annotations` and `categories` are used.
+T.-Y. Lin et al.: "Microsoft COCO: Common Objects in Context" (ECCV 2014);
+`images`, `annotations` and `categories` are used.
 """
 
 from collections import deque
@@ -162,7 +163,9 @@ class _Reader:
         return table.annotations()
 
     def _refuse_moved(self, rows: Places, annotated_rows: set[int], unknown: set[Key | None]) -> None:
-        """Refuse annotations whose image ids are shifted, because nearly all of them would be assigned to the wrong image."""
+        """Refuse annotations whose image ids are shifted,
+        because nearly all of them would be assigned to the wrong image.
+        """
         if not unknown or not all(isinstance(key, int) for key in (*rows, *unknown)):
             return
         keys = np.fromiter(rows, np.int64, len(rows))
@@ -170,8 +173,8 @@ class _Reader:
         for moved in (-1, 1):
             if 2 * len(annotated) > len(keys) and np.isin(annotated + moved, keys).all():
                 raise self._wrong(
-                    f"the images have the ids {keys.min()} to {keys.max()}, but the annotations refer to images {annotated.min()} to "
-                    f"{annotated.max()}: expected the same ids in both"
+                    f"the images have the ids {keys.min()} to {keys.max()}, but the annotations refer to images "
+                    f"{annotated.min()} to {annotated.max()}: expected the same ids in both"
                 )
 
     def _entries(self, part: str, only: Collection[str]) -> Iterator[tuple[Key, Mapping[str, Any]]]:
@@ -198,7 +201,10 @@ class _Reader:
 
 
 def _read_side(value: object) -> int:
-    """Return an image's width or height; 0 if it is unknown. A huge one is clipped, because it may not fit into a float."""
+    """Return an image's width or height; 0 if it is unknown.
+
+    A huge one is clipped, because it may not fit into a float.
+    """
     return min(max(whole_of(value) or 0, 0), MAX_COORDINATE)
 
 

@@ -65,7 +65,10 @@ def folder_of_images(file: Path, split: Split, images: Sequence[Image], top: Pat
 
 
 def _has_usual_name(file: Path) -> bool:
-    """Return whether a file is named like a COCO file. It is read even if it is damaged, because skipping it would lose a split."""
+    """Return whether a file is named like a COCO file.
+
+    It is read even if it is damaged, because skipping it would lose a split.
+    """
     words = [word for word in split_name(file.stem) if not word.isdecimal()]
     return bool(words) and all(word in WORDS or word in ANNOTATIONS for word in words)
 
@@ -77,14 +80,16 @@ def _only(folder: Path, files: list[Path]) -> Path:
     if len(files) > 1:
         names = listed([file.relative_to(folder).as_posix() for file in files])
         raise DataFileInvalid(
-            f"{folder} has several COCO files for the same split ({names}): expected train, val or test in the name of one file "
-            "each, or choose a file with --coco FILE --images DIR"
+            f"{folder} has several COCO files for the same split ({names}): "
+            "expected train, val or test in the name of one file each, or choose a file with --coco FILE --images DIR"
         )
     return files[0]
 
 
 def _candidates(base: Path, split: Split, words: set[str], depth: int = 2) -> Iterator[Path]:
-    """Yield folders that may have a split's images, the most specific first: `train2017`, `train/images`, `images`, `base`."""
+    """Yield folders that may have a split's images, the most specific first: `train2017`, `train/images`,
+    `images`, `base`.
+    """
     if depth:
         folders = folders_in(base)
         own = sorted(
@@ -96,7 +101,8 @@ def _candidates(base: Path, split: Split, words: set[str], depth: int = 2) -> It
             for one in folders
             if recognise_split(one.name) is None and IMAGE_NAMES.intersection(split_name(one.name))
         ]
-        # CVAT names a file and its folder after their subset, which may have any name: instances_default.json, images/default.
+        # CVAT names a file and its folder after their subset, which may have any name:
+        # instances_default.json, images/default.
         named = [one for one in folders if recognise_split(one.name) is None and words.issuperset(split_name(one.name))]
         for folder in dict.fromkeys((*own, *named, *general)):
             yield from _candidates(folder, split, words, depth - 1)

@@ -1,4 +1,6 @@
-"""Recognise formats of annotations by the beginning of their files, so that a refusal can name the format and the remedy."""
+"""Recognise formats of annotations by the beginning of their files,
+so that a refusal can name the format and the remedy.
+"""
 
 import re
 from collections import Counter
@@ -135,5 +137,8 @@ def other_format(path: Path, expected: Format | None = None) -> str | None:
 
 
 def refusal(path: Path, expected: Format, lack: str) -> DataFileInvalid:
-    """Return the error for a file or folder without the expected format. It names the actual format, or else what is lacking."""
+    """Return the error for a file or folder without the expected format.
+
+    It names the actual format, or else what is lacking.
+    """
     return DataFileInvalid(other_format(path, expected) or f"{path} {lack}")

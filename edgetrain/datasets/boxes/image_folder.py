@@ -19,7 +19,9 @@ TRIED: Final = 100
 
 
 def normalise_path(name: str) -> str:
-    r"""Return a path with `/`, relative to an unknown folder: `C:\photos\a.jpg` and `../photos/a.jpg` become `photos/a.jpg`."""
+    r"""Return a path with `/`, relative to an unknown folder:
+    `C:\photos\a.jpg` and `../photos/a.jpg` become `photos/a.jpg`.
+    """
     path = name.replace("\\", "/")
     if LOCAL_FILES in path:
         path = unquote(path.partition(LOCAL_FILES)[2])
@@ -37,7 +39,9 @@ def find_common_folder(paths: Iterable[str]) -> str:
 
 
 class ImageFolder:
-    """The images below a folder. `shared` is the folder with which all paths begin: it may exist below `folder`, or correspond to it."""
+    """The images below a folder. `shared` is the folder with which all paths begin: it may exist below `folder`,
+    or correspond to it.
+    """
 
     def __init__(self, folder: Path, shared: str) -> None:
         self._folder = folder
@@ -66,7 +70,9 @@ class ImageFolder:
         return None if found is None else self._folder / found[0]
 
     def find_first_folder(self, path: str) -> str:
-        """Return the first folder of a path below those that all images share, or an empty string if the path has no such folder."""
+        """Return the first folder of a path below those that all images share,
+        or an empty string if the path has no such folder.
+        """
         first, *more = path[len(self._below) :].lstrip("/").split("/")
         return first if more else ""
 
@@ -84,7 +90,9 @@ class ImageFolder:
             return None
 
     def _correct_path(self, path: str) -> str:
-        """Replace the names in a path by the real names of the folders; an empty string if there is no match, or more than one."""
+        """Replace the names in a path by the real names of the folders; an empty string if there is no match,
+        or more than one.
+        """
         corrected = ""
         for part in path.split("/"):
             if corrected not in self._names:
@@ -113,8 +121,8 @@ class Places:
     def find(self, name: str) -> Path | None:
         """Return the file or folder that a path names, or None if it does not exist.
 
-        The path is tried below the folders (without leading `..`, which Roboflow writes by mistake), then as it is, then without more and
-        more of its first parts.
+        The path is tried below the folders (without leading `..`, which Roboflow writes by mistake), then as it is,
+        then without more and more of its first parts.
         """
         path = normalise_path(name)
         parts = path.split("/") if path else []

@@ -21,7 +21,8 @@ from edgetrain.datasets.sources import MAX_EXAMPLES
 from edgetrain.datasets.splits import Split, settle
 from edgetrain.errors import DataFileInvalid
 
-#: Number of clients for images without an owner; there are more if each would have too many, fewer if each would have only one.
+#: Number of clients for images without an owner; there are more if each would have too many,
+#: fewer if each would have only one.
 CLIENTS: Final = 10
 NOT_THERE: Final = "Skipped images that are not in the folder"
 TWICE: Final = "Skipped duplicate annotations"
@@ -31,7 +32,9 @@ NO_TRAINING: Final = "Gave other clients the test and validation images of camer
 
 @dataclass(frozen=True, slots=True)
 class FoundImage:
-    """An existing image: `path` is relative to the data set's folder, `size` in bytes, `width` and `height` as annotated (0: none)."""
+    """An existing image: `path` is relative to the data set's folder, `size` in bytes,
+    `width` and `height` as annotated (0: none).
+    """
 
     id: int
     name: str
@@ -46,9 +49,11 @@ class FoundImage:
 def find_images(
     subsets: Sequence[Subset], annotations: Annotations, folder: Path, clients: int | None, remarks: Remarks
 ) -> tuple[list[FoundImage], Annotations]:
-    """Return the images that exist, client by client and split by split, and their objects: `image` is then the image's position.
+    """Return the images that exist, client by client and split by split, and their objects:
+    `image` is then the image's position.
 
-    `annotations` are those of all subsets (`join_subsets`). With `clients`, images are spread over that many clients, whoever owns them.
+    `annotations` are those of all subsets (`join_subsets`). With `clients`, images are spread over that many clients,
+    whoever owns them.
 
     Raises:
         DataFileInvalid: no image of a subset exists, there is no training split, or there are more clients than images.
@@ -89,16 +94,20 @@ def check_clients(images: Sequence[FoundImage], most: int = MAX_EXAMPLES) -> Non
     if count > most:
         enough = -(-len(images) // most)
         raise DataFileInvalid(
-            f"client {client} has {count:,} images: expected at most {most:,}; split them with --clients {enough} or more"
+            f"client {client} has {count:,} images: expected at most {most:,}; "
+            f"split them with --clients {enough} or more"
         )
 
 
 def _add_existing(
     subset: Subset, folder: Path, found: list[FoundImage], remarks: Remarks, *, one_of_several: bool
 ) -> list[int]:
-    """Append a subset's existing images to `found`, each with its camera or folder as `client`. Return each image's position (-1: none).
+    """Append a subset's existing images to `found`, each with its camera or folder as `client`.
 
-    Images with the same file are one image. Images of several subsets are named by their paths, because their names may be the same.
+    Return each image's position (-1: none).
+
+    Images with the same file are one image. Images of several subsets are named by their paths,
+    because their names may be the same.
     """
     images = subset.content.images
     paths = [normalise_path(image.name) for image in images]
@@ -135,7 +144,10 @@ def _relative(path: Path, folder: Path) -> str:
 
 
 def _contents(images: Sequence[FoundImage], folder: Path) -> list[Hashable]:
-    """Return values that are equal for images of different splits with the same bytes. Only files of equal size are read."""
+    """Return values that are equal for images of different splits with the same bytes.
+
+    Only files of equal size are read.
+    """
     splits = Counter(size for size, _ in {(image.size, image.split) for image in images})
     return [_digest(folder / image.path) if splits[image.size] > 1 else image.path for image in images]
 
@@ -149,7 +161,10 @@ def _digest(path: Path) -> Hashable:
 
 
 def _owners(images: Sequence[FoundImage], clients: int | None, remarks: Remarks) -> list[str]:
-    """Return the client of each image; `client` is its camera or folder so far, or empty. Every client has training images."""
+    """Return the client of each image; `client` is its camera or folder so far, or empty.
+
+    Every client has training images.
+    """
     training = [image for image in images if image.split is Split.TRAINING]
     if clients is not None:
         _check_enough(clients, len(training), draws_tests=clients > 1 and len(training) == len(images))
@@ -177,7 +192,8 @@ def _owners(images: Sequence[FoundImage], clients: int | None, remarks: Remarks)
 def _check_enough(clients: int, images: int, *, draws_tests: bool) -> None:
     if draws_tests and 2 * clients > images:
         raise DataFileInvalid(
-            f"{clients} clients are too many for {images} images: expected at least two images per client, one of them for the test set"
+            f"{clients} clients are too many for {images} images: expected at least two images per client, "
+            "one of them for the test set"
         )
     if clients > images:
         raise DataFileInvalid(

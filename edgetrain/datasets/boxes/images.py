@@ -1,4 +1,7 @@
-"""Convert images with their objects into a detector's examples. They come from COCO's files or are generated, one client per camera."""
+"""Convert images with their objects into a detector's examples.
+
+They come from COCO's files or are generated, one client per camera.
+"""
 
 import hashlib
 import heapq
@@ -54,10 +57,11 @@ THUMBNAILS: Final = 100
 
 @dataclass(frozen=True, slots=True)
 class AnnotatedImage:
-    """An image with its size in pixels and its boxes; `where` is the beginning of error messages, `read` returns its bytes.
+    """An image with its size in pixels and its boxes; `where` is the beginning of error messages,
+    `read` returns its bytes.
 
-    `held_out` says whether it is a test image; None leaves that to the import. `validation` marks an image of the set's own validation
-    split, which is not held out.
+    `held_out` says whether it is a test image; None leaves that to the import.
+    `validation` marks an image of the set's own validation split, which is not held out.
     """
 
     id: int
@@ -115,11 +119,14 @@ class ImageCollection(ABC):
 
 
 class ImageSource(ClientSource):
-    """The training data of a federation, made from a collection: each image is scaled to the task's input, as bytes, with its objects.
+    """The training data of a federation, made from a collection: each image is scaled to the task's input, as bytes,
+    with its objects.
 
-    If an image has more objects than the task allows, the largest are kept. `hold_out` chooses the test images, and its seed the
-    validation images, unless the collection does. With `is_whole` no validation images are drawn, and a client may have any size.
-    With `is_public`, the user named the classes, and nothing of the task or of one client's parts depends on other clients' images.
+    If an image has more objects than the task allows, the largest are kept.
+    `hold_out` chooses the test images, and its seed the validation images, unless the collection does.
+    With `is_whole` no validation images are drawn, and a client may have any size.
+    With `is_public`, the user named the classes, and nothing of the task or of one client's parts depends on other
+    clients' images.
     With an `owner`, all images are this client's, however many there are.
     """
 
@@ -149,7 +156,9 @@ class ImageSource(ClientSource):
         self._pool = ThreadPoolExecutor(usable_cores(THREADS), thread_name_prefix="pictures")
 
     def fit(self, task: Task, model: str | None = None) -> Task:
-        """See `ClientSource`. The task gets room for the objects of the fullest image, and by default its model for such images."""
+        """See `ClientSource`. The task gets room for the objects of the fullest image,
+        and by default its model for such images.
+        """
         usual = task.model_for(is_generated=self.kind == GENERATED)
         self._named = {} if model is None or usual is None else {MODEL: model}
         most = PUBLIC_OBJECTS if self._is_public else self._collection.most_objects
@@ -161,7 +170,9 @@ class ImageSource(ClientSource):
         return self._task
 
     def description(self) -> Mapping[str, Any]:
-        """Return the collection's description, how test and validation images are chosen, and the model if it was chosen by name."""
+        """Return the collection's description, how test and validation images are chosen,
+        and the model if it was chosen by name.
+        """
         drawn = {"validation_share": self._validation_share} if self._validation_share else {}
         chosen = {
             "hold_out": asdict(self._hold_out),
@@ -172,7 +183,9 @@ class ImageSource(ClientSource):
         return {**self._collection.description(), **chosen, "labels": self.labels}
 
     def __len__(self) -> int:
-        """Return the largest number of parts: a training and a test part for each client, and one for validation if there are any."""
+        """Return the largest number of parts: a training and a test part for each client,
+        and one for validation if there are any.
+        """
         return (3 if self._collection.has_validation or self._validation_share else 2) * len(self._collection.clients())
 
     def __iter__(self) -> Iterator[ClientPart]:
@@ -274,8 +287,9 @@ class ImageSource(ClientSource):
     ) -> tuple[Images, Images, Images]:
         """Return a client's training, validation and test images.
 
-        Earlier clients had `seen` images, and `before` of the first two kinds. Validation images that are drawn by position are counted
-        over all clients, so that many small clients together give only the task's share. For `owner`, see `KnownSides.find`.
+        Earlier clients had `seen` images, and `before` of the first two kinds. Validation images that are
+        drawn by position are counted over all clients, so that many small clients together give only the task's share.
+        For `owner`, see `KnownSides.find`.
         """
         groups = self._groups
         rows = seen + np.arange(len(images))
@@ -329,7 +343,9 @@ def open_box_source(
     owner: str | None = None,
     decoded: Decoded | None = None,
 ) -> ImageSource:
-    """Return the source of a data set with boxes. `read` opens it for the user's `classes`, for the task's, or for none: its own.
+    """Return the source of a data set with boxes.
+
+    `read` opens it for the user's `classes`, for the task's, or for none: its own.
 
     Raises:
         UsageError: the task is not a detector, or the user chose a share for a data set with its own test set.
@@ -385,7 +401,8 @@ class _Resized:
             raise DataFileInvalid(f"{image.where}: {error}") from error
         if (read.width, read.height) != (image.width, image.height):
             raise DataFileInvalid(
-                f"{image.where} has {read.width} x {read.height} pixels upright: expected {image.width} x {image.height}"
+                f"{image.where} has {read.width} x {read.height} pixels upright: "
+                f"expected {image.width} x {image.height}"
             )
         return resize(read.rgb, *self.shape[1:3])
 

@@ -1,4 +1,6 @@
-"""Read the files that Pascal VOC and YOLO have in common: a label file for each image, and a list of images for each split."""
+"""Read the files that Pascal VOC and YOLO have in common: a label file for each image,
+and a list of images for each split.
+"""
 
 import os
 from collections.abc import Collection, Iterable, Sequence
@@ -20,7 +22,8 @@ from edgetrain.datasets.boxes.subsets import Subset
 from edgetrain.datasets.splits import WORDS, Split, split_name
 from edgetrain.errors import DataFileInvalid
 
-#: Extensions of the images that can be read, and of all images: the others are found too, so that a remark can name the reason.
+#: Extensions of the images that can be read, and of all images: the others are found too,
+#: so that a remark can name the reason.
 READABLE: Final = frozenset({".jpg", ".jpeg", ".jpe", ".jfif", ".png"})
 IMAGE_SUFFIXES: Final = READABLE | {".bmp", ".gif", ".tif", ".tiff", ".webp", ".heic", ".avif"}
 #: Largest file of annotations or list of images.
@@ -33,7 +36,9 @@ Labelled = tuple[str, BoxNumbers, bool]
 
 
 class TextFiles:
-    """Reads the text files of the data set in `folder`. `encoding` is for those that are not Unicode; `known` words help to detect it."""
+    """Reads the text files of the data set in `folder`. `encoding` is for those that are not Unicode;
+    `known` words help to detect it.
+    """
 
     def __init__(self, folder: Path, encoding: str | None, known: Collection[str]) -> None:
         self.folder = folder
@@ -125,7 +130,10 @@ class LabelledImages:
 
 
 def absolute(path: Path) -> Path:
-    """Return an absolute path without `..`. Links stay, because labels are found by the names of the images' folders."""
+    """Return an absolute path without `..`.
+
+    Links stay, because labels are found by the names of the images' folders.
+    """
     return Path(os.path.normpath(path.absolute()))
 
 
@@ -135,7 +143,9 @@ def is_image(file: Path) -> bool:
 
 
 def recognise_split_list(file: Path) -> Split | None:
-    """Return the split of a list such as `train.txt` or `val2017.txt`; None for other files, such as VOC's `cat_train.txt`."""
+    """Return the split of a list such as `train.txt` or `val2017.txt`;
+    None for other files, such as VOC's `cat_train.txt`.
+    """
     words = [word for word in split_name(file.stem) if not word.isdecimal() and word != "list"]
     return WORDS.get(words[0]) if len(words) == 1 and file.suffix.lower() == ".txt" else None
 

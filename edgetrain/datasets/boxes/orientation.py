@@ -37,7 +37,9 @@ def is_size_before_turn(recorded: Size, header: Header) -> bool:
 def upright_boxes(
     boxes: Numbers, recorded: Size, header: Header, frame: Frame, drawn: npt.NDArray[np.bool_]
 ) -> Numbers | None:
-    """Return boxes [n, 4] (x, y, width, height) in pixels of the upright image. None: its shape differs from the one in the file.
+    """Return boxes [n, 4] (x, y, width, height) in pixels of the upright image.
+
+    None: its shape differs from the one in the file.
 
     `recorded` is the size in the file. `drawn` boxes were computed as fractions of that, even in a `MIXED` frame.
     """

@@ -21,7 +21,10 @@ class Subset:
 
 
 def join_subsets(subsets: Sequence[Subset]) -> tuple[tuple[Category, ...], Annotations]:
-    """Return the categories and objects of all subsets. An object's `image` counts through all subsets, and its `id` is unique."""
+    """Return the categories and objects of all subsets.
+
+    An object's `image` counts through all subsets, and its `id` is unique.
+    """
     if len(subsets) == 1:
         return subsets[0].content.categories, subsets[0].content.annotations
     places: dict[Category, int] = {}

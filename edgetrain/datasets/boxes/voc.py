@@ -20,7 +20,8 @@ SPELLING: Final = "Objects whose class has another spelling elsewhere"
 
 
 class VocFolder(AnnotatedFolder):
-    """The XML files and images below a folder, with the classes in alphabetical order. See `AnnotatedFolder` for the other arguments.
+    """The XML files and images below a folder, with the classes in alphabetical order.
+    See `AnnotatedFolder` for the other arguments.
 
     `encoding` is that of files that are not Unicode and do not declare theirs.
     """
@@ -46,8 +47,8 @@ class VocFolder(AnnotatedFolder):
         images = match_images({file: content.filename for file, content in read.items()}, files, texts)
         if not images:
             raise DataFileInvalid(
-                f"{folder} contains none of the images of its {len(read):,} XML files: expected the folder that has both, such as the "
-                "one above Annotations and JPEGImages"
+                f"{folder} contains none of the images of its {len(read):,} XML files: "
+                "expected the folder that has both, such as the one above Annotations and JPEGImages"
             )
         splits = assign_splits(images, files, texts)
         labelled = LabelledImages()

@@ -76,7 +76,9 @@ def _boxes(entry: Element, where: str) -> list[Labelled]:
 
 
 def _rotation(entry: Element, where: str) -> float:
-    """Return the degrees by which an object's box is rotated: CVAT writes the box before its rotation, and the angle as an attribute."""
+    """Return the degrees by which an object's box is rotated: CVAT writes the box before its rotation,
+    and the angle as an attribute.
+    """
     for attribute in entry.iterfind("attributes/attribute"):
         if _text(attribute, "name") == "rotation" and (text := _text(attribute, "value")):
             degrees = coordinate(text)

@@ -28,7 +28,8 @@ KINDS: Final = IMAGE_NAMES | {
     "xmls",
     "voc",
 }
-#: Words in the names of folders with masks. An image there is a mask only if a photograph has its name, and no XML file is next to it.
+#: Words in the names of folders with masks. An image there is a mask only if a photograph has its name,
+#: and no XML file is next to it.
 MASKS: Final = frozenset({"segmentation", "mask", "masks", "trimaps"})
 #: Folders between a data set's own and its lists.
 LISTS: Final = ("imagesets", "main")
@@ -38,10 +39,11 @@ NOT_THERE: Final = "Skipped entries of the splits' lists without an XML file"
 
 
 def match_images(filenames: Mapping[Path, str], files: Sequence[Path], texts: TextFiles) -> dict[Path, Path]:
-    """Return the image of each XML file that has one among `files`; `filenames` are what the XML files call their images.
+    """Return the image of each XML file that has one among `files`;
+    `filenames` are what the XML files call their images.
 
-    It has the XML file's own name, or else that in `filenames`. It is in the corresponding folder (`train/images` for `train/labels`), or
-    else in any folder that does not name another split.
+    It has the XML file's own name, or else that in `filenames`. It is in the corresponding folder (`train/images` for
+    `train/labels`), or else in any folder that does not name another split.
 
     Raises:
         DataFileInvalid: several images fit a file, or several files an image.
@@ -82,9 +84,11 @@ def match_images(filenames: Mapping[Path, str], files: Sequence[Path], texts: Te
 
 
 def assign_splits(images: Mapping[Path, Path], files: Sequence[Path], texts: TextFiles) -> dict[Path, list[Split]]:
-    """Return the splits of each XML file in `images`: by lists such as `ImageSets/Main/train.txt`, or else by the names of folders.
+    """Return the splits of each XML file in `images`: by lists such as `ImageSets/Main/train.txt`,
+    or else by the names of folders.
 
-    A list is for the files below the folder that has it, or that has its `ImageSets`. Without a training split, the rest is for training.
+    A list is for the files below the folder that has it, or that has its `ImageSets`.
+    Without a training split, the rest is for training.
     """
     lists: dict[Path, list[Path]] = defaultdict(list)
     for file in files:
@@ -129,7 +133,10 @@ def _is_trainval(list_: Path) -> bool:
 
 
 def _scope(folder: Path, top: Path) -> Path:
-    """Return the folder to whose files the lists in a folder refer. Those of VOC's other contests stay in their own, empty one."""
+    """Return the folder to whose files the lists in a folder refer.
+
+    Those of VOC's other contests stay in their own, empty one.
+    """
     while folder != top and folder.name.lower() in LISTS:
         folder = folder.parent
     return folder

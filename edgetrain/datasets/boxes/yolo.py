@@ -20,9 +20,11 @@ NO_IMAGE: Final = "Skipped label files that belong to no imported image"
 
 
 class YoloFolder(AnnotatedFolder):
-    """A YOLO data set, given by its folder, its `data.yaml` or its `obj.data`. See `AnnotatedFolder` for the other arguments.
+    """A YOLO data set, given by its folder, its `data.yaml` or its `obj.data`.
+    See `AnnotatedFolder` for the other arguments.
 
-    `encoding` is that of files that are not Unicode. With `has_owner` the folder is one client's, and needs no list of classes:
+    `encoding` is that of files that are not Unicode.
+    With `has_owner` the folder is one client's, and needs no list of classes:
     its numbers are then those of `classes`, as in the labels that `device run --keep` writes.
     """
 
@@ -52,7 +54,10 @@ class YoloFolder(AnnotatedFolder):
         if not any(labels.claim(image) for images in splits.values() for image in images):
             raise DataFileInvalid(
                 other_format(texts.folder, YOLO)
-                or f"{path} has no image with a label file: expected NAME.txt next to NAME.jpg, or in labels/ next to images/"
+                or (
+                    f"{path} has no image with a label file: expected NAME.txt next to NAME.jpg, "
+                    "or in labels/ next to images/"
+                )
             )
         for split, images in splits.items():
             for image in images:

@@ -46,7 +46,8 @@ class YoloConfig:
 
 
 def find_config(folder: Path, files: Sequence[Path], texts: TextFiles, otherwise: Sequence[str] = ()) -> YoloConfig:
-    """Read the description among a folder's files that is nearest to the top, or else the list of classes, or else take `otherwise`.
+    """Read the description among a folder's files that is nearest to the top, or else the list of classes,
+    or else take `otherwise`.
 
     Raises:
         DataFileInvalid: the folder has no description or several, or the description is invalid.
@@ -63,7 +64,8 @@ def find_config(folder: Path, files: Sequence[Path], texts: TextFiles, otherwise
         configs = [file for file in configs if file.stem.lower() in USUAL] or configs
         if len(configs) > 1:
             raise DataFileInvalid(
-                f"{folder} has several descriptions ({listed([str(file) for file in configs])}): choose one with --yolo FILE"
+                f"{folder} has several descriptions ({listed([str(file) for file in configs])}): "
+                "choose one with --yolo FILE"
             )
         config = read_config(configs[0], texts)
         for file in filter(is_list_of_classes, files if otherwise else ()):
@@ -108,7 +110,8 @@ def read_config(file: Path, texts: TextFiles) -> YoloConfig:
     count = settings.get("nc", settings.get("classes"))
     if isinstance(count, str) and count not in NOTHING and whole_of(count) not in (len(names), max(names) + 1):
         raise DataFileInvalid(
-            f"{file}: the number of classes is {reprlib.repr(count)}, but {len(names)} are named: expected the same number"
+            f"{file}: the number of classes is {reprlib.repr(count)}, but {len(names)} are named: "
+            "expected the same number"
         )
     splits: dict[Split, list[str]] = {}
     for key, value in settings.items():
@@ -157,7 +160,8 @@ def _yaml(file: Path, text: str) -> dict[str, Any]:
         mark = getattr(error, "problem_mark", None)
         problem = getattr(error, "problem", None) or "it is not plain text"
         raise DataFileInvalid(
-            f"{file}{f', line {mark.line + 1}' if mark else ''}: the YAML is invalid ({problem}): expected train, val and names"
+            f"{file}{f', line {mark.line + 1}' if mark else ''}: the YAML is invalid ({problem}): "
+            "expected train, val and names"
         ) from error
     return {key.lower(): value for key, value in settings.items()} if isinstance(settings, dict) else {}
 
@@ -182,7 +186,8 @@ def _names(file: Path, names: object, texts: TextFiles) -> dict[int, str]:
         number = whole_of(key)
         if number is None or number < 0 or number in by_number or not isinstance(name, str) or not name.strip():
             raise DataFileInvalid(
-                f"{file}: entry {reprlib.repr(key)} of names is invalid: expected a list of names, or `0: name` for each class"
+                f"{file}: entry {reprlib.repr(key)} of names is invalid: expected a list of names, or `0: "
+                "name` for each class"
             )
         by_number[number] = name.strip()
     if not by_number:

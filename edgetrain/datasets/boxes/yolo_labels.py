@@ -1,4 +1,6 @@
-"""Read the label file of one image in YOLO's format: on each line a class, and a box or a polygon in fractions of the image."""
+"""Read the label file of one image in YOLO's format:
+on each line a class, and a box or a polygon in fractions of the image.
+"""
 
 import re
 import reprlib

@@ -54,7 +54,8 @@ class LabelFiles:
 
 
 def find_splits(config: YoloConfig, files: Sequence[Path], labels: LabelFiles, texts: TextFiles) -> Splits:
-    """Return each split's images: as the description says, else by lists such as `train.txt`, else by the names of folders.
+    """Return each split's images: as the description says, else by lists such as `train.txt`,
+    else by the names of folders.
 
     `files` are those below the data set's folder; none are needed if the description names the training images.
 
@@ -96,7 +97,8 @@ def _read_configured_splits(config: YoloConfig, texts: TextFiles) -> Splits:
             if not images and split is Split.TRAINING:
                 what = "does not exist" if found is None else "has no existing images"
                 raise DataFileInvalid(
-                    f"{config.file}: train is {name!r}, which {what}: expected a folder or a list of images, relative to {here}"
+                    f"{config.file}: train is {name!r}, which {what}: expected a folder or a list of images, "
+                    f"relative to {here}"
                 )
             if not images:
                 texts.remarks.add(MISSING_SPLIT.format(split=split), name)
@@ -128,7 +130,9 @@ def _list_images(path: Path, folders: Sequence[Path], texts: TextFiles) -> Itera
 
 
 def _by_folders(images: Sequence[Path], labels: LabelFiles, texts: TextFiles) -> Splits:
-    """Return the images in folders with labels, by the split that the folder names; without a training split, the rest is that."""
+    """Return the images in folders with labels, by the split that the folder names; without a training split,
+    the rest is that.
+    """
     splits: dict[Split | None, list[Path]] = defaultdict(list)
     folders = FolderSplits(texts.folder)
     for image in images:
@@ -151,11 +155,16 @@ def _label_folders(folder: Path) -> list[Path]:
 
 
 def _is_list(file: Path, texts: TextFiles) -> bool:
-    """Return whether a file is named like a split and names images; `test1.txt` may also be the labels of `test1.jpg`."""
+    """Return whether a file is named like a split and names images;
+    `test1.txt` may also be the labels of `test1.jpg`.
+    """
     return recognise_split_list(file) is not None and any(is_image(Path(entry)) for entry in texts.entries(file))
 
 
 def _is_other_text(file: Path, images: set[str]) -> bool:
-    """Return whether a file is a list of classes, or a notice. A file with the name of one of the `images` is never a notice."""
+    """Return whether a file is a list of classes, or a notice.
+
+    A file with the name of one of the `images` is never a notice.
+    """
     is_notice = file.stem.lower().startswith(("readme", "license", "licence")) and plain(file.stem) not in images
     return is_notice or is_list_of_classes(file)

@@ -24,7 +24,10 @@ OwnedFile = tuple[str, Callable[[], bytes]]
 
 
 def identify_file(body: bytes) -> tuple[int, Fingerprint]:
-    """Return an image's key and fingerprint. A damaged file, which its reader reports, is a copy only of the same bytes."""
+    """Return an image's key and fingerprint.
+
+    A damaged file, which its reader reports, is a copy only of the same bytes.
+    """
     key = int(hash_contents([body])[0])
     try:
         return key, fingerprint_file(body)
@@ -57,7 +60,9 @@ class ImageGroups:
         self._sides = np.full(len(found), VALIDATION)
 
     def _find_originals(self, owners: Sequence[str]) -> Array:
-        """For each image, return the row that represents its copies at the same owner, regardless of names and order."""
+        """For each image, return the row that represents its copies at the same owner,
+        regardless of names and order.
+        """
         owned = dict[str, list[int]]()
         originals = np.empty(len(owners), np.int64)
         for row in np.argsort(self.keys).tolist():

@@ -37,7 +37,8 @@ def bind_keys(keys: Keys, owners: Sequence[str]) -> Keys:
 
 @dataclass(frozen=True)
 class KnownSides:
-    """`entries` sorted by key, the `fingerprints` of those that are images, and the encodings of `columns` that tables had.
+    """`entries` sorted by key, the `fingerprints` of those that are images,
+    and the encodings of `columns` that tables had.
 
     `owned` has the same examples under their `bind_keys`, for imports in which no client may affect another.
     """
@@ -51,7 +52,9 @@ class KnownSides:
         return len(self.entries)
 
     def find(self, keys: Keys, fingerprints: Sequence[bytes] = (), owner: str | None = None) -> Array:
-        """Return the entry of each example, whose side may be `UNKNOWN`. With `fingerprints`, an image's copies count, too.
+        """Return the entry of each example, whose side may be `UNKNOWN`.
+
+        With `fingerprints`, an image's copies count, too.
 
         With an `owner`, only that client's own earlier examples count, and only by their keys.
         """
@@ -75,7 +78,8 @@ class KnownSides:
         return type(self)(entries, {**self.fingerprints, **later.fingerprints}, columns, owned)
 
     def with_share(self, had: float, wanted: float) -> Self:
-        """Return the sides after moving as few examples as give a test set of the `wanted` share, where it `had` another.
+        """Return the sides after moving as few examples as give a test set of the `wanted` share,
+        where it `had` another.
 
         A smaller test set loses its trained examples first. `owned` is forgotten, because `had` depends on all clients.
         """

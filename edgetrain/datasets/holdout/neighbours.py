@@ -1,4 +1,6 @@
-"""Notice that consecutive examples resemble each other, as in a log, so that a random test set flatters a model (ADR 61)."""
+"""Notice that consecutive examples resemble each other, as in a log,
+so that a random test set flatters a model (ADR 61).
+"""
 
 from dataclasses import dataclass
 from typing import Final
@@ -14,16 +16,19 @@ MAX_CLIENTS: Final = 100
 MAX_PAIRS: Final = 500
 MAX_COLUMNS: Final = 1024
 MIN_PAIRS: Final = 40
-#: A distant row is up to this share of its class's rows away, or up to this many. Sorting alone makes it nearly as close as a neighbour.
+#: A distant row is up to this share of its class's rows away, or up to this many.
+#: Sorting alone makes it nearly as close as a neighbour.
 DISTANT_SHARE: Final = 0.1
 MIN_DISTANCE: Final = 5
-#: Neighbours are alike if they differ by at most this fraction of what distant rows do, and by this many standard errors less.
+#: Neighbours are alike if they differ by at most this fraction of what distant rows do,
+#: and by this many standard errors less.
 ALIKE: Final = 0.7
 MIN_ERRORS: Final = 3
-#: A column counts only if this share of its changes goes each way. Otherwise it follows that by which the rows are sorted.
+#: A column counts only if this share of its changes goes each way.
+#: Otherwise it follows that by which the rows are sorted.
 BOTH_WAYS: Final = 0.25
-#: Columns that differ in fewer than this share of the distant pairs count as one together. They are mostly one-hot inputs, each of
-#: which changes too seldom to show anything, and which would outvote all others.
+#: Columns that differ in fewer than this share of the distant pairs count as one together. They are mostly one-hot
+#: inputs, each of which changes too seldom to show anything, and which would outvote all others.
 RARE: Final = 0.1
 #: The share of the columns, and of the examples, that makes data a log.
 ENOUGH: Final = 0.25
@@ -44,7 +49,10 @@ class Neighbours:
     _logged: int = 0
 
     def add_examples(self, x: Array, y: Array) -> None:
-        """Add the examples of one client, or of a table that is yet to be divided. Invalid ones are left to their reader."""
+        """Add the examples of one client, or of a table that is yet to be divided.
+
+        Invalid ones are left to their reader.
+        """
         is_valid = x.dtype.kind in "fiub" and x.ndim > 0 and x.shape[:1] == y.shape[:1] and min(x.size, y.size) > 1
         if is_valid and len(x) > 1 and self.hold_out.share and not self.hold_out.last and self._clients < MAX_CLIENTS:
             rows = x.reshape(len(x), -1)
@@ -54,7 +62,10 @@ class Neighbours:
             self._logged += len(x) * (_are_windows(rows) or is_log(rows, labels))
 
     def list_caveats(self, *, is_divided: bool = False, is_one_owner: bool = False) -> list[str]:
-        """Return the caveat, if enough of the examples are those of logs. `is_divided`: Edgetrain has made up the clients."""
+        """Return the caveat, if enough of the examples are those of logs.
+
+        `is_divided`: Edgetrain has made up the clients.
+        """
         whole = ""
         if self._clients > 1 and not (is_divided or is_one_owner):
             whole = f"on whole clients ({option('test_clients', '0.2')}), or "
@@ -63,14 +74,17 @@ class Neighbours:
             owned = " If a column names people or machines, use --client-column and --test-clients."
         if self._logged > ENOUGH * self._examples:
             return [
-                "Neighbouring examples resemble each other, as in a log or a time series, so the random test set makes the model look "
-                f"better than it is: test {whole}on the last examples ({option('test_last')}).{owned}"
+                "Neighbouring examples resemble each other, "
+                "as in a log or a time series, so the random test set makes the model look better than it is: "
+                f"test {whole}on the last examples ({option('test_last')}).{owned}"
             ]
         return []
 
 
 def is_log(rows: Array, labels: Array) -> bool:
-    """Return whether neighbours have like labels, and inputs that are more alike than their class or a sorted column explains."""
+    """Return whether neighbours have like labels, and inputs that are more alike than their class or a sorted
+    column explains.
+    """
     if len(rows) <= MIN_PAIRS:
         return False
     classes = np.unique(labels[:, 0], return_inverse=True)[1]
@@ -112,7 +126,10 @@ def is_log(rows: Array, labels: Array) -> bool:
 
 
 def _compare_distances(near: Array, apart: Array) -> Array:
-    """Return for each column whether neighbours are clearly closer than distant rows. Both distances are [pairs, columns]."""
+    """Return for each column whether neighbours are clearly closer than distant rows.
+
+    Both distances are [pairs, columns].
+    """
     gain = apart - near
     is_clear = gain.mean(0) * len(gain) ** 0.5 > MIN_ERRORS * gain.std(0)
     return np.asarray((near.mean(0) < ALIKE * apart.mean(0)) & is_clear)

@@ -37,7 +37,9 @@ class RecordingSource(ClientSource):
     _hold_out: HoldOut
 
     def restore_settings(self, own: Settings) -> list[Settings]:
-        """Return the `earlier_settings`, completed by the task's `own`; none if one belongs to another kind of input."""
+        """Return the `earlier_settings`, completed by the task's `own`;
+        none if one belongs to another kind of input.
+        """
         try:
             return [own.model_validate({**own.model_dump(), **earlier}) for earlier in self.earlier_settings]
         except ValidationError:  # the sides are then not traced, and the import says so
@@ -83,8 +85,8 @@ class RecordingSource(ClientSource):
             self.test_clients = chosen
             self._hold_out = replace(hold_out, share=0, together=0)
             self.test_reason = (
-                f"So the verdict is for new clients, but the model learns from only {len(classes) - len(chosen):,} clients, "
-                f"which can make it worse. To train on all {len(classes):,}, add {of_all}"
+                f"So the verdict is for new clients, but the model learns from only {len(classes) - len(chosen):,} "
+                f"clients, which can make it worse. To train on all {len(classes):,}, add {of_all}"
             )
             return
         why = "the clients have too few classes in common"
@@ -96,7 +98,10 @@ class RecordingSource(ClientSource):
 
 
 def _suit_folds(classes: ClientClasses, earlier: DataIndex | None) -> bool:
-    """Return whether the clients are few and share most classes. A task that had enough clients keeps its kind of test."""
+    """Return whether the clients are few and share most classes.
+
+    A task that had enough clients keeps its kind of test.
+    """
     if earlier is not None and (earlier.test_row_clients or len(earlier.clients) >= MIN_CLIENTS):
         is_allowed = earlier.has_client_folds
     else:

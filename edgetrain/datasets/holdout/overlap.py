@@ -39,6 +39,6 @@ def describe_shared(shared: int, tested: int) -> tuple[list[str], list[str]]:
             return [], []
         return [f"Test examples that are copies of training examples: {shared:,}"], []
     return [], [
-        f"The training data have copies of {shared:,} of the {tested:,} test examples, so a model looks better than it is: "
-        "remove them from one side."
+        f"The training data have copies of {shared:,} of the {tested:,} test examples, "
+        "so a model looks better than it is: remove them from one side."
     ]

@@ -15,11 +15,14 @@ MIN_EXPECTED: Final = 10
 
 
 class Sides:
-    """The choices during one reading of a source, client by client. Only an `ImportHoldOut` looks beyond one example."""
+    """The choices during one reading of a source, client by client.
+    Only an `ImportHoldOut` looks beyond one example.
+    """
 
     def __init__(self, known: KnownSides = NOTHING_KNOWN) -> None:
         self.known = known
-        #: The number of all examples, if Edgetrain divides them among the clients. No side then depends on that division.
+        #: The number of all examples, if Edgetrain divides them among the clients.
+        #: No side then depends on that division.
         self.pooled: int | None = None
         self._identifier = RowIdentifier()
         self._first_identifier = RowIdentifier()
@@ -30,7 +33,10 @@ class Sides:
         self._recoded: dict[int, int] = {}
 
     def recognise(self, x: Array, earlier_x: Array) -> None:
-        """Give rows the sides that they had when their columns were encoded as in `earlier_x`. The first call for a row counts."""
+        """Give rows the sides that they had when their columns were encoded as in `earlier_x`.
+
+        The first call for a row counts.
+        """
         earlier = hash_rows(earlier_x)
         is_known = self.known.find(earlier)["side"] != UNKNOWN
         for key, was in zip(hash_rows(x)[is_known].tolist(), earlier[is_known].tolist(), strict=True):
@@ -45,7 +51,10 @@ class Sides:
         persons: npt.NDArray[np.int64] | None = None,
         first_x: Array | None = None,
     ) -> Mask:
-        """Return which of a client's examples are test examples. If the task has grown, they are drawn by `first_x`, their first inputs."""
+        """Return which of a client's examples are test examples.
+
+        If the task has grown, they are drawn by `first_x`, their first inputs.
+        """
         if not isinstance(hold_out, ImportHoldOut) or persons is not None:
             return hold_out.mark_tests(client, x if first_x is None else first_x, persons)
         if hold_out.is_apart:
@@ -69,7 +78,10 @@ class Sides:
         return self.choose(hold_out, client, rows.keys, first.draw(first_x, hold_out.seed)[originals[copies]], earlier)
 
     def choose(self, hold_out: ImportHoldOut, client: str, keys: Keys, draws: Array, earlier: Array) -> Mask:
-        """Return which of a client's examples are test examples, given their `earlier` sides. Copies have the same key and draw."""
+        """Return which of a client's examples are test examples, given their `earlier` sides.
+
+        Copies have the same key and draw.
+        """
         self._keys.append(keys)
         if hold_out.last or not hold_out.share or not len(keys):
             return hold_out.rows(client, len(keys))
@@ -100,7 +112,10 @@ class Sides:
         return tested
 
     def describe_copies(self, recurring: Keys | None = None) -> list[str]:
-        """Return a note about the copies among all examples so far, if there are any. `recurring` inputs are no copies."""
+        """Return a note about the copies among all examples so far, if there are any.
+
+        `recurring` inputs are no copies.
+        """
         keys = np.sort(np.concatenate([np.empty(0, np.uint64), *self._keys]))
         if recurring is not None:
             keys = keys[~np.isin(keys, recurring)]

@@ -15,7 +15,8 @@ from edgetrain.tasks.example_identity import draw_by_content
 
 #: Largest fraction of a client's examples that `HoldOut.together` may use.
 MAX_OF_A_CLIENT: Final = 0.2
-#: 2**64 divided by the golden ratio. Its multiples spread evenly, also those of every second or tenth number (Fibonacci hashing).
+#: 2**64 divided by the golden ratio.
+#: Its multiples spread evenly, also those of every second or tenth number (Fibonacci hashing).
 GOLDEN: Final = np.uint64(0x9E3779B97F4A7C15)
 
 
@@ -28,12 +29,14 @@ def own_test_set() -> UsageError:
 
 @dataclass(frozen=True)
 class HoldOut:
-    """The settings of a test set, and its choice by position: a `share` of each client's examples, drawn with the seed and its name.
+    """The settings of a test set, and its choice by position: a `share` of each client's examples,
+    drawn with the seed and its name.
 
-    An added example changes that choice, so it is for generated data and for `test_by = "position"`. Subclasses choose by content.
+    An added example changes that choice, so it is for generated data and for `test_by = "position"`.
+    Subclasses choose by content.
 
-    If the share gives fewer than `together` examples for all `clients`, more are chosen, up to a fifth of each client's. With `last`, they
-    are the client's last ones.
+    If the share gives fewer than `together` examples for all `clients`, more are chosen,
+    up to a fifth of each client's. With `last`, they are the client's last ones.
     """
 
     share: float = 0.1
@@ -57,7 +60,10 @@ class HoldOut:
         return chosen
 
     def mark_by_content(self, client: str, count: int, contents: Iterable[bytes]) -> npt.NDArray[np.bool_]:  # noqa: ARG002
-        """Return which of `count` examples with these `contents` are test examples. Here only their positions matter."""
+        """Return which of `count` examples with these `contents` are test examples.
+
+        Here only their positions matter.
+        """
         return self.rows(client, count)
 
     def by_number(self, client: str, count: int) -> npt.NDArray[np.bool_]:
@@ -73,14 +79,19 @@ class HoldOut:
         return self.mark_by_content(client, len(x), identify_examples(x, persons))
 
     def for_validation(self, client: str, count: int, contents: Iterable[bytes], share: float, before: int) -> set[int]:  # noqa: ARG002
-        """Return the places of a `share` of the remaining examples, but not all. Earlier clients had `before` such examples."""
+        """Return the places of a `share` of the remaining examples, but not all.
+
+        Earlier clients had `before` such examples.
+        """
         due = round(share * (before + count)) - round(share * before)
         rng = np.random.default_rng([self.seed, 1, int.from_bytes(client.encode())])
         return set(rng.permutation(count)[: min(due, count - 1)].tolist())
 
 
 class StableHoldOut(HoldOut):
-    """Chooses each example by its own content: other examples, names and labels do not change that. `last` keeps its meaning."""
+    """Chooses each example by its own content: other examples, names and labels do not change that.
+    `last` keeps its meaning.
+    """
 
     def mark_by_content(self, client: str, count: int, contents: Iterable[bytes]) -> npt.NDArray[np.bool_]:
         """Return which examples are test examples. Their number is only about the share, and may be none or all."""
@@ -89,7 +100,9 @@ class StableHoldOut(HoldOut):
         return np.asarray(draw_by_content(contents, self.seed) < self.share)
 
     def by_number(self, client: str, count: int) -> npt.NDArray[np.bool_]:
-        """Return which examples are test examples: the share to within a few, and the same ones if more are added at the end."""
+        """Return which examples are test examples: the share to within a few,
+        and the same ones if more are added at the end.
+        """
         if self.last:
             return self.rows(client, count)
         return (np.arange(1, count + 1, dtype=np.uint64) + np.uint64(self.seed)) * GOLDEN < self.share * 2.0**64
@@ -105,8 +118,8 @@ class StableHoldOut(HoldOut):
 class ImportHoldOut(StableHoldOut):
     """The same rule in imports and simulations, where `Sides` also sees all clients and the task's earlier data.
 
-    With `is_apart`, no client's sides depend on the examples of another, as an epsilon for whole clients requires. `by` marks the data
-    sets that were divided by content.
+    With `is_apart`, no client's sides depend on the examples of another, as an epsilon for whole clients requires.
+    `by` marks the data sets that were divided by content.
     """
 
     is_apart: bool = False

@@ -33,12 +33,15 @@ class ClientChoice:
         names = sorted({str(name).strip() for name in several} - {""})
         if not names or str(given).endswith("%"):
             raise UsageError(
-                f"--test-clients is {given!r}: expected a share above 0 and below 1, such as 0.2, or names, such as 'north,south'"
+                f"--test-clients is {given!r}: expected a share above 0 and below 1, such as 0.2, or names, "
+                "such as 'north,south'"
             )
         return cls(tuple(names))
 
     def choose(self, clients: Collection[str]) -> frozenset[str]:
-        """Return the test clients among these ids. Each has its own draw, so new clients move none from training to the test.
+        """Return the test clients among these ids.
+
+        Each has its own draw, so new clients move none from training to the test.
 
         Raises:
             UsageError: a name is unknown, or no client is left for training.
@@ -63,6 +66,6 @@ class ClientChoice:
 def without_owners() -> UsageError:
     """Return the error for test clients among examples that Edgetrain has divided."""
     return UsageError(
-        "--test-clients needs real clients, but these examples are divided at random: expected a file or a folder for each client, "
-        "or --client-column; otherwise use --test-share"
+        "--test-clients needs real clients, but these examples are divided at random: "
+        "expected a file or a folder for each client, or --client-column; otherwise use --test-share"
     )

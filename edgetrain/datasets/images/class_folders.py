@@ -52,7 +52,9 @@ IMAGE_FILES: Final = ClassFiles(
 
 
 class ImageClassFolders(ClassFolders):
-    """Images scaled to a task's input, with pixels from 0 to 255 (but see `read_pixels`). Near copies stay on one side."""
+    """Images scaled to a task's input, with pixels from 0 to 255 (but see `read_pixels`).
+    Near copies stay on one side.
+    """
 
     kind: ClassVar[str] = IMAGE_FOLDERS
     files = IMAGE_FILES
@@ -82,7 +84,10 @@ class ImageClassFolders(ClassFolders):
 
     @cached_property
     def _fits_bytes(self) -> bool:
-        """Return whether all clients' examples are uint8, which takes a quarter of the room. A trainer's code always gets float32."""
+        """Return whether all clients' examples are uint8, which takes a quarter of the room.
+
+        A trainer's code always gets float32.
+        """
         if self._task.is_trainer or self._task.x.shape[-1] != COLOURS or self._task.x_range is not None:
             return False
         return not survey_images(one.path for images in self._by_client.values() for one in images).deep
@@ -130,7 +135,10 @@ class ImageClassFolders(ClassFolders):
         return self.earlier_sides.find(hash_rows(x), [*map(fingerprint_pixels, x)], owner)["side"]
 
     def _read_into(self, row: npt.NDArray[Any], path: Path, seen: Remarks) -> None:
-        """Write an image into its row of the examples. That row is what `decoded` keeps, so that no image is in memory twice."""
+        """Write an image into its row of the examples.
+
+        That row is what `decoded` keeps, so that no image is in memory twice.
+        """
 
         def place(example: Example) -> Example:
             row[...] = example[0]

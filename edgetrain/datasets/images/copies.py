@@ -1,7 +1,8 @@
 """Recognise a photograph that was saved again in another size, quality or format.
 
-A fingerprint is a thumbnail. Two images are copies if their thumbnails agree everywhere, not only on average, so that a small object
-tells two frames of one camera apart. A thumbnail shows its image: store fingerprints only where the images may be.
+A fingerprint is a thumbnail. Two images are copies if their thumbnails agree everywhere,
+not only on average, so that a small object tells two frames of one camera apart. A thumbnail shows its image:
+store fingerprints only where the images may be.
 """
 
 import hashlib
@@ -49,7 +50,8 @@ def fingerprint_file(file: ImageFile) -> Fingerprint:
 
 
 def fingerprint_pixels(pixels: npt.NDArray[Any]) -> Fingerprint:
-    """Return the fingerprint of an image [height, width] or [height, width, 1 or 3], with pixels from 0 to 255 of any type.
+    """Return the fingerprint of an image [height, width] or [height, width, 1 or 3],
+    with pixels from 0 to 255 of any type.
 
     It matches that of the file if the image has kept its colours and at least 64 pixels a side, and has no padding.
     Compare other images with images that were scaled in the same way.
@@ -69,7 +71,8 @@ def fingerprint_pixels(pixels: npt.NDArray[Any]) -> Fingerprint:
 
 
 def group_copies(fingerprints: Sequence[Fingerprint]) -> list[int]:
-    """Return for each image the position of the first of its group, which is its own if it is no copy of an earlier image.
+    """Return for each image the position of the first of its group,
+    which is its own if it is no copy of an earlier image.
 
     Each image is a copy of its group's first, so a scene that changes slowly does not become one group.
     """

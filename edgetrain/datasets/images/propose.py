@@ -87,7 +87,8 @@ def propose_from_folder(
 ) -> tuple[str, list[str]]:
     """Return the source of a task for images in folders of classes, and the reasons for its settings.
 
-    With `classes`, nothing in it comes from the images. `model` is the user's choice of a network, and `say` gets a line before a download.
+    With `classes`, nothing in it comes from the images.
+    `model` is the user's choice of a network, and `say` gets a line before a download.
 
     Raises:
         UsageError: there is no such network, or the weights of the chosen one are not available.
@@ -103,7 +104,10 @@ def propose_from_folder(
         return source, [*reasons, *advice]
     labels = merge_spellings(image.label for image in layout.files)
     if len(labels) == 1:
-        lack = f"{folder} has only the class {labels[0]}: expected a folder for each of at least two classes; or {advise_label_places()}"
+        lack = (
+            f"{folder} has only the class {labels[0]}: expected a folder for each of at least two classes; "
+            f"or {advise_label_places()}"
+        )
         raise DataFileInvalid(". ".join([lack, *layout.remarks.sentences()]))
     network, reasons = _settle_network(model, suitable, why, say)
     largest = max(Counter(one.client for one in layout.files if one.split is not Split.TEST).values(), default=0)
@@ -115,7 +119,9 @@ def propose_from_folder(
 
 
 def propose_from_classes(classes: tuple[str, ...], model: str | None, say: Say) -> tuple[str, list[str]]:
-    """Do the same as `propose_from_folder` without any image, so that private runs, sites and devices can use the task."""
+    """Do the same as `propose_from_folder` without any image, so that private runs,
+    sites and devices can use the task.
+    """
     _check_network(model)
     if len(classes) <= 1:
         raise UsageError("a task for images needs at least two classes, as in --classes good,damaged")
@@ -125,8 +131,8 @@ def propose_from_classes(classes: tuple[str, ...], model: str | None, say: Say) 
     source = _write_source(classes, TaskOrigin(kind="public"), USUAL_PIXELS, network, choose_pretrained_side(network))
     if network == DINOV2.name:
         reasons.append(
-            "It takes the features of only the last block, which suit private runs. Without noise, it may be a little more "
-            f"accurate if you remove {LAST_BLOCK} and set learning_rate={FOUR_BLOCKS_RATE}."
+            "It takes the features of only the last block, which suit private runs. Without noise, "
+            f"it may be a little more accurate if you remove {LAST_BLOCK} and set learning_rate={FOUR_BLOCKS_RATE}."
         )
     return source, [f"The classes are those of --classes ({listed(classes)}).", *reasons]
 
@@ -157,7 +163,9 @@ def _check_network(model: str | None) -> None:
 
 
 def _settle_network(model: str | None, suitable: str, why: str, say: Say) -> tuple[str, list[str]]:
-    """Return the user's network, or else the suitable one if it is available, or else the next best; and sentences that say why."""
+    """Return the user's network, or else the suitable one if it is available, or else the next best;
+    and sentences that say why.
+    """
     if model in NETWORKS:
         _fetch_weights(model, say)
         return model, [f"The model is {model}, {describe_network(model)}, as --model says."]

@@ -19,14 +19,18 @@ MAX_REMEMBERED: Final = 100_000
 
 @dataclass(frozen=True)
 class ImageSurvey:
-    """`side` is the median of the images' longer sides. `deep` are the images with more than 8 bits (`read_pixels`), of `count` in all."""
+    """`side` is the median of the images' longer sides. `deep` are the images with more than 8 bits (`read_pixels`),
+    of `count` in all.
+    """
 
     side: int
     deep: tuple[Path, ...]
     count: int
 
     def measure_pixel_range(self) -> tuple[float, float]:
-        """Return the lowest and the highest pixel that a model gets from the images. One with 8 bits counts as 0 to 255.
+        """Return the lowest and the highest pixel that a model gets from the images.
+
+        One with 8 bits counts as 0 to 255.
 
         Raises:
             DataFileInvalid: an image cannot be read.
@@ -57,7 +61,10 @@ def survey_images(paths: Iterable[Path]) -> ImageSurvey:
 
 
 def find_damage(path: Path) -> str | None:
-    """Return why an image cannot be read, or None. Only decoding shows that, but a JPEG needs only an eighth of its size."""
+    """Return why an image cannot be read, or None.
+
+    Only decoding shows that, but a JPEG needs only an eighth of its size.
+    """
     try:
         _check_image(str(path.absolute()), read_version(path))
     except PictureInvalid as error:

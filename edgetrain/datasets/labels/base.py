@@ -20,7 +20,9 @@ class UnclearLabels(DataFileInvalid):
 
 @dataclass(frozen=True)
 class LabelOptions:
-    """The options `--labels-from`, `--label-column` and `--client-column`. The columns are those of a table beside the files."""
+    """The options `--labels-from`, `--label-column` and `--client-column`.
+    The columns are those of a table beside the files.
+    """
 
     labels_from: str | None = None
     label_column: str | None = None

@@ -1,4 +1,6 @@
-"""Choose how the labels of a folder's files are read: as the user says, as the task's classes show, or in the only likely way."""
+"""Choose how the labels of a folder's files are read: as the user says, as the task's classes show,
+or in the only likely way.
+"""
 
 import re
 import shlex
@@ -24,7 +26,8 @@ from edgetrain.datasets.labels.tables import (
 )
 from edgetrain.errors import DataFileInvalid, UsageError
 
-#: Names with digits are classes only if each has so many files on average. Otherwise they may be the ids of altered copies.
+#: Names with digits are classes only if each has so many files on average.
+#: Otherwise they may be the ids of altered copies.
 MIN_FILES_OF_NUMBERED: Final = 10
 #: Classes with a subfolder for each recording.
 OUTER_FOLDERS: Final = "{class}/*/*"
@@ -34,7 +37,10 @@ WORD: Final = re.compile(r"[^\W_]+")
 
 def advise_label_places() -> str:
     """Return the option that names the place of the classes, with its values, to follow "expected"."""
-    return f"{option('labels_from')} with {FOLDERS}, {NAMES}, a table that lists the files, or a pattern such as {EXAMPLES}"
+    return (
+        f"{option('labels_from')} with {FOLDERS}, {NAMES}, a table that lists the files, "
+        f"or a pattern such as {EXAMPLES}"
+    )
 
 
 def advise_forecast() -> str:
@@ -86,7 +92,9 @@ class LabelSearch:
         return label_by_names(self.files) if given == NAMES else label_by_pattern(self.files, given)
 
     def choose(self, by_folders: Labelling) -> Labelling:
-        """Return the labels that fit the task's classes, or for a new task the likely ones. The default is `by_folders`.
+        """Return the labels that fit the task's classes, or for a new task the likely ones.
+
+        The default is `by_folders`.
 
         Raises:
             DataFileInvalid: two readings are possible; or none is, for logs.
@@ -126,7 +134,10 @@ class LabelSearch:
         return sum(plain(one.label) in known for one in labelling.labels.values())
 
     def _are_names_likely(self, by_names: Labelling, by_folders: Labelling | None) -> bool:
-        """Return whether the files seem to be named after classes. Beside folders of classes, most names have to be in several."""
+        """Return whether the files seem to be named after classes.
+
+        Beside folders of classes, most names have to be in several.
+        """
         classes = by_names.list_classes()
         if not _has_classes(by_names) or (by_folders is not None and not _share_classes(by_names)):
             return False

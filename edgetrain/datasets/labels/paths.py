@@ -75,8 +75,8 @@ def _compile_pattern(pattern: str, *, is_strict: bool) -> dict[str, re.Pattern[s
     is_valid = of_class == [CLASS] or (len(of_class) == 1 and len(words) > 1 and all(words))
     if not is_valid or fields.count(CLIENT) > 1 or len(fields) > MAX_FIELDS:
         raise UsageError(
-            f"{option('labels_from')} is {pattern!r}: expected a pattern with {CLASS} or a list of the classes, perhaps with "
-            f"{CLIENT} and a few *, such as {EXAMPLES}"
+            f"{option('labels_from')} is {pattern!r}: expected a pattern with {CLASS} or a list of the classes, "
+            f"perhaps with {CLIENT} and a few *, such as {EXAMPLES}"
         )
 
     def translate(at: int, word: str) -> str:

@@ -40,7 +40,9 @@ def find_splits(folder: Path, paths: Sequence[Path], remarks: Remarks) -> list[F
 
 
 def _recognise_splits(folder: Path, places: set[Place], remarks: Remarks) -> dict[Place, Split]:
-    """Return the folders that are splits, among those above the files in `places`. A folder is one only if its siblings are, too.
+    """Return the folders that are splits, among those above the files in `places`.
+
+    A folder is one only if its siblings are, too.
 
     Raises:
         DataFileInvalid: a folder has the name and the form of a split, but not all of its siblings are splits.
@@ -61,7 +63,8 @@ def _recognise_splits(folder: Path, places: set[Place], remarks: Remarks) -> dic
             below = {plain(one) for name in named for one in inside.get((*above, name), set()) - {name}}
             if len({*like_splits[above].values()}) > 1 or not below.isdisjoint(map(plain, names)):
                 raise DataFileInvalid(
-                    f"{folder.joinpath(*above)}: {listed(named)} may be splits, but not {listed(sorted(names - {*named}))}: {SPLIT_OR_NOT}"
+                    f"{folder.joinpath(*above)}: {listed(named)} may be splits, "
+                    f"but not {listed(sorted(names - {*named}))}: {SPLIT_OR_NOT}"
                 )
             for name in named:
                 remarks.name("Not splits, because the folders next to them are not", "/".join((*above, name)))

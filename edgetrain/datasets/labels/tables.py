@@ -59,7 +59,9 @@ class FileTable:
 
     @property
     def names_by_chance(self) -> bool:
-        """Whether the column's values repeat, or are numbers of which most name no file: a plot may be called `1.png`."""
+        """Whether the column's values repeat, or are numbers of which most name no file:
+        a plot may be called `1.png`.
+        """
         found = [file for file in self.files if file is not None]
         is_numbered = not self.table.numbers(self.place).words.any()
         return 2 * len({*found}) <= (len(self.files) if is_numbered else len(found))
@@ -165,8 +167,8 @@ def _read_column(folder: Path, tables: Sequence[FileTable], column: str, client_
             earlier = labels.get(file, FileLabel(texts[row]))
             if plain(earlier.label) != plain(texts[row]):
                 raise DataFileInvalid(
-                    f"{table.where}, {table.unit} {table.lines[row]}: {file.name} is both {earlier.label} and {texts[row]}: "
-                    "expected one class for each file"
+                    f"{table.where}, {table.unit} {table.lines[row]}: "
+                    f"{file.name} is both {earlier.label} and {texts[row]}: expected one class for each file"
                 )
             labels[file] = FileLabel(texts[row], clients[row], earlier.split or splits[row])
     names = [(path.relative_to(folder) if path.is_relative_to(folder) else path).as_posix() for path in absent]

@@ -60,7 +60,9 @@ class ForecastSource(LogSource):
         """Keep the test on each client's latest period."""
 
     def _cut_logs(self, remarks: Remarks) -> Iterator[WindowBatch]:
-        """Yield all windows. Logs without dates are placed in time one after the other, unless they are a long table's."""
+        """Yield all windows. Logs without dates are placed in time one after the other,
+        unless they are a long table's.
+        """
         settings = self._settings
         spool = Spool()
         cut = Counter[str]()

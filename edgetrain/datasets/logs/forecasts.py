@@ -44,7 +44,10 @@ def join_series(parts: Sequence[Series]) -> Series | None:
 
 
 def cut_examples(settings: Windows, series: Series, counts: Counter[str]) -> Iterator[tuple[Array, Array, Array]]:
-    """Yield batches of windows, their labels [n, 1] and the seconds at which they end. Add what was irregular to `counts`."""
+    """Yield batches of windows, their labels [n, 1] and the seconds at which they end.
+
+    Add what was irregular to `counts`.
+    """
     restarts = np.flatnonzero(mark_restarts(settings, series.seconds))
     counts[RESTARTS] += len(restarts)
     size = settings.hop * (BATCH_NUMBERS // math.prod(settings.shape) + 1)
@@ -64,7 +67,10 @@ def cut_examples(settings: Windows, series: Series, counts: Counter[str]) -> Ite
 
 
 def _find_labels(settings: Windows, seconds: Array, readings: Array) -> tuple[Array, Array]:
-    """Return one row in each hop for which the later reading exists, and these readings. None is made up to fill a gap."""
+    """Return one row in each hop for which the later reading exists, and these readings.
+
+    None is made up to fill a gap.
+    """
     step = 1 / settings.rate
     if settings.is_total:
         readings = np.where(DipFinder().mark(readings), np.nan, readings)
@@ -79,7 +85,10 @@ def _find_labels(settings: Windows, seconds: Array, readings: Array) -> tuple[Ar
 
 
 def split_by_time(settings: Windows, ends: Array, share: float) -> tuple[Array, Array]:
-    """Return which windows train, and which test: the latest `share`. No training label is later than a test window's end."""
+    """Return which windows train, and which test: the latest `share`.
+
+    No training label is later than a test window's end.
+    """
     count = min(math.ceil(round(share * len(ends), 6)), len(ends) - 1)
     first = np.sort(ends)[-count] if count else np.inf
     trained = ends + (settings.ahead - NEAR) / settings.rate < first

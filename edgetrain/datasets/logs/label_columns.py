@@ -30,7 +30,9 @@ def may_have_classes(log: Table, place: int) -> bool:
 
 
 def is_axis(log: Table, place: int) -> bool:
-    """Return whether a column is named as one of a sensor's axes, or has their unit in brackets, as their magnitude has."""
+    """Return whether a column is named as one of a sensor's axes, or has their unit in brackets,
+    as their magnitude has.
+    """
     axes = {at for group in group_axes(log.names) if len(group) > 1 for at in group}
     units = {unit for at in axes for unit in UNIT.findall(log.names[at])}
     return log.has_header and (place in axes or not units.isdisjoint(UNIT.findall(log.names[place])))

@@ -36,8 +36,8 @@ def cut_labelled(
 ) -> Iterator[LabelledWindows]:
     """Yield the windows of one log in batches, and add what was irregular to `counts`.
 
-    Its `pieces` have seconds, values, and labels [rows, n], which are NaN where a row has none. A window lies within one class; for
-    numbers, its label is the last of them or their mean, as `label_at` says.
+    Its `pieces` have seconds, values, and labels [rows, n], which are NaN where a row has none.
+    A window lies within one class; for numbers, its label is the last of them or their mean, as `label_at` says.
     """
     width = len(settings.channels)
     own_counts = Counter[str]()
@@ -96,7 +96,8 @@ class _Stretch:
         self._first_row = first_row
         self._rows = 0
         self._has_labels = False
-        #: The windows in which further rows may still have a part, and the starts of those that the next one may overlap.
+        #: The windows in which further rows may still have a part,
+        #: and the starts of those that the next one may overlap.
         self._waiting: list[Window] = []
         self._starts = deque[float]()
 
@@ -167,7 +168,10 @@ def _find_last_numbers(labels: Array) -> Array:
 
 
 def share_labels(labels: Array, order: Array, by_sensor: Iterable[Array]) -> None:
-    """Give the rows of each sensor that has no labels at all those of the row before them. `order` sorts the rows by time."""
+    """Give the rows of each sensor that has no labels at all those of the row before them.
+
+    `order` sorts the rows by time.
+    """
     has_own = np.ones(len(labels), np.bool_)
     for rows in by_sensor:
         has_own[rows] = not np.isnan(labels[rows]).all()
@@ -176,7 +180,10 @@ def share_labels(labels: Array, order: Array, by_sensor: Iterable[Array]) -> Non
 
 
 def estimate_windows(settings: Windows, seconds: Array, labels: Array, *, are_classes: bool) -> int:
-    """Return about how many windows a log gives at most. A class has to last through a window, and a number need not."""
+    """Return about how many windows a log gives at most.
+
+    A class has to last through a window, and a number need not.
+    """
     is_labelled = labels[1:] == labels[:-1] if are_classes else True
     steps = np.diff(seconds)
     counts = is_labelled & (steps > 0) & (steps <= (settings.max_gap + SLACK) / settings.rate)
@@ -194,8 +201,8 @@ def find_overlapping(chosen: Array, overlaps: Array) -> Array:
 def choose_last(classes: Array, overlaps: Array, share: float, earlier: Array, end: float = 1) -> Array:
     """Return which windows are test windows: the last `share` of each class, if that leaves it a window to train on.
 
-    Windows keep their `earlier` sides, so only new ones can fill up the share. With an `end` below 1, the stretch ends at that
-    part of the windows, and what does not fit before it is taken from the last ones.
+    Windows keep their `earlier` sides, so only new ones can fill up the share. With an `end` below 1,
+    the stretch ends at that part of the windows, and what does not fit before it is taken from the last ones.
     """
     tested = earlier == TEST
     if tested.all():  # the whole client was a test client

@@ -18,7 +18,8 @@ TOLERANCE: Final = 0.05
 MIN_SAMPLES: Final = 32
 MIN_HORIZONS: Final = 4
 MAX_SHARE: Final = 1 / 3
-#: From this horizon on, in seconds, the same time of earlier days tells something, and from that one the same time of a year.
+#: From this horizon on, in seconds, the same time of earlier days tells something,
+#: and from that one the same time of a year.
 MIN_SEASONAL_HORIZON: Final = 300
 MIN_YEARLY_HORIZON: Final = 4 * WEEK
 #: The years of a window of weeks or months: at most, and by its unit if the logs' length is unknown.
@@ -28,7 +29,8 @@ USUAL_YEARS: Final = {"days": 1, "months": 3}
 MAX_SHARE_FOR_YEARS: Final = 0.5
 #: The fewest years that show a season. A log has them in its windows if it has a further year to learn from.
 SEASON_YEARS: Final = 2
-#: A forecast's default hop keeps the numbers of all windows, and the windows in which a reading is, within these bounds.
+#: A forecast's default hop keeps the numbers of all windows, and the windows in which a reading is,
+#: within these bounds.
 MAX_NUMBERS: Final = 2**26
 MAX_REPEATS: Final = 1024
 
@@ -47,7 +49,8 @@ def count_window(given: object, calendar: Calendar) -> int:
     rate = calendar.rate
     raise UsageError(
         f"--window {given} has {length:,} samples at {rate:g} Hz: expected {fewest} to {most:,}, which is "
-        f"{describe_duration(fewest / rate, '')} to {describe_duration(most / rate, '')}, or another --rate to resample to"
+        f"{describe_duration(fewest / rate, '')} to {describe_duration(most / rate, '')}, "
+        "or another --rate to resample to"
     )
 
 
@@ -60,7 +63,8 @@ def count_hop(given: object, calendar: Calendar) -> int:
 
 
 def fit_horizon(given: object, calendar: Calendar) -> tuple[int, Calendar]:
-    """Return the samples of `--ahead`, and the calendar with the nearest rate at which they are exact, or raise `UsageError`.
+    """Return the samples of `--ahead`, and the calendar with the nearest rate at which they are exact,
+    or raise `UsageError`.
 
     In steps of weeks or less, a month is the nearest whole number of them.
     """
@@ -83,7 +87,8 @@ def fit_horizon(given: object, calendar: Calendar) -> tuple[int, Calendar]:
 
 
 def choose_forecast_rate(given: object, clock: Clock) -> float:
-    """Return a forecast's rate for this `--ahead`: that of the log's archive if it fits, so that all of its time is learned.
+    """Return a forecast's rate for this `--ahead`: that of the log's archive if it fits,
+    so that all of its time is learned.
 
     Irregular rows get the nearest rate at which the horizon is a whole number of steps.
     """
@@ -100,7 +105,10 @@ def choose_forecast_rate(given: object, clock: Clock) -> float:
 
 
 def choose_lengths(options: DataOptions, rate: float, *, may_be_private: bool = False) -> tuple[int, int]:
-    """Return the window and the hop for labelled logs. Windows for private runs do not overlap, so a sample is in only one."""
+    """Return the window and the hop for labelled logs.
+
+    Windows for private runs do not overlap, so a sample is in only one.
+    """
     length = count_window(options.window, Calendar(rate))
     if options.hop is not None:
         return length, count_hop(options.hop, Calendar(rate))
@@ -108,7 +116,9 @@ def choose_lengths(options: DataOptions, rate: float, *, may_be_private: bool = 
 
 
 def choose_forecast_window(ahead: int, calendar: Calendar, rows: float = math.inf) -> int:
-    """Return a forecast's default window: whole seasons, as far as they fit into the limit and into a part of a client's `rows`."""
+    """Return a forecast's default window:
+    whole seasons, as far as they fit into the limit and into a part of a client's `rows`.
+    """
     rate = calendar.rate
     day = DAY * rate
     most = int(min(limits.MAX_WINDOW_SAMPLES, MAX_SHARE * rows))
@@ -131,6 +141,9 @@ def choose_forecast_window(ahead: int, calendar: Calendar, rows: float = math.in
 
 
 def choose_forecast_hop(length: int, calendar: Calendar, readings: int) -> int:
-    """Return a forecast's default hop for so many `readings` of all channels. Its windows end at every time of the week in turn."""
+    """Return a forecast's default hop for so many `readings` of all channels.
+
+    Its windows end at every time of the week in turn.
+    """
     least = math.ceil(max(length / MAX_REPEATS, readings * length / MAX_NUMBERS))
     return next(hop for hop in count(least) if math.gcd(hop, max(1, calendar.count_steps(WEEK))) == 1)

@@ -1,4 +1,6 @@
-"""Open a folder as logs: join the files of sensors, leave out side files, and find the labels in a column or around the files."""
+"""Open a folder as logs: join the files of sensors, leave out side files,
+and find the labels in a column or around the files.
+"""
 
 from collections.abc import Collection, Mapping, Sequence
 from copy import deepcopy
@@ -123,13 +125,16 @@ def _find_series(log: Table, places: Sequence[int]) -> str:
     names = [log.names[at] for at in places if np.isfinite(log.numbers(at).values).any()]
     if len(names) != 1:
         raise DataFileInvalid(
-            f"{log.where} has numbers in {listed(names) or 'no column'}: expected {option('label_column')} with the one to forecast"
+            f"{log.where} has numbers in {listed(names) or 'no column'}: "
+            f"expected {option('label_column')} with the one to forecast"
         )
     return names[0]
 
 
 def open_without_task(folder: Folder) -> Tables:
-    """Return an owner's tables before the task is known. They are logs if they have a clock, or a setting that only logs have.
+    """Return an owner's tables before the task is known.
+
+    They are logs if they have a clock, or a setting that only logs have.
 
     Raises:
         DataFileInvalid: see `ClientFolder`.
@@ -170,7 +175,9 @@ class _Opener:
 
     @property
     def names_may_be_classes(self) -> bool:
-        """Whether the logs are more than numbered files at the top of the folder, such as `pump1.csv` and `pump2.csv`."""
+        """Whether the logs are more than numbered files at the top of the folder,
+        such as `pump1.csv` and `pump2.csv`.
+        """
         are_numbered = len({DIGITS.sub("", name) for name in self._files.files}) == 1 and not self.has_only_subfolders
         return self.may_have_file_labels and not are_numbered
 

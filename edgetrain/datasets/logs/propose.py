@@ -146,7 +146,8 @@ def _check_options(request: TaskRequest, model: str, public: PublicValues | None
     takes_nothing = public is not None or request.folder is None or request.classes
     if takes_nothing and request.sample is None and (public is None or options.rate is None):
         raise UsageError(
-            "a task that takes nothing from the logs needs --rate, and --bounds for each channel, as in --rate 50 --bounds ax=-2:2"
+            "a task that takes nothing from the logs needs --rate, and --bounds for each channel, "
+            "as in --rate 50 --bounds ax=-2:2"
         )
     if public is not None and (options.learn or options.keep_column):
         raise UsageError("--learn and --keep-column cannot be combined with --bounds, which say what each column is")
@@ -217,7 +218,10 @@ def _hide_clock(logs: Logs, clock: Clock) -> Logs:
 
 
 def _choose_channels(logs: Logs | None, columns: Columns, wanted: Iterable[str]) -> tuple[list[Number], dict[str, str]]:
-    """Return the channels among a table's inputs, and why each other one is none. The user has named the `wanted` ones."""
+    """Return the channels among a table's inputs, and why each other one is none.
+
+    The user has named the `wanted` ones.
+    """
     channels = []
     left_out = {}
     kept = {TEMPERATURE, *map(plain, wanted)}
@@ -285,8 +289,8 @@ def _make_settings(
     columns = survey.columns
     if not 0 < len(channels) <= limits.MAX_LOG_CHANNELS:
         raise UsageError(
-            f"{len(channels)} of the columns {listed(columns.names)} have plain numbers: expected 1 to {limits.MAX_LOG_CHANNELS} "
-            "channels; --ignore-column leaves one out"
+            f"{len(channels)} of the columns {listed(columns.names)} have plain numbers: "
+            f"expected 1 to {limits.MAX_LOG_CHANNELS} channels; --ignore-column leaves one out"
         )
     if clock.column in columns.names:
         raise UsageError(f"{clock.column} is the clock: expected no --bounds for it, or another --time-column")
@@ -334,16 +338,17 @@ def _explain_forecast(settings: Windows) -> list[str]:
     reasons = []
     if settings.working_days:
         reasons.append(
-            f"The working days are {', '.join(settings.working_days)}, and a working day without a row counts as a holiday "
-            "(see working_days in the task's file)."
+            f"The working days are {', '.join(settings.working_days)}, "
+            "and a working day without a row counts as a holiday (see working_days in the task's file)."
         )
     if settings.is_total:
         reasons.append(
-            f"{settings.channels[0]} is a running total, so no forecast is below the last reading (see is_total in the task's file)."
+            f"{settings.channels[0]} is a running total, so no forecast is below the last reading (see is_total in "
+            "the task's file)."
         )
     return [
         *reasons,
-        f"It forecasts {settings.channels[0]} {ahead} ahead from the last {window} of {listed(settings.channels)}{calendar} "
-        "(use --window to change it).",
+        f"It forecasts {settings.channels[0]} {ahead} ahead from the last {window} of "
+        f"{listed(settings.channels)}{calendar} (use --window to change it).",
         f"It learns from a window every {hop} (use --hop to change it), and is tested on each client's latest ones.",
     ]

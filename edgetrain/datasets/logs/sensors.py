@@ -52,7 +52,8 @@ def parse_sensors(given: str | Sequence[str] | None) -> tuple[str, ...] | None:
 
 
 def find_sensor_files(folder: LogFolder, given: Sequence[str] | None) -> tuple[str, ...]:
-    """Return the sensors that have a file each: those of `--sensors`, or kinds of sensors in paths that are otherwise equal.
+    """Return the sensors that have a file each:
+    those of `--sensors`, or kinds of sensors in paths that are otherwise equal.
 
     Raises:
         DataFileInvalid: files with other names may be the sensors of one log.
@@ -77,7 +78,8 @@ def find_sensor_column(
     """Return the sensors that a column names, if any does. `taken` are the columns that have another role.
 
     Raises:
-        UsageError: no column has the `given` sensors, or the words of a column may be sensors or clients, and it `may_ask`.
+        UsageError: no column has the `given` sensors, or the words of a column may be sensors or clients,
+            and it `may_ask`.
     """
     others = {*map(log.find, taken)}
     top = log.rows(slice(limits.MAX_WINDOW_SAMPLES))
@@ -100,13 +102,14 @@ def find_sensor_column(
             are_words = log.numbers(place).words.all() and not all(map(CALENDAR_WORD.fullmatch, map(plain, values)))
             if may_ask and (COLUMN.fullmatch(plain(name)) or (takes_turns and are_words)):
                 raise DataFileInvalid(
-                    f"{log.where}: the column {name} may name sensors ({listed(values)}): expected {_advise(values)} if they "
-                    f"make one log, {option('client_column', shlex.quote(name))} if each has its own, or "
-                    f"{option('sensors', NONE)}"
+                    f"{log.where}: the column {name} may name sensors ({listed(values)}): "
+                    f"expected {_advise(values)} if they make one log, "
+                    f"{option('client_column', shlex.quote(name))} if each has its own, or {option('sensors', NONE)}"
                 )
     if given:
         raise UsageError(
-            f"{option('sensors')} is {listed(given)}: expected words in the paths of a log's files, or in a column of {log.where}"
+            f"{option('sensors')} is {listed(given)}: expected words in the paths of a log's files, "
+            f"or in a column of {log.where}"
         )
     return Sensors()
 

@@ -30,7 +30,10 @@ from edgetrain.inputs.tables.table import Table
 def find_further_series(
     table: Table, known: Collection[str], taken: Collection[str], time_column: str | None, *, is_forecast: bool
 ) -> tuple[str, ...]:
-    """Return the columns that tell series apart in a table, besides the `known` ones. `taken` are those with other roles."""
+    """Return the columns that tell series apart in a table, besides the `known` ones.
+
+    `taken` are those with other roles.
+    """
     log = replace(select_largest_series(table, known), notes=[])
     if (clock := find_log_clock(log, [*known, *taken], time_column)) is None:
         return ()
@@ -44,13 +47,17 @@ def find_further_series(
             return ()
     roles = {*clock.places, *map(log.find, [*known, *taken])}
     if is_forecast and time_column is None and not notation.has_dates(times):
-        # The days of one series overlap in their times of day. The survey of the clock refuses dates that cannot be read.
+        # The days of one series overlap in their times of day.
+        # The survey of the clock refuses dates that cannot be read.
         roles |= {*map(log.find, list_unread_times(log))}
     return find_series_columns(log, times, roles, has_exact_times=is_forecast)
 
 
 def survey_series(logs: Logs, time_column: str | None, *, is_forecast: bool) -> list[str]:
-    """Set the `series_columns` and `series_per_client` of logs from the first one. Return what the user should know about them."""
+    """Set the `series_columns` and `series_per_client` of logs from the first one.
+
+    Return what the user should know about them.
+    """
     options = logs.options
     for _, table in islice(logs.read(options.reading, Remarks()), 1):
         clients = list_present(table, filter(None, [options.client_column]))
@@ -66,7 +73,9 @@ def survey_series(logs: Logs, time_column: str | None, *, is_forecast: bool) -> 
 
 
 def survey_zones(logs: Logs, settings: Windows) -> tuple[str, ...]:
-    """Return the zones of the first logs' times, if a forecast learns the hour of the day from them, or their midnights are its days."""
+    """Return the zones of the first logs' times, if a forecast learns the hour of the day from them,
+    or their midnights are its days.
+    """
     if not settings.needs_dates:
         return ()
     zones = set[str]()
@@ -83,6 +92,7 @@ def _explain_series(columns: tuple[str, ...], count: int, *, has_clients: bool) 
     remedies = [] if has_clients else [f"{option('client_column', columns[0])} makes each {columns[0]} a client"]
     remedies.append(f"{option('ignore_column', columns[0])} if they are one series")
     return (
-        f"The rows are several series, one for each {listed(columns)} ({counted(count, 'value')}), because these overlap in time. "
+        f"The rows are several series, one for each {listed(columns)} ({counted(count, 'value')}), "
+        "because these overlap in time. "
         f"No window spans two, and each answer names its own ({'; '.join(remedies)})."
     )

@@ -64,7 +64,9 @@ def survey_calendar(logs: Logs, clock: Clock, *, is_rate_given: bool) -> Calenda
 
 
 def recognise_calendar(logs: Sequence[Array]) -> Calendar | None:
-    """Return the calendar of some logs' rising local times, or None if their steps are neither whole days nor months."""
+    """Return the calendar of some logs' rising local times,
+    or None if their steps are neither whole days nor months.
+    """
     days = _find_usual_step(logs, "days")
     months = _find_usual_step(logs, "months")
     # Four weeks are nearly a month, too. Unlike months, they are always equally long.

@@ -48,12 +48,14 @@ MAX_STRAY_SHARE: Final = 0.05
 VALID_STEPS: Final = 3
 #: A step of this many times the usual one is a gap.
 LONG_STEP: Final = 5
-#: A clock is regular if this share of its steps are within this fraction of the usual one. Its other steps are lost rows.
+#: A clock is regular if this share of its steps are within this fraction of the usual one.
+#: Its other steps are lost rows.
 REGULAR = 0.85
 NEAR = 0.02
 #: The fractions by which a forecast's usual steps may differ: as much as months do, or else with much jitter.
 SERIES_TOLERANCES: Final = (0.1, 1 / 3)
-#: A rate is rounded to a whole number, or to that of a whole number of seconds, if that changes it by at most this fraction.
+#: A rate is rounded to a whole number, or to that of a whole number of seconds,
+#: if that changes it by at most this fraction.
 ROUNDING: Final = 0.005
 #: Rows at a lower rate than the others are an archive if they make so many steps, and cover this share of a log's time.
 MIN_ARCHIVE_STEPS: Final = 100
@@ -76,12 +78,15 @@ class Clock:
     has_short_dates: bool = False
     #: Whether a forecast's rows keep no usual step, as when a sensor reports only its changes.
     is_irregular: bool = False
-    #: A lower rate that a forecast's log keeps for much of its time, as when only hourly values of its older rows are kept.
+    #: A lower rate that a forecast's log keeps for much of its time,
+    #: as when only hourly values of its older rows are kept.
     archive_rate: float | None = None
 
 
 def survey_clock(tables: Logs, window: float, rate: float | None, column: str | None) -> Clock:
-    """Return the clock of the first logs. `window` is in seconds, or 0 if it is in rows; `rate` and `column` are the user's, if given.
+    """Return the clock of the first logs.
+
+    `window` is in seconds, or 0 if it is in rows; `rate` and `column` are the user's, if given.
 
     Raises:
         DataFileInvalid: the logs do not show it; the message names the options that do.
@@ -123,7 +128,10 @@ def survey_series_clock(tables: Logs, rate: float | None, column: str | None, *,
 
 
 def describe_given_clock(logs: Logs, rate: float, column: str) -> Clock:
-    """Return the clock that the user has named. Only the form of its times is taken from the first log, and nothing is measured."""
+    """Return the clock that the user has named.
+
+    Only the form of its times is taken from the first log, and nothing is measured.
+    """
     for log in islice(_read_logs(logs), 1):
         if (found := find_log_clock(log, given=column)) is not None:
             return Clock(column, rate, is_dated=True, parts=found.names, has_short_dates=found.has_short_dates)
@@ -171,13 +179,17 @@ def read_first_logs(logs: Logs) -> Iterator[Table]:
 
 
 def check_first_series(logs: Logs, settings: Windows) -> None:
-    """Raise `DataFileInvalid` if the first log is not one series, so that the user need not wait for a build to hear that."""
+    """Raise `DataFileInvalid` if the first log is not one series,
+    so that the user need not wait for a build to hear that.
+    """
     for log in islice(_read_logs(logs), 1):
         RowParser(settings, Counter()).order_whole(log)
 
 
 def find_slow_channels(logs: Logs, settings: Windows) -> dict[str, float]:
-    """Return the channels of the first logs that are too slow to be interpolated, with the seconds for which a reading holds."""
+    """Return the channels of the first logs that are too slow to be interpolated,
+    with the seconds for which a reading holds.
+    """
     steps = defaultdict[str, list[float]](list)
     for log in islice(_read_logs(logs), MAX_LOGS):
         gaps = {name: log.numbers(log.place(name, "the columns of the first table")).gaps for name in settings.channels}
@@ -211,7 +223,9 @@ def _measure_series_period(times: Array) -> float:
 
 
 def _find_usual_period(times: Array) -> float | None:
-    """Return the step that most readings keep, exactly or with jitter, however many are missing; None if there is none."""
+    """Return the step that most readings keep, exactly or with jitter, however many are missing;
+    None if there is none.
+    """
     steps = measure_steps(times)
     distances = np.abs(steps / np.quantile(steps, 1 / 2, method="lower") - 1)
     for tolerance in SERIES_TOLERANCES:
@@ -255,7 +269,10 @@ def _select_readings(log: Table, taken: Collection[str]) -> Table:
 def _measure_clock(
     written: Table, found: ClockColumns, window: float, rate: float | None, *, is_series: bool = False
 ) -> Clock:
-    """Return the rate and the form of a log's clock. In a forecast's log, which `is_series`, rows with equal times count as one."""
+    """Return the rate and the form of a log's clock.
+
+    In a forecast's log, which `is_series`, rows with equal times count as one.
+    """
     log, place = found.join(written)
     if Notation.detect(log, place) is None and (words := log.numbers(place).words).any():
         raise DataFileInvalid(f"{log.cell(int(words.argmax()), place)}: expected numbers, or {EXPECTED_TIMES}")
@@ -314,7 +331,9 @@ def _refuse_bursts(log: Table, clock: ClockColumns, steps: Array, longest: float
 
 
 def _guess_unit(log: Table, place: int, middle: float, period: float, window: float, rate: float | None) -> TimeUnit:
-    """Return the unit that fits the given rate, or else the only one in which a window has an allowed number of rows."""
+    """Return the unit that fits the given rate, or else the only one in which a window has an allowed
+    number of rows.
+    """
     if rate is not None:
         return choose_unit(period, rate, None)
     lengths = {unit: round(window / period / SECONDS[unit]) for unit in USUAL_UNITS}
@@ -326,8 +345,9 @@ def _guess_unit(log: Table, place: int, middle: float, period: float, window: fl
     if units := [unit for unit in since_1970 if lengths[unit]] or fitting:
         return units[0]
     raise DataFileInvalid(
-        f"{log.where}: {log.describe_column(place)} advances by {period:.3g} in a row, and has no unit: expected {option('rate')}, or a "
-        f"{option('window')} of {limits.MIN_WINDOW_SAMPLES} to {limits.MAX_WINDOW_SAMPLES:,} rows"
+        f"{log.where}: {log.describe_column(place)} advances by {period:.3g} in a row, and has no unit: "
+        f"expected {option('rate')}, or a {option('window')} of {limits.MIN_WINDOW_SAMPLES} to "
+        f"{limits.MAX_WINDOW_SAMPLES:,} rows"
     )
 
 

@@ -84,11 +84,14 @@ def model():
         [
 {layers}        ]
     )
-'''
+'''  # noqa: E501
 
 
 def _choose_deviation(channel: Number, survey: TableSurvey) -> float:
-    """Return a channel's scale. A sample that lacks classes may show only rest, and too small a scale does more harm than too large."""
+    """Return a channel's scale.
+
+    A sample that lacks classes may show only rest, and too small a scale does more harm than too large.
+    """
     if survey.lacks_classes and channel.name not in survey.declared:
         return float(f"{UNSEEN_SPREAD * channel.deviation:.4g}")
     return channel.deviation

@@ -1,4 +1,7 @@
-"""Refuse a new task's log if a column looks like time, but cannot be its clock. Counting the rows would hide their order and gaps."""
+"""Refuse a new task's log if a column looks like time, but cannot be its clock.
+
+Counting the rows would hide their order and gaps.
+"""
 
 import re
 import shlex
@@ -31,7 +34,8 @@ MAX_CELLS: Final = 50
 def refuse_unread_times(log: Table, taken: Collection[str], *, has_pace: bool) -> None:
     """Raise `DataFileInvalid` for the first column that looks like time, besides the `taken` ones.
 
-    If the log `has_pace` from another clock or from `--rate`, numbers such as a month's are channels, and an index may have dates.
+    If the log `has_pace` from another clock or from `--rate`, numbers such as a month's are channels,
+    and an index may have dates.
     """
     top = log.rows(slice(FIRST_ROWS))
     others = {*map(plain, taken)}
@@ -54,8 +58,8 @@ def refuse_unread_times(log: Table, taken: Collection[str], *, has_pace: bool) -
     ignoring = " and ".join(option("ignore_column", shlex.quote(log.names[at])) for at in first_rows if log.names[at])
     raise DataFileInvalid(
         f"{log.cell(row, place)}, which looks like a time, but cannot be the clock: expected {EXPECTED_TIMES}; "
-        f"{option('time_column')} with the clock's columns, as in Year+Month; or {ignoring} if the rows are evenly spaced "
-        "and begin with the oldest"
+        f"{option('time_column')} with the clock's columns, as in Year+Month; "
+        f"or {ignoring} if the rows are evenly spaced and begin with the oldest"
     )
 
 
@@ -66,7 +70,9 @@ def list_unread_times(log: Table) -> list[str]:
 
 
 def _find_written_time(top: Table, place: int) -> int | None:
-    """Return the first row with text if most of a column's texts look like times, and the finder of the clock cannot use them."""
+    """Return the first row with text if most of a column's texts look like times,
+    and the finder of the clock cannot use them.
+    """
     name = plain(top.names[place])
     rows = np.flatnonzero(top.numbers(place).words)
     texts = [*map(read_cell_text, distinct(top.columns[place][rows])[0][:MAX_CELLS])]
@@ -89,7 +95,9 @@ def _resembles_time(text: str, *, is_named: bool) -> bool:
 
 
 def _find_part_of_date(top: Table, place: int) -> int | None:
-    """Return the first row with a number if a column is named as a part of a date, and changes otherwise than by counting the rows."""
+    """Return the first row with a number if a column is named as a part of a date,
+    and changes otherwise than by counting the rows.
+    """
     if not PART_NAME.fullmatch(plain(top.names[place])):
         return None
     values = top.numbers(place).values

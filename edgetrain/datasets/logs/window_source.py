@@ -68,7 +68,8 @@ WITH_ONE_LABEL: Final = ", with one label; or a task with a shorter window"
 class WindowBatch(NamedTuple):
     """Consecutive windows of a client's log.
 
-    Those of labelled logs have `overlaps`, and the `sides` that their rows had with other input settings. Forecasts have `times`.
+    Those of labelled logs have `overlaps`, and the `sides` that their rows had with other input settings.
+    Forecasts have `times`.
     """
 
     client: str
@@ -272,7 +273,10 @@ class LogSource(RecordingSource):
     def _add_remarks(
         table: Table, counts: Counter[str], places: Places, first_files: dict[str, str], remarks: Remarks
     ) -> None:
-        """Add a table's irregularities and notes. A skipped column is named with its first file, which `first_files` records."""
+        """Add a table's irregularities and notes.
+
+        A skipped column is named with its first file, which `first_files` records.
+        """
         for remark, count in (+counts).items():
             remarks.add(remark, ", ".join(filter(None, [table.name, places.describe(remark)])), count)
         for remark, what in table.notes:
@@ -285,8 +289,8 @@ class LogSource(RecordingSource):
         most = min(limits.MAX_WINDOWS_BYTES, self._memory // 2) // size * (self._tables.options.clients or 1)
         if windows > most:
             raise DataFileInvalid(
-                f"the logs of {name} give too many windows, about {windows:,}: expected at most {most:,} on this machine; use a "
-                "longer hop, a lower rate, or fewer logs for each client"
+                f"the logs of {name} give too many windows, about {windows:,}: expected at most {most:,} on this "
+                "machine; use a longer hop, a lower rate, or fewer logs for each client"
             )
 
     @cached_property
@@ -304,7 +308,10 @@ class LogSource(RecordingSource):
             raise DataFileInvalid(f"{log.where}: {error}") from None
 
     def _trace_rows(self, name: str, log: Table, labels: Array, *, has_clock: bool) -> tuple[Array, set[int]]:
-        """Cut a client's log with the earlier settings. Return the side of each ordered row, and the numbers of skipped copies."""
+        """Cut a client's log with the earlier settings.
+
+        Return the side of each ordered row, and the numbers of skipped copies.
+        """
         sides = np.full(len(log), UNKNOWN, np.uint8)
         copies = set[int]()
         rate = None if has_clock else self._rate
@@ -330,7 +337,9 @@ class LogSource(RecordingSource):
         return client if is_apart and self.has_owners else None
 
     def _split_series(self, client: str, table: Table) -> Iterator[tuple[str, int, str | None, Table]]:
-        """Yield each series of the logs in a table, with its client, its person, and its name if the client may have several."""
+        """Yield each series of the logs in a table, with its client, its person,
+        and its name if the client may have several.
+        """
         client_column = plain(self._tables.options.client_column or "")
         for name, person, log in self._split_logs(client, table):
             columns = choose_series_columns(
@@ -357,7 +366,10 @@ class LogSource(RecordingSource):
             yield client, 0, table
 
     def _read_labels(self, log: Table, skipped: Counter[str]) -> tuple[Array, list[int]]:
-        """Return each row's labels or NaN, and the positions of their columns. Rows of new classes may be added to `skipped`."""
+        """Return each row's labels or NaN, and the positions of their columns.
+
+        Rows of new classes may be added to `skipped`.
+        """
         if self._has_classes:
             log.place(self._form.learned[0], f"{label_remedy()}; or {advise_label_places()}")
         # The files of several sensors have the same line numbers, so a further column tells their rows apart.
@@ -374,7 +386,9 @@ class LogSource(RecordingSource):
         return labels, places
 
     def _make_parts(self, client: str, batches: list[WindowBatch], remarks: Remarks) -> Iterator[ClientPart]:
-        """Yield the training and the test part of a client, or those of all clients if Edgetrain divides the windows."""
+        """Yield the training and the test part of a client,
+        or those of all clients if Edgetrain divides the windows.
+        """
         options = self._tables.options
         x = JoinedRows([one.x for one in batches])
         sizes = [len(one.x) for one in batches]
@@ -416,7 +430,10 @@ class LogSource(RecordingSource):
     def _choose_tested(
         self, client: str, x: JoinedRows, y: Array, overlaps: Array, *, persons: Array | None, sides: Array
     ) -> Array:
-        """Return which of a client's windows are test windows. `sides` are those that their rows had with other settings."""
+        """Return which of a client's windows are test windows.
+
+        `sides` are those that their rows had with other settings.
+        """
         hold_out = self._hold_out
         if hold_out.last or not hold_out.share or persons is not None:
             return hold_out.mark_tests(client, x, persons)
@@ -437,7 +454,8 @@ def _check_forecast(task: Task, settings: Windows, label: str | None) -> None:
     own = settings.channels[0]
     if task.kind != "regression" or [*map(plain, task.labels)] != [plain(own)]:
         raise UsageError(
-            f"task {task.name} has `ahead`, and the labels {listed(task.labels)}: expected a regression of its first channel, {own}"
+            f"task {task.name} has `ahead`, and the labels {listed(task.labels)}: "
+            f"expected a regression of its first channel, {own}"
         )
     if label is not None and plain(label) != plain(own):
         raise UsageError(

@@ -22,8 +22,8 @@ TEXT: Final = (".txt", ".xml")
 class PublicDataset:
     """A data set in Pascal VOC's format, in the `folder` of a repository on GitHub at one `commit`.
 
-    `digests` are those of its subfolders (`hash_files`): the bytes of GitHub's archives may change, their contents do not. `kilobytes` is
-    the archive's approximate size.
+    `digests` are those of its subfolders (`hash_files`): the bytes of GitHub's archives may change,
+    their contents do not. `kilobytes` is the archive's approximate size.
     """
 
     name: str
@@ -62,8 +62,8 @@ class PublicDataset:
     def remedy(self) -> str:
         """Return which files to put where, for the end of an error message."""
         return (
-            f"get {self.url} on another machine, unpack it into a folder DIR, so that DIR/{self.archive_folder}/{self.folder} has "
-            f"{', '.join(self.digests)}"
+            f"get {self.url} on another machine, unpack it into a folder DIR, "
+            f"so that DIR/{self.archive_folder}/{self.folder} has {', '.join(self.digests)}"
         )
 
 
@@ -137,7 +137,10 @@ def users_copy(dataset: PublicDataset | PublicFiles) -> Path | None:
 
 
 def hash_files(folder: Path, files: list[Path]) -> str:
-    """Return the SHA-256 of what `sha256sum` prints for files, sorted by their paths relative to `folder`. CRLF in text counts as LF."""
+    """Return the SHA-256 of what `sha256sum` prints for files, sorted by their paths relative to `folder`.
+
+    CRLF in text counts as LF.
+    """
     digest = hashlib.sha256()
     for name in sorted(file.relative_to(folder).as_posix() for file in files):
         body = (folder / name).read_bytes()

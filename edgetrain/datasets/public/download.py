@@ -91,7 +91,10 @@ def _alone(dataset: PublicDataset | PublicFiles, name: str) -> Iterator[tuple[Pa
 
 
 def _complete(dataset: PublicFiles, file: Path, counting: Counting) -> None:
-    """Download the rest of a file, and verify it. If the result is wrong, the beginning may have been: then download all of it."""
+    """Download the rest of a file, and verify it.
+
+    If the result is wrong, the beginning may have been: then download all of it.
+    """
     url = f"{dataset.origin}/{file.name}"
     for _ in range(2 if file.exists() else 1):
         with counting(f"Downloading {url} (kB)") as progress, file.open("ab") as body:

@@ -17,8 +17,9 @@ from edgetrain.tasks.builtin.shakespeare import Shakespeare
 class PublicFiles:
     """A data set whose files are below the address `origin`. `kilobytes` is the approximate size of their download.
 
-    `digests` has the SHA-256 of each file's content (`read_unpacked`), because distributions compress the same content differently. `read`
-    takes the files in this order. `shape` is that of an example, and `owners` says who the clients are, if the data have their own.
+    `digests` has the SHA-256 of each file's content (`read_unpacked`),
+    because distributions compress the same content differently. `read` takes the files in this order.
+    `shape` is that of an example, and `owners` says who the clients are, if the data have their own.
     """
 
     name: str
@@ -113,7 +114,10 @@ HEART: Final = PublicFiles(
         "processed.va.data": "e7c93d8d0d2acdadfa4c5e8de768e2191e7f618b952e29623f1f0d5949ff6b8f",
     },
     kilobytes=40,
-    credit="Heart Disease, patients of four hospitals, by Janosi, Steinbrunn, Pfisterer and Detrano (1988), prepared as in FLamby",
+    credit=(
+        "Heart Disease, patients of four hospitals, by Janosi, Steinbrunn, Pfisterer and Detrano (1988), "
+        "prepared as in FLamby"
+    ),
     licence="CC BY 4.0",
     read=read_heart,
     shape=(13,),

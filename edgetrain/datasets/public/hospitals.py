@@ -1,6 +1,8 @@
-"""The patients of `edgetrain demo sites`: scikit-learn's copy of the Wisconsin breast cancer data, as the tables of three hospitals.
+"""The patients of `edgetrain demo sites`: scikit-learn's copy of the Wisconsin breast cancer data,
+as the tables of three hospitals.
 
-Wolberg, Mangasarian, Street and Street (1995), "Breast Cancer Wisconsin (Diagnostic)", UCI Machine Learning Repository, CC BY 4.0.
+Wolberg, Mangasarian, Street and Street (1995), "Breast Cancer Wisconsin (Diagnostic)",
+UCI Machine Learning Repository, CC BY 4.0.
 """
 
 import csv

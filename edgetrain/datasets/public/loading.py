@@ -48,7 +48,8 @@ def load(
 
     Args:
         name: `mnist`, `fashion-mnist`, `cifar10`, `heart` or `shakespeare`.
-        clients: The number of clients, for data that have none of their own. Default: 20. With 1, the training set keeps its order.
+        clients: The number of clients, for data that have none of their own. Default: 20.
+            With 1, the training set keeps its order.
         alpha: For the same data: Dirichlet's alpha; small values give each client few classes. Default: 0.3.
         seed: The seed of this division.
         progress: Whether the credit and each download are shown on standard error.
@@ -60,7 +61,8 @@ def load(
     dataset = public_dataset(str(name))
     if not isinstance(dataset, PublicFiles):
         raise UsageError(
-            f'{name} has photographs with boxes, not arrays: expected data=edgetrain.DataOptions(dataset="{name}") in `simulate` '
+            f"{name} has photographs with boxes, not arrays: "
+            f'expected data=edgetrain.DataOptions(dataset="{name}") in `simulate` '
             "or `import_data`"
         )
 
@@ -88,7 +90,8 @@ class Division:
         for name, value in (("clients", self.clients), ("alpha", self.alpha)):
             if value is not None and dataset.owners:
                 raise UsageError(
-                    f"{name} cannot be chosen for data set {dataset.name}, whose clients are its {dataset.owners}: leave it out"
+                    f"{name} cannot be chosen for data set {dataset.name}, "
+                    f"whose clients are its {dataset.owners}: leave it out"
                 )
         for name, value in (("clients", self.clients or 0), ("seed", self.seed)):
             if not isinstance(value, Integral) or value < 0:

@@ -1,4 +1,7 @@
-"""Turn the files of public data sets into arrays. The files have their pinned content, so their layout is not checked again."""
+"""Turn the files of public data sets into arrays.
+
+The files have their pinned content, so their layout is not checked again.
+"""
 
 import gzip
 import io
@@ -59,7 +62,10 @@ def _idx(body: bytes) -> npt.NDArray[np.uint8]:
 
 
 def read_cifar(files: Sequence[Path]) -> Pooled:
-    """Read the archive of CIFAR-10's binary version. A record is a label, then the red, the green and the blue plane."""
+    """Read the archive of CIFAR-10's binary version.
+
+    A record is a label, then the red, the green and the blue plane.
+    """
     batches = {}
     with tarfile.open(files[0], "r:gz") as archive:
         for member in archive:
@@ -76,10 +82,11 @@ def read_cifar(files: Sequence[Path]) -> Pooled:
 
 
 def read_heart(files: Sequence[Path]) -> Owned:
-    """Read a file `processed.HOSPITAL.data` for each hospital, as FLamby's Fed-Heart-Disease does (Ogier du Terrail et al. 2022).
+    """Read a file `processed.HOSPITAL.data` for each hospital,
+    as FLamby's Fed-Heart-Disease does (Ogier du Terrail et al. 2022).
 
-    Three columns with many gaps are dropped, then incomplete rows. Chest pain and the resting ECG become one-hot, without their first
-    value. Each hospital scales its numbers by its own training rows.
+    Three columns with many gaps are dropped, then incomplete rows. Chest pain and the resting ECG become one-hot,
+    without their first value. Each hospital scales its numbers by its own training rows.
     """
     from sklearn.model_selection import train_test_split
 
@@ -106,9 +113,12 @@ def read_heart(files: Sequence[Path]) -> Owned:
 
 
 def read_plays(files: Sequence[Path]) -> Owned:
-    """Read paragraphs whose first line is `SPEAKER:`. The last fifth of a speaker's speeches, rounded up, are for testing.
+    """Read paragraphs whose first line is `SPEAKER:`.
 
-    Speakers with a single speech are left out. Those of the same name in different plays are one, because the text names no plays.
+    The last fifth of a speaker's speeches, rounded up, are for testing.
+
+    Speakers with a single speech are left out. Those of the same name in different plays are one,
+    because the text names no plays.
     """
     from edgetrain.tasks.builtin.shakespeare import examples_of
 

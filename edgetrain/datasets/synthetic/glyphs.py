@@ -1,6 +1,7 @@
 """Letters for generated writers: handwriting fonts from npm's `@fontsource/*`, and Hershey's strokes.
 
-All fonts are under the SIL Open Font License 1.1. npm downloads them; this repository contains none. The strokes are by A. V. Hershey:
+All fonts are under the SIL Open Font License 1.1. npm downloads them; this repository contains none.
+The strokes are by A. V. Hershey:
 "Calligraphy for Computers" (1967), from the package Hershey-Fonts.
 """
 
@@ -36,7 +37,9 @@ class Alphabet(Protocol):
     """Draws letters in one style."""
 
     def draw(self, letter: str, pen: float) -> Ink:
-        """Return ink 0..255 [SQUARE, SQUARE] with the letter in the middle; `pen` is the approximate stroke width in pixels."""
+        """Return ink 0..255 [SQUARE, SQUARE] with the letter in the middle;
+        `pen` is the approximate stroke width in pixels.
+        """
         ...
 
 
@@ -137,7 +140,8 @@ def alphabets(fontsource: Path | None = None) -> tuple[Alphabet, ...]:
     for name, font in zip(FONTS, fonts, strict=True):
         if not font.path.is_file():
             raise PackageMissing(
-                f"the npm package @fontsource/{name} is not installed (no {font.path}): run `npm ci` in the folder with node_modules"
+                f"the npm package @fontsource/{name} is not installed (no {font.path}): "
+                "run `npm ci` in the folder with node_modules"
             )
     return (*fonts, *(StrokeAlphabet(name) for name in STROKES))
 

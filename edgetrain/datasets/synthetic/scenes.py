@@ -1,7 +1,7 @@
 """Generate scenes: real handwritten digits, pasted into photographs. No person took these images, and all names say so.
 
-The digits are from scikit-learn's package, the photographs from scikit-image's and scikit-learn's. Each of ten cameras shows one
-photograph, with its own brightness and contrast.
+The digits are from scikit-learn's package, the photographs from scikit-image's and scikit-learn's.
+Each of ten cameras shows one photograph, with its own brightness and contrast.
 """
 
 import io
@@ -89,7 +89,10 @@ def draw_scene(seed: int, camera: int, number: int, *, held_out: bool) -> tuple[
 
 
 def draw_at_night(seed: int, number: int) -> tuple[bytes, tuple[Placed, ...]]:
-    """Return a scene as seen by a night camera: green, noisy, with light and dark swapped. A detector has seen no such images yet."""
+    """Return a scene as seen by a night camera: green, noisy, with light and dark swapped.
+
+    A detector has seen no such images yet.
+    """
     body, placed = draw_scene(seed, 0, number, held_out=False)
     light = np.asarray(Image.open(io.BytesIO(body)).convert("L"), np.float32)
     grain = np.random.default_rng([VERSION, seed, number]).normal(0, NIGHT_GRAIN, light.shape)

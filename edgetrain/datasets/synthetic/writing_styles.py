@@ -29,7 +29,8 @@ IntArray = npt.NDArray[np.int64]
 
 @dataclass(frozen=True)
 class WritingStyle:
-    """A writer's style. Lengths are in pixels of the image, `size` is a capital's height; `slant` is right per up, `turn` in radians.
+    """A writer's style. Lengths are in pixels of the image, `size` is a capital's height; `slant` is right per up,
+    `turn` in radians.
 
     `pressure` makes ink darker, `unsteady` varies the letters; `shares` of the labels add up to 1.
     """
@@ -87,7 +88,10 @@ def write(
     alphabets: Sequence[Alphabet],
     rng: np.random.Generator,
 ) -> FloatArray:
-    """Return an image for each label: [n, 28, 28], background 1.0, ink 0.0, in steps of 1/255. `letters` are the labels' names."""
+    """Return an image for each label: [n, 28, 28], background 1.0, ink 0.0, in steps of 1/255.
+
+    `letters` are the labels' names.
+    """
     pen = hand.pen * CAPITAL / hand.size
     used, which = np.unique(labels, return_inverse=True)
     inks = np.stack([alphabets[hand.sources[label]].draw(letters[label], pen) for label in used])
@@ -113,7 +117,9 @@ def _pixel(places: FloatArray) -> npt.NDArray[np.int32]:
 
 
 def _glyph_points(hand: WritingStyle, count: int, rng: np.random.Generator) -> tuple[FloatArray, FloatArray]:
-    """Return, for every fine sample of `count` images, its position on the undistorted letter (right and down from its middle)."""
+    """Return, for every fine sample of `count` images, its position on the undistorted letter (right and down
+    from its middle).
+    """
 
     def deviations(deviation: float) -> FloatArray:
         return rng.normal(0, deviation * hand.unsteady, (count, 1, 1)).astype(np.float32)

@@ -12,13 +12,16 @@ from edgetrain.inputs.tables.columns import Category, Number
 from edgetrain.inputs.tables.survey import Spread
 from edgetrain.tasks.base import Task, find_label_scale
 
-#: The first rounds of a private run correct a mean by about this many of the task's deviations, and shrink that deviation to this share.
+#: The first rounds of a private run correct a mean by about this many of the task's deviations,
+#: and shrink that deviation to this share.
 MAX_SHIFT: Final = 5
 MIN_SPREAD: Final = 0.02
 
 
 class BoundsCheck:
-    """Compares the numbers of a task from public values with the scales that it expects. Its warnings quote no value."""
+    """Compares the numbers of a task from public values with the scales that it expects.
+    Its warnings quote no value.
+    """
 
     def __init__(self, task: Task, places: Iterable[tuple[Number | Category, slice]], learned: Sequence[str]) -> None:
         self._is_public = task.run_defaults is not None and task.run_defaults.dp_sgd is not None
@@ -41,13 +44,15 @@ class BoundsCheck:
                 self._standardised[self._label].add((part.y.astype(float).ravel() - scale.mean) / scale.deviation)
 
     def list_warnings(self) -> list[str]:
-        """Return a sentence on the columns that lie far outside their bounds, and one on those that fill a tiny part of them."""
+        """Return a sentence on the columns that lie far outside their bounds,
+        and one on those that fill a tiny part of them.
+        """
         spreads = {name: spread for name, spread in self._standardised.items() if spread.count}
         outside = [name for name, spread in spreads.items() if abs(spread.mean) > MAX_SHIFT]
         narrow = [name for name, spread in spreads.items() if name not in outside and spread.scale[1] < MIN_SPREAD]
         return [
-            f"The values of {listed(names)} {fault} their bounds, so a private run may learn little: check their unit, and "
-            "generate the task again with other --bounds"
+            f"The values of {listed(names)} {fault} their bounds, so a private run may learn little: "
+            "check their unit, and generate the task again with other --bounds"
             for names, fault in ((outside, "lie far outside"), (narrow, "fill only a tiny part of"))
             if names
         ]

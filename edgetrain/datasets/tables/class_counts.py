@@ -10,7 +10,8 @@ from edgetrain.contracts.tasks import ClassWeight, Thresholds
 DOMINANT_CLASS_SHARE: Final = 0.9
 #: A class with fewer rows, which may be a typo, counts as if it had this many.
 MIN_CLASS_ROWS: Final = 10
-#: Keras's penalties, in standard errors of the largest class's share. That is about the gradient which an input has by chance.
+#: Keras's penalties, in standard errors of the largest class's share.
+#: That is about the gradient which an input has by chance.
 RARE_L1: Final = 0.65
 RARE_L2: Final = 0.2
 #: Without rare classes, a table with at least WIDE_INPUTS inputs gets this L1 penalty besides its weight decay.
@@ -32,7 +33,10 @@ def count_rare_rows(counts: Sequence[int]) -> int:
 
 
 def choose_thresholds(counts: Sequence[int]) -> dict[int, float]:
-    """Return the rare classes' shares by their numbers. As thresholds of true probabilities, they give the best balanced accuracy."""
+    """Return the rare classes' shares by their numbers.
+
+    As thresholds of true probabilities, they give the best balanced accuracy.
+    """
     usual = counts.index(max(counts))
     rows = [max(count, MIN_CLASS_ROWS) for count in counts]
     return {number: _round(own / sum(rows)) for number, own in enumerate(rows) if number != usual}
@@ -43,7 +47,8 @@ def replace_class_weights(
 ) -> tuple[ClassWeight | None, Thresholds | None]:
     """Return the weights and thresholds of a model that decides alike, but has true probabilities.
 
-    A weight multiplies its class's odds, as does dividing its threshold by it. `balanced` and a weight of 0 have no such threshold.
+    A weight multiplies its class's odds, as does dividing its threshold by it.
+    `balanced` and a weight of 0 have no such threshold.
     """
     if not isinstance(weights, tuple) or not all(weights):
         return weights, thresholds
@@ -65,12 +70,17 @@ def choose_l1(counts: Sequence[int], inputs: int) -> float:
 
 
 def choose_l2(counts: Sequence[int]) -> float:
-    """Return the L2 penalty of a network's kernels, or 0. It replaces the weight decay, which would pull the biases to equal shares."""
+    """Return the L2 penalty of a network's kernels, or 0.
+
+    It replaces the weight decay, which would pull the biases to equal shares.
+    """
     return _round(RARE_L2 * _compute_standard_error(counts)) if has_rare_classes(counts) else 0.0
 
 
 def choose_first_bias(counts: Sequence[int]) -> float:
-    """Return the first bias of the most frequent class: the logarithm of its rows, relative to the mean of the other classes."""
+    """Return the first bias of the most frequent class: the logarithm of its rows,
+    relative to the mean of the other classes.
+    """
     others = max(count_rare_rows(counts) / (len(counts) - 1), 1)
     return _round(math.log(max(counts) / others))
 

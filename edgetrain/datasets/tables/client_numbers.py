@@ -1,4 +1,6 @@
-"""Summarise each client's values of one column of numbers, so that clients can be compared without keeping their rows."""
+"""Summarise each client's values of one column of numbers,
+so that clients can be compared without keeping their rows.
+"""
 
 import math
 from dataclasses import dataclass, field
@@ -29,15 +31,19 @@ def find_quartiles(ordered: Array) -> Quartiles:
 
 @dataclass
 class ClientNumbers:
-    """The summary of one column. A client's lowest and highest value are left out of its statistics if they are `GAP_CODES`.
+    """The summary of one column.
+    A client's lowest and highest value are left out of its statistics if they are `GAP_CODES`.
 
     Attributes:
         clients: the number of clients with enough values.
-        continuous_clients: those at which the column looks like a measurement, and not like a flag, a count or a constant.
+        continuous_clients: those at which the column looks like a measurement, and not like a flag,
+            a count or a constant.
         quartiles: by client.
         ranges: the lowest and the highest value, by client.
-        log_quartiles: the quartiles of the logarithms of the absolute values, without zeros, by client. Another unit shifts them.
-        suspect_values: a gap code that was left out, or a client's only value -> client -> the share of its rows that have it.
+        log_quartiles: the quartiles of the logarithms of the absolute values, without zeros, by client.
+            Another unit shifts them.
+        suspect_values: a gap code that was left out, or a client's only value -> client -> the share of its
+            rows that have it.
     """
 
     clients: int = 0
@@ -68,7 +74,10 @@ class ClientNumbers:
             self.log_quartiles[client] = Quartiles(*map(math.log, find_quartiles(magnitudes[-nonzero:])))
 
     def _record_suspect_values(self, client: str, ordered: Array) -> Array:
-        """Record a client's only value, or the gap codes at the ends of its sorted values. Return the values without these codes."""
+        """Record a client's only value, or the gap codes at the ends of its sorted values.
+
+        Return the values without these codes.
+        """
         rows = len(ordered)
         suspects = {ordered.item(0), ordered.item(-1)}
         if len(suspects) > 1:

@@ -32,12 +32,14 @@ def check_columns(task: Task, form: Form, options: TableOptions) -> None:
     for name in (*options.ignored, *filter(None, [options.client_column, options.person_column])):
         if plain(name) in (*inputs, *map(plain, form.learned)):
             raise UsageError(
-                f"task {task.name} uses the column {name}: remove it from the task's file, or name another column{again}"
+                f"task {task.name} uses the column {name}: remove it from the task's file, "
+                f"or name another column{again}"
             )
     for name in options.texts:
         if not isinstance(inputs.get(plain(name)), Text):
             raise UsageError(
-                f"--text-column {shlex.quote(name)} is for a new task: task {task.name} has no such column of text{again}"
+                f"--text-column {shlex.quote(name)} is for a new task: "
+                f"task {task.name} has no such column of text{again}"
             )
     for name in options.kept:
         column = inputs.get(plain(name))
@@ -62,7 +64,8 @@ def check_label_column(task: Task, table: Table, name: str) -> None:
 
 
 def compare_notation(task: Task, reading: Reading) -> list[str]:
-    """Return a warning for each option by which an import reads cells differently from predictions, which follow the task.
+    """Return a warning for each option by which an import reads cells differently from predictions,
+    which follow the task.
 
     Raises:
         UsageError: a text for gaps was a value when the task was generated, or may have been.
@@ -73,13 +76,14 @@ def compare_notation(task: Task, reading: Reading) -> list[str]:
     for text in reading.missing if task.task_origin is not None else ():
         if plain(text) not in map(plain, own.missing) and (is_number(text) or plain(text) in map(plain, words)):
             raise UsageError(
-                f"--missing is {text}, which task {task.name} takes for a value, also in predictions: add it to `missing` in its "
-                f"`columns`. {advise_generating(task)}"
+                f"--missing is {text}, which task {task.name} takes for a value, also in predictions: "
+                f"add it to `missing` in its `columns`. {advise_generating(task)}"
             )
     orders = {one.day_first for one in own.columns if isinstance(one, Date)} - {None, reading.day_first}
     marks = {one.decimal for one in own.columns if isinstance(one, Number)} - {None, reading.decimal}
     return [
-        f"Warning: {option(name)} applies only to these files. Predictions follow task {task.name}, which has the opposite. "
+        f"Warning: {option(name)} applies only to these files. "
+        f"Predictions follow task {task.name}, which has the opposite. "
         f"{advise_generating(task)}."
         for name, given, others in (("date_order", reading.day_first, orders), ("decimal_mark", reading.decimal, marks))
         if given is not None and others

@@ -46,7 +46,8 @@ Tally = npt.NDArray[np.int64]
 #: Kinds of columns that have a mean, and those that get a histogram.
 MEASURED: Final = ("numbers", "codes", "dates")
 BINNED: Final = ("numbers", "dates")
-#: The edges of a histogram reach this many deviations from the mean. Its bins are round, and at least this fraction of one wide.
+#: The edges of a histogram reach this many deviations from the mean.
+#: Its bins are round, and at least this fraction of one wide.
 REACH: Final = 2.5
 WIDTH: Final = 0.4
 #: The edges of a histogram of magnitudes, relative to a column's root mean square: two in each octave.
@@ -57,8 +58,11 @@ GROUP: Final = 0.02
 NEAR_GROUP: Final = 0.15
 #: Kind -> why such a column is not an input.
 UNUSED: Final = {
-    "other": "it has ids, free text, too many categories, a clock, or dates of only a few days; if it only looks like names or ids, "
-    "the owners can list it in describe_anyway; free text needs --text-column in `edgetrain tasks update` or `tasks new`",
+    "other": (
+        "it has ids, free text, too many categories, a clock, or dates of only a few days; "
+        "if it only looks like names or ids, the owners can list it in describe_anyway; "
+        "free text needs --text-column in `edgetrain tasks update` or `tasks new`"
+    ),
     "empty": "it is empty, or each site has too few values",
     "mixed": "its kind or its unit differs between the sites",
 }
@@ -69,7 +73,8 @@ def describe(
     ask_tally: Callable[[TallyQuestion], Tally],
     names: Sequence[str] = (),
 ) -> Description:
-    """Ask the sites for their columns, then for counts and sums, and then for histograms around the means, if there are numbers.
+    """Ask the sites for their columns, then for counts and sums, and then for histograms around the means,
+    if there are numbers.
 
     `ask_tally` returns the sum of the tallies of the same sites. `names` are theirs, in the order of their columns.
 
@@ -101,7 +106,8 @@ def describe(
         again, parts = _ask_for_statistics(ask_tally, [*questions, *scales])
         if again != rows:
             raise DataInvalid(
-                f"the sites first had {rows:,} rows, and then {again:,}: describe them again when their data do not change"
+                f"the sites first had {rows:,} rows, and then {again:,}: "
+                "describe them again when their data do not change"
             )
         for (at, edges), (*_, bins) in zip(binned.items(), parts[: len(binned)], strict=True):
             columns[at] = columns[at].model_copy(update={"edges": edges, "bins": tuple(bins.tolist())})
@@ -120,7 +126,9 @@ def describe(
 def propose_task_source(
     description: Description, label_column: str | None, learn: Learned | None, model: str | None = None
 ) -> tuple[str, list[str]]:
-    """Return the source of a task for the sites' tables, and the reasons for its settings. `learn` says what the labels are.
+    """Return the source of a task for the sites' tables, and the reasons for its settings.
+
+    `learn` says what the labels are.
 
     Raises:
         UsageError: the label column is missing, ambiguous or useless, or there is no input.
@@ -149,8 +157,8 @@ def propose_task_source(
     reasons += [f"{sentence}." for sentence in stray_classes(label.words if classes else {})]
     if classes and description.min_group > 1:
         reasons.append(
-            f"A class with fewer than {description.min_group:,} rows at each site may be missing. Add it to `labels`, because sites skip "
-            "the rows of other classes."
+            f"A class with fewer than {description.min_group:,} rows at each site may be missing. "
+            "Add it to `labels`, because sites skip the rows of other classes."
         )
     if model is None and not encoding.text_inputs:
         reasons.append(f"{TREES_ARE_BETTER}: try `--model trees` for another task, if the sites may share sums.")
@@ -290,7 +298,10 @@ def _warn_of_disjoint_values(
 
 
 def _scale_questions(columns: Sequence[ColumnDescription], others: Sequence[ColumnQuestion]) -> list[ColumnQuestion]:
-    """Return the questions for histograms of magnitudes, as many as a tally has room for. Masks hide each site's own scale."""
+    """Return the questions for histograms of magnitudes, as many as a tally has room for.
+
+    Masks hide each site's own scale.
+    """
     questions = [
         ColumnQuestion(name=column.name, edges=[size * edge for edge in MAGNITUDES])
         for column in columns
@@ -301,7 +312,9 @@ def _scale_questions(columns: Sequence[ColumnDescription], others: Sequence[Colu
 
 
 def _two_scales(question: ColumnQuestion, bins: Tally) -> list[str]:
-    """Return a sentence if empty bins divide a column's positive numbers into two narrow groups, at least about tenfold apart."""
+    """Return a sentence if empty bins divide a column's positive numbers into two narrow groups,
+    at least about tenfold apart.
+    """
     counts = bins[1:]  # each from its edge on
     below = counts.cumsum()
     total = int(counts.sum())
@@ -312,8 +325,9 @@ def _two_scales(question: ColumnQuestion, bins: Tally) -> list[str]:
             if high / low >= max(MIN_MAGNITUDE_RATIO, (third / first).max() ** (MIN_Z_SCORE * PRIOR_SHARE_OF_SPREAD)):
                 middle = math.sqrt(MAGNITUDES[1] / MAGNITUDES[0])
                 return [
-                    f"The scale of {question.name} may differ between sites, so check its unit: {lower:,} values are near "
-                    f"{float(f'{low * middle:.2g}'):g}, and {total - lower:,} near {float(f'{high * middle:.2g}'):g}"
+                    f"The scale of {question.name} may differ between sites, so check its unit: "
+                    f"{lower:,} values are near {float(f'{low * middle:.2g}'):g}, "
+                    f"and {total - lower:,} near {float(f'{high * middle:.2g}'):g}"
                 ]
     return []
 
@@ -353,7 +367,8 @@ def _classes(label: ColumnDescription, learn: Learned | None) -> tuple[tuple[str
     why = f"it has fractions, more than {MAX_WHOLE} different whole numbers, or no frequent one"
     if learn == "classes":
         raise UsageError(
-            f"the sites name no classes of {label.name}, because {why}: expected --learn numbers, or another --label-column"
+            f"the sites name no classes of {label.name}, because {why}: expected --learn numbers, "
+            "or another --label-column"
         )
     return (), f"--learn {learn}" if learn else why
 

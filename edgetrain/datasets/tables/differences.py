@@ -38,7 +38,8 @@ def stray_classes(counts: Mapping[str, int]) -> list[str]:
 def describe_disjoint_values(
     column: str, values: Mapping[str, Collection[str]], owners: str = "Clients", *, is_label: bool = False
 ) -> list[str]:
-    """Return a sentence if the owners, given with their values of a column, fall into groups that have no value in common.
+    """Return a sentence if the owners, given with their values of a column,
+    fall into groups that have no value in common.
 
     A single value at each owner is a property of that owner, such as a patient's sex, unless it abbreviates another.
     """
@@ -73,7 +74,9 @@ def _has_abbreviation(groups: Sequence[Collection[str]]) -> bool:
 
 
 def _note_replaced_value(column: str, counts: Mapping[str, Mapping[str, int]]) -> list[str]:
-    """Return a sentence if clients have one of two lists of values, and frequent values replace each other: 0, 1 and 1, 2."""
+    """Return a sentence if clients have one of two lists of values, and frequent values replace each other:
+    0, 1 and 1, 2.
+    """
     groups = defaultdict[frozenset[str], list[str]](list)
     rows = Counter[str]()
     for client, own in counts.items():

@@ -96,7 +96,9 @@ class TableEncoder:
         return SAMPLE_WEIGHT not in map(plain, (*self.form.learned, *inputs))
 
     def choose_inputs(self, earlier_columns: Sequence[str]) -> InputColumns:
-        """Return the encoding of the inputs. `earlier_columns` are those of the task's last import, whose order is kept.
+        """Return the encoding of the inputs.
+
+        `earlier_columns` are those of the task's last import, whose order is kept.
 
         Raises:
             DataFileInvalid: the task has no `columns`, and the tables have no examples or do not fit its input.
@@ -155,7 +157,9 @@ class TableEncoder:
         return self.form.columns.fill_added(table)
 
     def _encode_inputs(self, table: Table, columns: Columns, places: list[int]) -> Array:
-        """Return the model's inputs from the columns at `places`, or raise `DataFileInvalid` if their values do not fit."""
+        """Return the model's inputs from the columns at `places`,
+        or raise `DataFileInvalid` if their values do not fit.
+        """
         x = columns.encode(table, places)
         if self._first is not None:
             _check_units(table, places, self._first[0])
@@ -167,7 +171,10 @@ class TableEncoder:
         return x
 
     def _check_clocks(self, table: Table, places: list[int]) -> None:
-        """Refuse a clock among the inputs. It is only noted if the task names it, or if the reader cannot change the task."""
+        """Refuse a clock among the inputs.
+
+        It is only noted if the task names it, or if the reader cannot change the task.
+        """
         kept = self._tables.places(table)[2]
         for place in places:
             name = table.names[place]
@@ -175,8 +182,8 @@ class TableEncoder:
                 continue
             if name and self.form.columns is None and self._tables.options.owner is None:
                 raise DataFileInvalid(
-                    f"{table.where}: {name} would be an input, but {IS_CLOCK}: expected {len(places)} columns besides it, or "
-                    f"--keep-column {shlex.quote(name)}"
+                    f"{table.where}: {name} would be an input, but {IS_CLOCK}: "
+                    f"expected {len(places)} columns besides it, or --keep-column {shlex.quote(name)}"
                 )
             table.notes.append(
                 (f"The task takes {table.describe_column(place)} as an input, but {IS_CLOCK}", table.name)

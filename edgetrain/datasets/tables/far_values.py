@@ -30,7 +30,8 @@ class EndCell(NamedTuple):
 class ColumnEnds:
     """A column's lowest and highest cells in rising order, and the spread of the values between them.
 
-    That spread is summed separately, because subtracting a huge value's square from the total would leave only rounding errors.
+    That spread is summed separately, because subtracting a huge value's square from the total would leave only
+    rounding errors.
     """
 
     cells: list[EndCell] = field(default_factory=list)
@@ -79,7 +80,8 @@ def _describe(far: list[EndCell], others: Spread) -> str:
     usual, inflated = (math.sqrt(spread.squares / spread.count) for spread in (others, whole))
     cause = "This value raises" if len(far) == 1 else "These values raise"
     return (
-        f"{'; '.join(cell.words for cell in far)}. {cause} the column's deviation from {usual:.3g} to {inflated:.3g}, so a network "
-        f"can hardly tell its other values apart. Correct or empty such a cell, or use {option('missing')} with its text if it stands "
-        "for a gap. Then delete the task's file, and generate it again."
+        f"{'; '.join(cell.words for cell in far)}. {cause} the column's deviation from {usual:.3g} to {inflated:.3g}, "
+        "so a network can hardly tell its other values apart. "
+        f"Correct or empty such a cell, or use {option('missing')} with its text if it stands for a gap. "
+        "Then delete the task's file, and generate it again."
     )

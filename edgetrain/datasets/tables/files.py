@@ -24,10 +24,11 @@ from edgetrain.inputs.tables.table import Table
 
 @dataclass(frozen=True)
 class TableOptions:
-    """How tables are read, and what their columns are. Rows go to the clients of `client_column`, or are divided among `clients`.
+    """How tables are read, and what their columns are.
+    Rows go to the clients of `client_column`, or are divided among `clients`.
 
-    The division is even, or by Dirichlet's `alpha`. With an `owner`, all tables below a folder are this client's, and `person_column` may
-    say whose each row is.
+    The division is even, or by Dirichlet's `alpha`. With an `owner`, all tables below a folder are this client's,
+    and `person_column` may say whose each row is.
     """
 
     reading: Reading = field(default_factory=Reading)
@@ -78,7 +79,9 @@ class Tables:
         return remarks
 
     def read(self, reading: Reading, remarks: Remarks) -> Iterator[tuple[str, Table]]:
-        """Yield the tables that have rows, with their clients. With a `person_column`, only rows that name a person count.
+        """Yield the tables that have rows, with their clients.
+
+        With a `person_column`, only rows that name a person count.
 
         Raises:
             DataFileInvalid: a file cannot be read.
@@ -114,7 +117,10 @@ class Tables:
                 yield folder.clients[key], self._file(path, reading)
 
     def read_frame(self, name: str, frame: Any, reading: Reading) -> Table:
-        """Return a DataFrame, or a dict of columns, as a table. It keeps its names, unless the user says that it has none."""
+        """Return a DataFrame, or a dict of columns, as a table.
+
+        It keeps its names, unless the user says that it has none.
+        """
         return reading.apply_to_typed_rows(apply_header_option(convert_to_table(name, frame), self.options.reading))
 
     def find_origin(self, table: Table) -> str:
@@ -138,7 +144,8 @@ class Tables:
         return replace(self._last[2], notes=[*self._last[2].notes])
 
     def places(self, table: Table) -> tuple[int | None, list[int], list[int]]:
-        """Return the positions of the clients' column, of the ignored ones with the persons', and of those that are wanted as inputs.
+        """Return the positions of the clients' column, of the ignored ones with the persons',
+        and of those that are wanted as inputs.
 
         Raises:
             DataFileInvalid: one is missing.

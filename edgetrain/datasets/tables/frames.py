@@ -1,4 +1,6 @@
-"""Convert pandas' tables and other sequences to arrays. pandas itself is not imported: a caller with a DataFrame has it."""
+"""Convert pandas' tables and other sequences to arrays. pandas itself is not imported:
+a caller with a DataFrame has it.
+"""
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
@@ -57,7 +59,8 @@ def convert_to_table(where: str, named: Any, missing: Collection[str] = ()) -> T
         for name, array in zip(named, arrays, strict=True):
             if array.shape not in ((rows,), (rows, 1)):
                 raise DataFileInvalid(
-                    f"{where}: {name} has the shape {list(array.shape)}: expected columns of one length, with a value for each row"
+                    f"{where}: {name} has the shape {list(array.shape)}: expected columns of one length, "
+                    "with a value for each row"
                 )
         columns = [_convert_cells(array, values) for array, values in zip(arrays, named.values(), strict=True)]
         table = Table(where, where, tuple(list_column_names(named)), columns, np.arange(rows))
@@ -72,9 +75,12 @@ def apply_header_option(table: Table, reading: Reading) -> Table:
 
 
 def convert_to_log(data: Any, time_column: str | None, channel: str) -> Any:
-    """Return a DataFrame with the times of its index in a column, unless it has that column. A Series becomes the `channel`.
+    """Return a DataFrame with the times of its index in a column, unless it has that column.
 
-    All levels of a MultiIndex become columns, because they name the series of a long table. Anything else is returned as it is.
+    A Series becomes the `channel`.
+
+    All levels of a MultiIndex become columns, because they name the series of a long table.
+    Anything else is returned as it is.
     """
     if is_series(data):
         data = data.to_frame(channel)
@@ -88,7 +94,10 @@ def convert_to_log(data: Any, time_column: str | None, channel: str) -> Any:
 
 
 def _expose_levels(frame: Any, time_column: str) -> Any:
-    """Return a DataFrame with a column for each level of its index. A level of dates without a name is the `time_column`."""
+    """Return a DataFrame with a column for each level of its index.
+
+    A level of dates without a name is the `time_column`.
+    """
     known = {*map(plain, list_column_names(frame))}
     levels = {}
     for number, name in enumerate(frame.index.names):
@@ -116,7 +125,8 @@ def _convert_cells(array: npt.NDArray[Any], values: Any) -> npt.NDArray[Any]:
 
 
 def join_columns(where: str, part: Sequence[Any], label: str) -> Any:
-    """Return `(x, y)` or `(x, y, sample_weight)` as a DataFrame or a dict of columns, in which `y` is the column `label`.
+    """Return `(x, y)` or `(x, y, sample_weight)` as a DataFrame or a dict of columns,
+    in which `y` is the column `label`.
 
     Raises:
         DataFileInvalid: they are not rows with one label each.
@@ -147,7 +157,8 @@ def split_frame(where: str, frame: Any, label_column: str | Sequence[str]) -> tu
     missing = [name for name in wanted if name not in frame.columns]
     if missing:
         raise DataFileInvalid(
-            f"{where} has no column {missing[0]!r}: expected label_column= with one of {listed([*map(str, frame.columns)])}"
+            f"{where} has no column {missing[0]!r}: "
+            f"expected label_column= with one of {listed([*map(str, frame.columns)])}"
         )
     return frame.drop(columns=wanted), frame[wanted[0] if isinstance(label_column, str) else wanted]
 
@@ -165,7 +176,9 @@ def convert_to_array(where: str, values: Any) -> npt.NDArray[Any]:
 
 
 def count_examples(x: Any) -> int:
-    """Return the number of examples in an array, a DataFrame, a list, or a dict of named inputs; 0 for anything else."""
+    """Return the number of examples in an array, a DataFrame, a list, or a dict of named inputs;
+    0 for anything else.
+    """
     if isinstance(x, Mapping):
         return count_examples(next(iter(x.values()), None))
     if hasattr(x, "shape"):

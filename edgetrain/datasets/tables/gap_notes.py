@@ -33,7 +33,10 @@ def _is_stuck(value: float, shares: Mapping[str, float], numbers: ClientNumbers)
 
 
 def _is_gap_code(value: float, shares: Mapping[str, float], numbers: ClientNumbers) -> bool:
-    """Return whether a value is a usual code for gaps, and an outlier. Zeros also have to be frequent at some clients."""
+    """Return whether a value is a usual code for gaps, and an outlier.
+
+    Zeros also have to be frequent at some clients.
+    """
     if value not in GAP_CODES or not numbers.quartiles:
         return False
     largest_share = max(shares.values())

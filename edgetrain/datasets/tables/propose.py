@@ -1,4 +1,6 @@
-"""Generate a task for tables: from their rows or a sample, from the network of the same name, or from public values alone."""
+"""Generate a task for tables: from their rows or a sample, from the network of the same name,
+or from public values alone.
+"""
 
 import shlex
 from functools import partial
@@ -24,8 +26,8 @@ from edgetrain.tasks.base import Task
 
 NETWORK: Final = "network"
 LOOKS_LIKE_LOG: Final = (
-    "The rows look like a log, and this task sees each of them alone. To learn from how the values change, give another "
-    "task name and --window, such as --window 2s, or 1h for a row each minute."
+    "The rows look like a log, and this task sees each of them alone. To learn from how the values change, "
+    "give another task name and --window, such as --window 2s, or 1h for a row each minute."
 )
 
 
@@ -96,7 +98,8 @@ def _choose_sample_model(request: TaskRequest) -> tuple[str, str]:
 
 
 def source_from_bounds(options: DataOptions, model: str | None = None) -> str:
-    """Return the source of a task with the options' `label_column`, `classes`, `bounds`, `categories`, `text_column` and `missing`.
+    """Return the source of a task with the options' `label_column`, `classes`, `bounds`, `categories`,
+    `text_column` and `missing`.
 
     Raises:
         UsageError: a value is invalid, or they do not describe the labels and at least one input.
@@ -105,8 +108,9 @@ def source_from_bounds(options: DataOptions, model: str | None = None) -> str:
     label = options.label_column
     if public is None or not isinstance(label, str) or not label.strip():
         raise UsageError(
-            "a task for tables needs --label-column, and --bounds or --categories for each input, as in --label-column outcome "
-            "--classes no,yes --bounds age=18:90, or --classes and --text-column; one for images needs --images. "
+            "a task for tables needs --label-column, and --bounds or --categories for each input, "
+            "as in --label-column outcome --classes no,yes --bounds age=18:90, or --classes and --text-column; "
+            "one for images needs --images. "
             "Or give --sample with a small file like the owners'"
         )
     missing = [options.missing] if isinstance(options.missing, str) else options.missing or []

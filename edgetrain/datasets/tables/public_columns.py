@@ -1,4 +1,6 @@
-"""Define a task for tables without taking a value from their rows: from public bounds and categories, and statistics with noise."""
+"""Define a task for tables without taking a value from their rows: from public bounds and categories,
+and statistics with noise.
+"""
 
 import hashlib
 import secrets
@@ -24,7 +26,8 @@ from edgetrain.inputs.tables.labels import USUAL, find_usual_column, label_remed
 from edgetrain.inputs.tables.survey import Spread
 from edgetrain.inputs.tables.table import Table
 
-#: The epsilon of the statistics, unless the user gives one. It is spent only if a mean's noise is at most this share of its range.
+#: The epsilon of the statistics, unless the user gives one.
+#: It is spent only if a mean's noise is at most this share of its range.
 EPSILON: Final = 0.5
 USEFUL: Final = 0.05
 #: Mean and variance of numbers that are spread evenly from 0 to 1, which is what bounds alone suggest.
@@ -37,7 +40,9 @@ OPTIONS: Final[Mapping[type[Column], str]] = {Number: "--bounds", Category: "--c
 
 @dataclass(frozen=True)
 class Bounds:
-    """The usual range of a column. Statistics count a number outside of it as the nearer bound; the model gets it as it is."""
+    """The usual range of a column. Statistics count a number outside of it as the nearer bound;
+    the model gets it as it is.
+    """
 
     low: float
     high: float
@@ -51,7 +56,9 @@ class Bounds:
 
 @dataclass(frozen=True)
 class PublicValues:
-    """What the user knows about tables without looking at them, by column. `epsilon` is for the statistics of the columns of numbers."""
+    """What the user knows about tables without looking at them, by column.
+    `epsilon` is for the statistics of the columns of numbers.
+    """
 
     bounds: Mapping[str, Bounds]
     categories: Mapping[str, tuple[str, ...]]
@@ -77,7 +84,9 @@ class PublicValues:
 
 
 def describe_tables(tables: Tables, public: PublicValues, *, is_forecast: bool = False) -> TableSurvey:
-    """Return the survey that follows from the public values and the first table's names of columns. Other columns are left out.
+    """Return the survey that follows from the public values and the first table's names of columns.
+
+    Other columns are left out.
 
     Raises:
         DataFileInvalid: a described column is missing.
@@ -124,7 +133,9 @@ def derive_survey(
     *,
     is_forecast: bool = False,
 ) -> TableSurvey:
-    """Return the survey that follows from the public values alone. `columns` are theirs, in the order and spelling of a table.
+    """Return the survey that follows from the public values alone.
+
+    `columns` are theirs, in the order and spelling of a table.
 
     A forecast's label is also its first input.
 
@@ -145,7 +156,8 @@ def derive_survey(
         inputs.insert(0, of_label)
     if not inputs:
         raise UsageError(
-            f"there is no input column besides {label}: expected --bounds or --categories for at least one, or --text-column"
+            f"there is no input column besides {label}: expected --bounds or --categories for at least one, "
+            "or --text-column"
         )
     numbers = public.find_bounds(label)
     spread, why = (Spread(), "of --classes") if numbers is None else (numbers.spread(), "it has --bounds")
@@ -157,7 +169,8 @@ def with_statistics(
 ) -> tuple[TableSurvey, TaskOrigin, str]:
     """Return the survey with noisy means and deviations, the origin of its task, and a sentence about them.
 
-    `parts` are encoded by the survey's columns. Each client counts the same, with the mean and the mean square of its own numbers.
+    `parts` are encoded by the survey's columns.
+    Each client counts the same, with the mean and the mean square of its own numbers.
     """
     values = np.array([_moments(survey, public, part) for part in parts if not part.held_out])
     clients = len(values)
@@ -226,7 +239,9 @@ def _require_bounds(public: PublicValues, name: str) -> Bounds:
 
 
 def _moments(survey: TableSurvey, public: PublicValues, part: ClientPart) -> npt.NDArray[np.float64]:
-    """Return a client's mean, and its mean square around the middle, for each column of numbers; both from 0 to 1, or NaN."""
+    """Return a client's mean, and its mean square around the middle, for each column of numbers;
+    both from 0 to 1, or NaN.
+    """
     x = part.x[:]
     first = 0
     numbers = []

@@ -19,7 +19,8 @@ from edgetrain.inputs.tables.columns import Columns, Date
 from edgetrain.inputs.tables.dates import DAY, HOUR, YEAR
 from edgetrain.inputs.tables.table import Table
 
-#: Columns that are a time together, with at least the seconds of each one's unit, so that their sum has the order of time.
+#: Columns that are a time together, with at least the seconds of each one's unit,
+#: so that their sum has the order of time.
 CALENDAR: Final = {"year": 372 * DAY, "month": 31 * DAY, "day": DAY, "hour": HOUR, "minute": 60, "second": 1}
 #: Dates count their seconds from about the year 0. Numbers below `MIN_DATE` are those of a clock that may restart.
 SECONDS_BEFORE_2000: Final = 2000 * YEAR
@@ -72,11 +73,15 @@ class RowClocks:
         return np.asarray(midnights + sum(finer))
 
     def suggest_forecast(self, labels: Array, remarks: Remarks) -> None:
-        """Name `--ahead` for a table of times and numbers. A task that takes dates needs that only if its labels change slowly."""
+        """Name `--ahead` for a table of times and numbers.
+
+        A task that takes dates needs that only if its labels change slowly.
+        """
         is_smooth = np.abs(np.diff(labels, axis=0)).sum() < np.abs(labels - labels.mean(0)).sum() / 2
         if is_smooth or not self._dates:
             remarks.state(
-                "The model sees one row at a time. For a forecast from earlier rows, use a new task name and, for example, --ahead 1h"
+                "The model sees one row at a time. For a forecast from earlier rows, use a new task name and, "
+                "for example, --ahead 1h"
             )
 
     def _read_column(self, table: Table, place: int) -> Array:
@@ -92,7 +97,10 @@ class RowClocks:
 
 
 def _expand_periods(table: Table, places: Sequence[int]) -> tuple[Table, Sequence[int]]:
-    """Return a table and its clock's columns, with short dates in ISO 8601. Numbers stay, if their sum has the order of time."""
+    """Return a table and its clock's columns, with short dates in ISO 8601.
+
+    Numbers stay, if their sum has the order of time.
+    """
     names = tuple(table.names[place] for place in places)
     first, *finer = places
     has_numbers = not np.isnan(table.numbers(first).values).all()

@@ -1,7 +1,7 @@
 """Import tables, in which each row is an example.
 
-An import encodes the tables one by one, joins the rows of each client, and splits these into a training and a test part. The
-options say who the clients are:
+An import encodes the tables one by one, joins the rows of each client,
+and splits these into a training and a test part. The options say who the clients are:
 
 - by default, each file or folder is one;
 - `client_column` names each row's client;
@@ -50,7 +50,9 @@ _Waiting = tuple[Array | SpooledArray, Array, Array | None, Array | None]
 
 @dataclass(frozen=True)
 class _ClientRows:
-    """Some or all of a client's examples. `where` names their place in messages. They have `times` only if the latest are tested."""
+    """Some or all of a client's examples. `where` names their place in messages.
+    They have `times` only if the latest are tested.
+    """
 
     client: str
     where: str

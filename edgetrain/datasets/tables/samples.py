@@ -63,14 +63,17 @@ def survey_sample(
     known = {*map(plain, (survey.label, *survey.columns.names))}
     if unused := [column.name for name, column in declared.items() if name not in known]:
         raise UsageError(
-            f"{unused[0]} has bounds or categories, but is no input of the sample: expected one of {listed(survey.columns.names)}"
+            f"{unused[0]} has bounds or categories, but is no input of the sample: "
+            f"expected one of {listed(survey.columns.names)}"
         )
     columns = Columns(*(_widen(column, survey) for column in survey.columns.columns), missing=survey.columns.missing)
     return replace(survey, columns=columns, rows=ASSUMED_ROWS, clients=ASSUMED_CLIENTS, counts=())
 
 
 def _widen(column: Column, survey: TableSurvey) -> Column:
-    """Return a column that also suits other rows: they may have gaps, later dates, and other values in place of a constant."""
+    """Return a column that also suits other rows: they may have gaps, later dates,
+    and other values in place of a constant.
+    """
     if isinstance(column, Text):
         return column
     if isinstance(column, Number) and column.name in survey.constant:
@@ -81,7 +84,9 @@ def _widen(column: Column, survey: TableSurvey) -> Column:
 
 
 def _assume_deviation(value: float) -> float:
-    """Return a deviation for numbers that all have this value in a sample: a tenth of a large one, and all of a small one."""
+    """Return a deviation for numbers that all have this value in a sample:
+    a tenth of a large one, and all of a small one.
+    """
     size = abs(value) or 1.0
     return float(f"{max(size / 10, min(size, 1.0)):.4g}")
 
@@ -104,6 +109,7 @@ def explain_columns(survey: TableSurvey, columns: Sequence[Column]) -> list[str]
             reasons.append(f"It takes {taken.format(named)}.")
     if constant := [one.name for one in columns if one.name in survey.constant]:
         reasons.append(
-            f"The sample has only one value in {listed(constant)}. If such a column names the owner, use --ignore-column."
+            f"The sample has only one value in {listed(constant)}. "
+            "If such a column names the owner, use --ignore-column."
         )
     return reasons

@@ -51,7 +51,9 @@ MAX_LOGGED_ROWS: Final = 200_000
 
 @dataclass(frozen=True)
 class TableSurvey:
-    """The column `label` has `classes`, or `numbers` if there are none. `left_out` has the reason for each column that is not an input."""
+    """The column `label` has `classes`, or `numbers` if there are none.
+    `left_out` has the reason for each column that is not an input.
+    """
 
     label: str
     why_column: str
@@ -79,7 +81,8 @@ class TableSurvey:
     #: The columns that the user has described, and those of the others that have only one value.
     declared: tuple[str, ...] = ()
     constant: tuple[str, ...] = ()
-    #: Notes on cells that spoil a network's scale of their column. They quote the cells, so they never belong in a task's file.
+    #: Notes on cells that spoil a network's scale of their column.
+    #: They quote the cells, so they never belong in a task's file.
     far_values: tuple[str, ...] = ()
 
 
@@ -92,7 +95,9 @@ def survey_tables(
     declared: Mapping[str, Column] | None = None,
     is_sample: bool = False,
 ) -> TableSurvey:
-    """Read all tables. `learned` says whether the labels are classes or numbers. A forecast's label is also its first input.
+    """Read all tables. `learned` says whether the labels are classes or numbers.
+
+    A forecast's label is also its first input.
 
     `declared` has the user's encodings of some columns, by their plain names.
 
@@ -199,7 +204,9 @@ def survey_tables(
 
 
 def _apply_declared(surveys: Sequence[ColumnSurvey], declared: Mapping[str, Column]) -> dict[str, Column]:
-    """Return the declared numbers and categories by their names in the tables, or raise `DataFileInvalid` if cells contradict them."""
+    """Return the declared numbers and categories by their names in the tables,
+    or raise `DataFileInvalid` if cells contradict them.
+    """
     columns: dict[str, Column] = {}
     for survey in surveys:
         column = declared.get(plain(survey.name))
@@ -234,7 +241,9 @@ def _propose_column(survey: ColumnSurvey, buckets: int, max_categories: int) -> 
 
 
 def _resembles_log(table: Table, inputs: Sequence[int], label: int) -> bool:
-    """Return whether neighbouring rows have like numbers, or whether a clock runs while the labels stay for many rows."""
+    """Return whether neighbouring rows have like numbers,
+    or whether a clock runs while the labels stay for many rows.
+    """
     numeric = [at for at in inputs if np.isfinite(table.numbers(at).values).mean() > 1 / 2]
     clocks = [at for at in inputs if NAME.fullmatch(plain(table.names[at]))]
     if not (channels := [table.numbers(at).values for at in numeric if at not in clocks]):
@@ -249,7 +258,10 @@ def _resembles_log(table: Table, inputs: Sequence[int], label: int) -> bool:
 
 
 def _find_label(table: Table, name: str, places: list[int], texts: Collection[int]) -> tuple[int, str]:
-    """Return the position of the labels, and the reason unless the user gave their `name`. `texts` are the places of free text."""
+    """Return the position of the labels, and the reason unless the user gave their `name`.
+
+    `texts` are the places of free text.
+    """
     if name:
         return table.place(name, label_remedy()), ""
     others = [at for at in places if table.names[at] and (at not in texts or plain(table.names[at]) in USUAL)]
@@ -300,7 +312,9 @@ def choose_encoding(
 def infer_classes(
     labels: ColumnSurvey, gaps: set[str], learned: Learned | None, min_classes: int = 2
 ) -> tuple[tuple[str, ...], str]:
-    """Return the classes in order, or none for numbers, and the reason: words are classes, and so are a few whole numbers."""
+    """Return the classes in order, or none for numbers, and the reason:
+    words are classes, and so are a few whole numbers.
+    """
     texts = labels.words
     has_words = labels.numbers.count < labels.values
     are_whole = not has_words and all(float(text).is_integer() for text in texts)

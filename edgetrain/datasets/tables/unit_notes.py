@@ -1,7 +1,7 @@
 """Notice that some clients have a column in another unit (ADR 54).
 
-The clients are sorted by the logarithms of their medians. The largest step between two neighbours divides them into two groups. It
-suggests another unit if it is much larger than the differences within the groups, or if it fits °C and °F.
+The clients are sorted by the logarithms of their medians. The largest step between two neighbours divides them into two
+groups. It suggests another unit if it is much larger than the differences within the groups, or if it fits °C and °F.
 """
 
 import math
@@ -17,11 +17,13 @@ from edgetrain.datasets.tables.client_numbers import ClientNumbers
 
 #: The smallest ratio of two medians that suggests another unit.
 MIN_RATIO: Final = 1.8
-#: From this ratio on, medians are an order of magnitude apart. Samples in centimetres and millimetres do not differ by exactly 10.
+#: From this ratio on, medians are an order of magnitude apart.
+#: Samples in centimetres and millimetres do not differ by exactly 10.
 MIN_MAGNITUDE_RATIO: Final = 8
 #: The step has to be this many standard deviations of the logarithms within the groups.
 MIN_Z_SCORE: Final = 3.0
-#: A few clients do not show that deviation, so its estimate has a prior: this share of a client's own interquartile range.
+#: A few clients do not show that deviation, so its estimate has a prior:
+#: this share of a client's own interquartile range.
 PRIOR_SHARE_OF_SPREAD: Final = 0.7
 #: The smallest prior if the clients are known to differ, or if the column is no measurement. It is a factor of three.
 MIN_WIDE_PRIOR: Final = 1.1
@@ -45,8 +47,8 @@ def describe_other_unit(
 ) -> str | None:
     """Return a sentence if a column seems to have two units.
 
-    `clients_differ` says that the clients lie apart in many other columns, too. A step that sets apart only `unusual_clients` has to
-    be two orders of magnitude.
+    `clients_differ` says that the clients lie apart in many other columns, too.
+    A step that sets apart only `unusual_clients` has to be two orders of magnitude.
     """
     step = _find_largest_step(numbers)
     if step is None:
@@ -73,13 +75,15 @@ def describe_other_sign(column: str, numbers: ClientNumbers) -> str | None:
     if not positive or not negative or len(positive) + len(negative) < MIN_SIGNED_SHARE * len(numbers.quartiles):
         return None
     return (
-        f"The sign of {column} differs between clients, so check how their sensors are mounted: it is mostly negative at "
-        f"{listed(negative)}, and positive at {listed(positive)}"
+        f"The sign of {column} differs between clients, so check how their sensors are mounted: "
+        f"it is mostly negative at {listed(negative)}, and positive at {listed(positive)}"
     )
 
 
 def _find_largest_step(numbers: ClientNumbers) -> _Step | None:
-    """Return the largest step between clients' medians; None if the middle halves of the two clients next to it overlap."""
+    """Return the largest step between clients' medians;
+    None if the middle halves of the two clients next to it overlap.
+    """
     clients = sorted(numbers.log_quartiles, key=lambda client: numbers.log_quartiles[client].median)
     if len(clients) <= 1:
         return None
@@ -91,7 +95,10 @@ def _find_largest_step(numbers: ClientNumbers) -> _Step | None:
 
 
 def _estimate_deviation(numbers: ClientNumbers, step: _Step, *, has_wide_prior: bool) -> float:
-    """Return the pooled standard deviation of the logarithms of medians within the groups. The prior counts as one more client."""
+    """Return the pooled standard deviation of the logarithms of medians within the groups.
+
+    The prior counts as one more client.
+    """
     levels = numbers.log_quartiles
     prior = PRIOR_SHARE_OF_SPREAD * median(one.upper - one.lower for one in levels.values())
     if has_wide_prior:

@@ -1,4 +1,6 @@
-"""Generate `NAME_trees.py` from `NAME.py`, so that trees get a network's columns, labels and test rows, with the user's edits."""
+"""Generate `NAME_trees.py` from `NAME.py`, so that trees get a network's columns, labels and test rows,
+with the user's edits.
+"""
 
 import re
 from collections.abc import Callable
@@ -47,7 +49,10 @@ def find_label_column(task: Task) -> str | None:
 
 
 def propose_from_network(file: Path, label_column: str | None, note: Callable[[str], None]) -> tuple[Path, str] | None:
-    """Return the generated task that a new file is named after, and the new source. None: there is no such task for this label."""
+    """Return the generated task that a new file is named after, and the new source.
+
+    None: there is no such task for this label.
+    """
     named = re.fullmatch(r"(.+)_trees\d*", file.stem)
     if named is None or not (network := file.with_stem(named[1])).is_file():
         return None
@@ -73,7 +78,8 @@ def _copy_class_settings(task: Task, note: Callable[[str], None]) -> str:
     weights, thresholds = replace_class_weights(own_weights, thresholds_of(task))
     if weights != own_weights:
         note(
-            f"The trees get `class_thresholds` for the `class_weight` of {task.name}, so that their probabilities are true."
+            f"The trees get `class_thresholds` for the `class_weight` of {task.name}, "
+            "so that their probabilities are true."
         )
     lines = []
     if isinstance(weights, str):

@@ -34,8 +34,8 @@ NO_RESOURCE_REASON: Final = (
     "the actions of edgetrain/deployment/constructs/access.py, WITHOUT_RESOURCE: IAM defines no resources for them"
 )
 KEY_PATTERNS_REASON: Final = (
-    "keys contain ids that are generated while the application runs; the pattern is the narrowest for this kind of object "
-    "(STATES in edgetrain/deployment/constructs/rounds.py, ROUTES in edgetrain/server/api/routes/)"
+    "keys contain ids that are generated while the application runs; the pattern is the narrowest for this kind of "
+    "object (STATES in edgetrain/deployment/constructs/rounds.py, ROUTES in edgetrain/server/api/routes/)"
 )
 UNKNOWN_KEY_REASON: Final = (
     "the key of an imported bucket is not known; conditions limit the grant to S3's requests for this bucket"
@@ -91,7 +91,10 @@ def acknowledge_objects(objects: Objects, role: iam.Role | iam.Policy, bucket: s
 
 
 def _build_state_table_statement(rows: Rows, table: dynamodb.ITable) -> iam.PolicyStatement:
-    """Return the grant on `table`. Requests without a partition, such as scans, have no `dynamodb:LeadingKeys` and are refused."""
+    """Return the grant on `table`.
+
+    Requests without a partition, such as scans, have no `dynamodb:LeadingKeys` and are refused.
+    """
     return iam.PolicyStatement(
         actions=[f"dynamodb:{action}" for action in rows.actions],
         resources=[table.table_arn],
@@ -114,7 +117,9 @@ def _merge_rows(grants: Sequence[Rows]) -> list[Rows]:
 
 
 def build_statements(access: Access, storage: Storage) -> list[iam.PolicyStatement]:
-    """Return the IAM statements that grant `access`: on the buckets, the state table, endpoints, jobs and executions."""
+    """Return the IAM statements that grant `access`: on the buckets, the state table, endpoints,
+    jobs and executions.
+    """
     # Separate statements can each be tested for need. But a key adds 1,800 characters, and IAM limits a role's size.
     table_grants: Sequence[Rows] = access.state_table
     if storage.key is not None:
@@ -168,14 +173,19 @@ def _format_sagemaker_arn_pattern(storage: Storage, resource: str) -> str:
 
 
 def allow_without_resource(*actions: str) -> iam.PolicyStatement:
-    """Return a statement that allows actions on `*`. An action that is not listed in `WITHOUT_RESOURCE` raises KeyError."""
+    """Return a statement that allows actions on `*`.
+
+    An action that is not listed in `WITHOUT_RESOURCE` raises KeyError.
+    """
     for action in actions:
         WITHOUT_RESOURCE[action]
     return iam.PolicyStatement(actions=list(actions), resources=["*"])
 
 
 def _format_bucket_arn_for_nag(reader: Stack, bucket: s3.IBucket) -> str:
-    """Return a bucket's ARN as cdk-nag's findings write it in the stack `reader`: the export's name if another stack owns the bucket."""
+    """Return a bucket's ARN as cdk-nag's findings write it in the stack `reader`:
+    the export's name if another stack owns the bucket.
+    """
     stack = Stack.of(bucket)
     if stack is reader or not Resource.is_owned_resource(bucket):
         return _format_arn_for_nag(reader.resolve(bucket.bucket_arn))
@@ -184,7 +194,9 @@ def _format_bucket_arn_for_nag(reader: Stack, bucket: s3.IBucket) -> str:
 
 
 def _format_arn_for_nag(arn: Any) -> str:
-    """Return a resolved ARN in the notation of cdk-nag's findings, in which a reference is `<Name>` or `<Name.Attribute>`."""
+    """Return a resolved ARN in the notation of cdk-nag's findings,
+    in which a reference is `<Name>` or `<Name.Attribute>`.
+    """
     match arn:
         case str():
             return arn

@@ -1,7 +1,7 @@
 """A role that a function assumes for one client at a time. The session's tags determine its rights.
 
-The function's own role has none of these rights. Neither has a session without the tags, because a policy variable without a
-value matches nothing.
+The function's own role has none of these rights.
+Neither has a session without the tags, because a policy variable without a value matches nothing.
 """
 
 from typing import Final
@@ -22,7 +22,9 @@ ROLE_VARIABLE: Final = "CLIENT_ROLE_ARN"
 
 
 class ClientRole(Construct):
-    """A role with `access` that only `function` can assume, and only with exactly the session tags `client` and `run`."""
+    """A role with `access` that only `function` can assume,
+    and only with exactly the session tags `client` and `run`.
+    """
 
     def __init__(
         self, scope: Construct, construct_id: str, *, function: LeastPrivilegeFunction, access: Access, storage: Storage

@@ -32,7 +32,9 @@ class ContainerImage:
     def build(
         cls, scope: Construct, directory: Path, target: str, arguments: Mapping[str, str] = MappingProxyType({})
     ) -> Self:
-        """Declare an image that `cdk deploy` builds from the Dockerfile's stage `target`. The synthesis does not need Docker.
+        """Declare an image that `cdk deploy` builds from the Dockerfile's stage `target`.
+
+        The synthesis does not need Docker.
 
         `directory` is the build context, and `arguments` are Docker's build arguments.
         """

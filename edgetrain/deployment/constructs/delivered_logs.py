@@ -1,7 +1,8 @@
 """Log groups to which services write by CloudWatch's log delivery: state machines, and the API's access log.
 
-CloudWatch lists each such group in one resource policy per region, which has room for some thirty groups and keeps deleted ones. Frequent
-deployments would fill it, and then no state machine with a log could be created. All groups below `/aws/vendedlogs/` share one entry.
+CloudWatch lists each such group in one resource policy per region, which has room for some thirty groups
+and keeps deleted ones. Frequent deployments would fill it, and then no state machine with a log could be created.
+All groups below `/aws/vendedlogs/` share one entry.
 """
 
 from typing import Final
@@ -20,7 +21,10 @@ VENDED_LOGS_PREFIX: Final = "/aws/vendedlogs"
 def create_vended_log_group(
     scope: Construct, construct_id: str, *, service: str, key: kms.IKey | None
 ) -> logs.LogGroup:
-    """Create a log group below `/aws/vendedlogs/<service>/`. It is encrypted with `key`, or with AWS's key if that is None."""
+    """Create a log group below `/aws/vendedlogs/<service>/`.
+
+    It is encrypted with `key`, or with AWS's key if that is None.
+    """
     return logs.LogGroup(
         scope,
         construct_id,

@@ -1,4 +1,6 @@
-"""The customer-managed key (`-c encryption=kms`): it belongs to the account, is rotated yearly, and is kept when the stack is deleted."""
+"""The customer-managed key (`-c encryption=kms`): it belongs to the account, is rotated yearly,
+and is kept when the stack is deleted.
+"""
 
 from typing import Final
 
@@ -15,8 +17,8 @@ ENCRYPTION_ACTIONS: Final = ("kms:Encrypt", "kms:Decrypt", "kms:ReEncrypt*", "km
 class EncryptionKey(Construct):
     """The key and its users: CloudWatch Logs for log groups, and DynamoDB for everybody who may use the table.
 
-    Roles that read or write objects get individual grants for the key (`build_key_statements`), which are limited to requests through S3
-    for their buckets.
+    Roles that read or write objects get individual grants for the key (`build_key_statements`),
+    which are limited to requests through S3 for their buckets.
     """
 
     def __init__(self, scope: Construct, construct_id: str) -> None:
@@ -32,7 +34,10 @@ class EncryptionKey(Construct):
 
 
 def grant_key_to_services(key: kms.IKey, stack: Stack) -> bool:
-    """Let CloudWatch Logs and DynamoDB use a key for a stack. Return False for an imported key, whose policy cannot be changed."""
+    """Let CloudWatch Logs and DynamoDB use a key for a stack.
+
+    Return False for an imported key, whose policy cannot be changed.
+    """
     statements = (
         iam.PolicyStatement(
             sid="LogGroups",
@@ -62,8 +67,9 @@ def grant_key_to_services(key: kms.IKey, stack: Stack) -> bool:
 def ensure_grantable_key(scope: Construct, bucket: s3.IBucket) -> s3.IBucket:
     """Return `bucket`, or a reference to it with a key ARN that `build_key_statements` can grant.
 
-    The CDK may not know an imported bucket's key, or only its alias, which IAM does not accept as a resource. The reference then has a
-    wildcard for all keys of this account, and the conditions of the grant limit it to this bucket's objects.
+    The CDK may not know an imported bucket's key, or only its alias, which IAM does not accept as a resource.
+    The reference then has a wildcard for all keys of this account,
+    and the conditions of the grant limit it to this bucket's objects.
     """
     key = bucket.encryption_key
     is_key_known = Resource.is_owned_resource(bucket) if key is None else ":alias/" not in key.key_arn
@@ -80,10 +86,11 @@ def ensure_grantable_key(scope: Construct, bucket: s3.IBucket) -> s3.IBucket:
 
 
 def build_key_statements(bucket: s3.IBucket, *, reads: bool, writes: bool) -> list[iam.PolicyStatement]:
-    """Return the grants on the key that are needed to read and write objects of `bucket`, or none if the bucket has no key.
+    """Return the grants on the key that are needed to read and write objects of `bucket`,
+    or none if the bucket has no key.
 
-    They are limited to requests through S3 for this bucket, whose ARN is the encryption context with a bucket key. If the request names the
-    key, as SageMaker's do, the bucket key may not be used. Then the context is the object's ARN.
+    They are limited to requests through S3 for this bucket, whose ARN is the encryption context with a bucket key. If
+    the request names the key, as SageMaker's do, the bucket key may not be used. Then the context is the object's ARN.
     """
     if bucket.encryption_key is None or not (reads or writes):
         return []
@@ -103,5 +110,7 @@ def build_key_statements(bucket: s3.IBucket, *, reads: bool, writes: bool) -> li
 
 
 def allow_output_encryption(key: kms.IKey) -> iam.PolicyStatement:
-    """Allow the additional actions that SageMaker requires of a job's role if the job's output is encrypted with `key`."""
+    """Allow the additional actions that SageMaker requires of a job's role if the job's output is
+    encrypted with `key`.
+    """
     return iam.PolicyStatement(actions=["kms:Encrypt"], resources=[key.key_arn])

@@ -31,10 +31,11 @@ if TYPE_CHECKING:
 
 
 class FederatedTraining(Construct):
-    """Serverless federated training: three buckets, a table, the Lambda functions of a round, and the state machine that runs them.
+    """Serverless federated training: three buckets, a table, the Lambda functions of a round,
+    and the state machine that runs them.
 
-    `edgetrain.connect(stack=NAME)` and the commands' option `--stack NAME` find it by the name of its stack. The buckets and the table are
-    retained when the stack is deleted.
+    `edgetrain.connect(stack=NAME)` and the commands' option `--stack NAME` find it by the name of its stack.
+    The buckets and the table are retained when the stack is deleted.
 
     Attributes:
         state_machine: Runs a federated run for each execution.
@@ -67,17 +68,19 @@ class FederatedTraining(Construct):
         Args:
             scope: A stack, or a construct in it. A stack can have only one `FederatedTraining`.
             construct_id: The id in this scope.
-            data_bucket: An existing bucket for the clients' data, which are stored below `datasets/`. The functions are granted its
-                KMS key. Default: a new one.
+            data_bucket: An existing bucket for the clients' data, which are stored below `datasets/`.
+                The functions are granted its KMS key. Default: a new one.
             encryption_key: A customer-managed key for the new buckets, the table and the logs. Default: AWS's keys.
-            vpc: The VPC of all functions. They have to reach S3, DynamoDB, STS and Step Functions from there, and Lambda for a
-                mask keeper. Default: none.
+            vpc: The VPC of all functions. They have to reach S3, DynamoDB, STS and Step Functions from there,
+                and Lambda for a mask keeper. Default: none.
             vpc_subnets: Their subnets. Default: the private ones.
             architecture: `X86_64`, the default, or `ARM_64`.
             client_memory_size: Megabytes of the function that trains clients. The default gives one processor.
             server_memory_size: Megabytes of the functions that start a run, evaluate its model and publish it.
-            mask_keeper_arn: The function of a mask keeper, for runs with secure aggregation. Default: such runs are refused.
-            keep_updates_days: Delete updates without noise, and their partial sums, after this many days. Default: keep them.
+            mask_keeper_arn: The function of a mask keeper, for runs with secure aggregation. Default:
+                such runs are refused.
+            keep_updates_days: Delete updates without noise, and their partial sums,
+                after this many days. Default: keep them.
 
         Raises:
             UsageError: An argument is invalid, or the stack has this construct already.
@@ -93,7 +96,8 @@ class FederatedTraining(Construct):
         if encryption_key is not None and not grant_key_to_services(encryption_key, stack):
             Annotations.of(self).add_warning_v2(
                 "edgetrain:importedKey",
-                "encryption_key is imported: its policy has to admit CloudWatch Logs and DynamoDB (docs/deploying.md#the-cdk-construct)",
+                "encryption_key is imported: "
+                "its policy has to admit CloudWatch Logs and DynamoDB (docs/deploying.md#the-cdk-construct)",
             )
         data = None if data_bucket is None else ensure_grantable_key(self, data_bucket)
         storage = Stores(self, "Storage", key=encryption_key, data=data).storage
@@ -126,7 +130,10 @@ class FederatedTraining(Construct):
             CfnOutput(self, name, value=value).override_logical_id(OUTPUT_PREFIX + name)
 
     def grant_start(self, grantee: iam.IGrantable) -> iam.Grant:
-        """Allow a role, a function or a user to start runs with Step Functions' `StartExecution`. It grants no access to data."""
+        """Allow a role, a function or a user to start runs with Step Functions' `StartExecution`.
+
+        It grants no access to data.
+        """
         return self.state_machine.grant_start_execution(grantee)
 
     def add_serving(
@@ -184,15 +191,17 @@ def _check_scope_and_vpc(scope: Construct, vpc: object, subnets: object) -> None
     for other in stack.node.find_all():
         if isinstance(other, FederatedTraining) and Stack.of(other) is stack:
             raise UsageError(
-                f"stack {stack.node.path} has a FederatedTraining already ({other.node.path}): expected one in each stack, because "
-                "clients find it by the stack's name"
+                f"stack {stack.node.path} has a FederatedTraining already ({other.node.path}): "
+                "expected one in each stack, because clients find it by the stack's name"
             )
     if subnets is not None and vpc is None:
         raise UsageError("vpc_subnets is given without a VPC: expected vpc=..., too")
 
 
 def _check_memory(name: str, size: object) -> None:
-    """Raise `UsageError` unless the setting `name` is a number of megabytes that a Lambda function with a model may have."""
+    """Raise `UsageError` unless the setting `name` is a number of megabytes that a Lambda function with a
+    model may have.
+    """
     least = limits.MIN_MODEL_FUNCTION_MB
     most = limits.LAMBDA_MEMORY_MB
     if not isinstance(size, int) or not least <= size <= most:

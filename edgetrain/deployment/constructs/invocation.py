@@ -54,5 +54,7 @@ def create_invoke_state(
 
 
 def build_payload(request: Mapping[str, str]) -> dict[str, Any]:
-    """Convert a mapping of field -> JSONPath into a task's payload, whose values Step Functions looks up at run time."""
+    """Convert a mapping of field -> JSONPath into a task's payload,
+    whose values Step Functions looks up at run time.
+    """
     return {field: sfn.JsonPath.object_at(path) for field, path in request.items()}

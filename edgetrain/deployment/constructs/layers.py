@@ -29,7 +29,8 @@ EXTRA_DEPENDENCIES: Final[dict[Extra, tuple[Extra, ...]]] = {"site": ("runtime",
 class Layers(Construct):
     """The Lambda layers of one stack.
 
-    `plain` has those that every function needs: dependencies and code. `with_extra` also has the optional layer `extra`.
+    `plain` has those that every function needs: dependencies and code.
+    `with_extra` also has the optional layer `extra`.
     """
 
     def __init__(
@@ -48,7 +49,10 @@ class Layers(Construct):
         self.with_extra: tuple[lambda_.ILayerVersion, ...] = (dependencies, *extra_layers, code)
 
     def select_layers(self, *extras: Extra) -> tuple[lambda_.ILayerVersion, ...]:
-        """Return all layers of a function that needs these extras: dependencies, extras and code. Each is created on first use."""
+        """Return all layers of a function that needs these extras: dependencies, extras and code.
+
+        Each is created on first use.
+        """
         dependencies, code = self.plain
         return dependencies, *(self._resolve_extras(*extras) if extras else ()), code
 
@@ -57,7 +61,9 @@ class Layers(Construct):
         return self._resolve_extras(extra)[-1]
 
     def _resolve_extras(self, *wanted: Extra) -> list[lambda_.LayerVersion]:
-        """Return the layers of the `wanted` extras and of those that they need, after checking that a function has room for them."""
+        """Return the layers of the `wanted` extras and of those that they need,
+        after checking that a function has room for them.
+        """
         extras = [one for extra in wanted for one in (*EXTRA_DEPENDENCIES.get(extra, ()), extra)]
         archives = self._archives
         check_size([archives.dependencies, *(getattr(archives, name) for name in extras), archives.code])

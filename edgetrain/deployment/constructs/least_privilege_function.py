@@ -103,8 +103,10 @@ class LeastPrivilegeFunction(Construct):
             grants: IAM statements in addition to those for `access`.
             function_name: A fixed physical name. Default: a generated one.
             disk_mb: The size of `/tmp`. Default and minimum: 512 MB.
-            is_traced: False for a function that is also called while nothing happens: a trace costs more than such a call.
-            reads_quota: Whether it reads the account's quota of concurrent executions. In a VPC it never does: Lambda may be out of reach.
+            is_traced: False for a function that is also called while nothing happens:
+                a trace costs more than such a call.
+            reads_quota: Whether it reads the account's quota of concurrent executions.
+                In a VPC it never does: Lambda may be out of reach.
 
         Raises:
             UsageError: the folder of its handler is missing, or exists twice.
@@ -168,7 +170,9 @@ class LeastPrivilegeFunction(Construct):
         *,
         is_traced: bool,
     ) -> iam.Role:
-        """Create the function's role: its `grants`, and the rights to write its logs and traces and, with a `network`, to run in a VPC."""
+        """Create the function's role: its `grants`, and the rights to write its logs and traces and, with a `network`,
+        to run in a VPC.
+        """
         in_vpc = [] if network is None else [iam.PolicyStatement(actions=[*FUNCTION_VPC_ACTIONS], resources=["*"])]
         role = iam.Role(
             self,

@@ -15,12 +15,15 @@ from edgetrain.deployment.constructs.storage import Storage
 
 #: The environment variable that gives the functions the keeper's ARN.
 KEEPER_VARIABLE: Final = "MASK_KEEPER"
-#: States that call it: for its public key, for the seeds that it can open, and for the sums of the masks of updates and of metrics.
+#: States that call it: for its public key, for the seeds that it can open,
+#: and for the sums of the masks of updates and of metrics.
 STATES_CALLING_KEEPER: Final = ("StartRun", "SealRound", "CloseRound", "EvaluateModel")
 
 
 class MaskedRounds(Construct):
-    """Adds the grants for secure aggregation to `functions`, and the cryptography layer. `keeper` is the mask keeper's function ARN."""
+    """Adds the grants for secure aggregation to `functions`, and the cryptography layer.
+    `keeper` is the mask keeper's function ARN.
+    """
 
     def __init__(
         self,

@@ -13,6 +13,9 @@ def acknowledge(construct: IConstruct, reasons: Mapping[str, str]) -> None:
 
 
 def acknowledge_resources(construct: IConstruct, resources: Iterable[str], reason: str) -> None:
-    """Accept cdk-nag's wildcard findings (IAM5) for those `resources` that contain a `*`. A `${name}` in them is written as `<name>`."""
+    """Accept cdk-nag's wildcard findings (IAM5) for those `resources` that contain a `*`.
+
+    A `${name}` in them is written as `<name>`.
+    """
     findings = sorted({resource.replace("${", "<").replace("}", ">") for resource in resources if "*" in resource})
     acknowledge(construct, {f"AwsSolutions-IAM5[Resource::{resource}]": reason for resource in findings})

@@ -1,7 +1,7 @@
 """The only role that may read and write the secrets from which private runs derive their noise and their cohorts.
 
-RunsBucket refuses everybody else (`edgetrain.deployment.constructs.storage`), including administrators. Two functions assume the role, and
-people who verify a run. CloudTrail records each use.
+RunsBucket refuses everybody else (`edgetrain.deployment.constructs.storage`), including administrators.
+Two functions assume the role, and people who verify a run. CloudTrail records each use.
 """
 
 from collections.abc import Sequence
@@ -22,7 +22,9 @@ ACCESS: Final = Access(runs=Objects(reads=(NOISE_SEEDS,), writes=(NOISE_SEEDS,))
 
 
 class NoiseRole(Construct):
-    """The role that reads and writes the seeds of private runs. `functions` may assume it; other principals need their own grant."""
+    """The role that reads and writes the seeds of private runs. `functions` may assume it;
+    other principals need their own grant.
+    """
 
     def __init__(
         self, scope: Construct, construct_id: str, *, functions: Sequence[LeastPrivilegeFunction], storage: Storage

@@ -14,8 +14,8 @@ from edgetrain.contracts.invocations import NOT_READY
 class Retrier:
     """One entry of a state's `Retry` in Step Functions.
 
-    `attempts` counts the retries. Delays, in seconds, start at `first_delay` and double up to `longest_delay`. With `jitter`, each
-    actual delay is a random fraction of that. `reason` only documents the entry.
+    `attempts` counts the retries. Delays, in seconds, start at `first_delay` and double up to `longest_delay`.
+    With `jitter`, each actual delay is a random fraction of that. `reason` only documents the entry.
     """
 
     errors: tuple[str, ...]
@@ -39,7 +39,8 @@ class Retrier:
         }
 
 
-#: Errors that end a whole batch of TrainClient, and would do so again. Errors of single clients never leave the function.
+#: Errors that end a whole batch of TrainClient, and would do so again.
+#: Errors of single clients never leave the function.
 PERMANENT_ERRORS: Final = (errors.DataInvalid, errors.ObjectNotFound, errors.ProgramInvalid)
 
 THROTTLED: Final = "Lambda.TooManyRequestsException"
@@ -70,7 +71,10 @@ _COMMON_RETRIERS: Final = (
     ),
     Retrier(
         errors=(*(f"Lambda.{code}" for code in NOT_READY), errors.FunctionUnavailable.__name__),
-        reason="the function, or one that it calls, was idle for weeks, and takes minutes to become active; so this waits for ten",
+        reason=(
+            "the function, or one that it calls, was idle for weeks, and takes minutes to become active; "
+            "so this waits for ten"
+        ),
         attempts=23,
         first_delay=2,
         jitter=False,
@@ -91,7 +95,9 @@ TRANSIENT_RETRIERS: Final = (
 TRANSFER_RETRIERS: Final = (
     Retrier(
         errors=(errors.TransferUnfinished.__name__,),
-        reason="the function's time was over, and the next invocation continues; these fill the longest wait of a round",
+        reason=(
+            "the function's time was over, and the next invocation continues; these fill the longest wait of a round"
+        ),
         attempts=110,
         longest_delay=2,
     ),
@@ -108,7 +114,9 @@ TRAINING_RETRIERS: Final = (
     *_COMMON_RETRIERS,
     Retrier(
         errors=(THROTTLED,),
-        reason="a retrier cannot end at the round's deadline, so the batch's own loop takes over after a brief throttling",
+        reason=(
+            "a retrier cannot end at the round's deadline, so the batch's own loop takes over after a brief throttling"
+        ),
         attempts=2,
     ),
     Retrier(
@@ -118,8 +126,10 @@ TRAINING_RETRIERS: Final = (
     ),
     Retrier(
         errors=("States.TaskFailed",),
-        reason="any other error may be the machine's: out of memory, a full disk. It does not match States.Timeout: after the "
-        "round's deadline a retry would be late",
+        reason=(
+            "any other error may be the machine's: out of memory, a full disk. It does not match States.Timeout: "
+            "after the round's deadline a retry would be late"
+        ),
         attempts=2,
         longest_delay=10,
     ),
@@ -133,7 +143,10 @@ HAND_OVER_RETRIERS: Final = (
             "StepFunctions.AWSStepFunctionsException",
             "StepFunctions.SdkClientException",
         ),
-        reason="Step Functions was unavailable or throttled the start; two executions of the same rounds write the same bytes",
+        reason=(
+            "Step Functions was unavailable or throttled the start; "
+            "two executions of the same rounds write the same bytes"
+        ),
         attempts=6,
     ),
 )

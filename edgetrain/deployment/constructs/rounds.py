@@ -224,7 +224,8 @@ STATES: Final[dict[str, StateSpec]] = {
     "EvaluateModel": StateSpec(
         access=Access(
             data=Objects(reads=(DATA_INDEX, TEST_DATA, VALIDATION_DATA)),
-            # A detector may keep the threshold of its base version. A version of an earlier task is measured by its export.
+            # A detector may keep the threshold of its base version.
+            # A version of an earlier task is measured by its export.
             models=Objects(reads=(PROGRAMS, STRATEGIES, MANIFESTS, DETECTORS, VERSION_SPECS, FROZEN_MODELS, SERVED)),
             runs=Objects(
                 reads=(
@@ -329,7 +330,8 @@ CLIENT_ROLES: Final[dict[str, tuple[str, Access]]] = {
 def _build_state_specs(memory: FunctionMemory) -> dict[str, StateSpec]:
     """Return `STATES` with the given memory sizes.
 
-    Two functions also get the sizes as environment variables: StartRun to refuse a model that does not fit, and SealRound to record them.
+    Two functions also get the sizes as environment variables: StartRun to refuse a model that does not fit,
+    and SealRound to record them.
     """
     sizes = {"TrainClient": memory.client_mb, **dict.fromkeys(STATES_HOLDING_MODELS, memory.server_mb)}
     states = {state: replace(spec, memory_mb=sizes.get(state, spec.memory_mb)) for state, spec in STATES.items()}
@@ -354,7 +356,10 @@ class Rounds(Construct):
         memory: FunctionMemory = DEFAULT_MEMORY,
         keep_updates_days: int | None = None,
     ) -> None:
-        """Create the resources. `mask_keeper` is the ARN of the mask keeper's function, which secure aggregation needs."""
+        """Create the resources.
+
+        `mask_keeper` is the ARN of the mask keeper's function, which secure aggregation needs.
+        """
         super().__init__(scope, construct_id)
         layers = Layers(self, "Layers", target=target, archives=archives, extra="runtime")
         self.functions = create_state_functions(
@@ -393,7 +398,9 @@ class Rounds(Construct):
         self._memory = memory
 
     def outputs(self) -> dict[str, str]:
-        """Return the stack outputs that commands read: state machine, noise role, architecture, memory sizes, release and mask keeper."""
+        """Return the stack outputs that commands read: state machine, noise role, architecture, memory sizes,
+        release and mask keeper.
+        """
         return {
             "StateMachineArn": self.state_machine.state_machine_arn,
             "StateMachineName": self.state_machine.state_machine_name,

@@ -1,4 +1,6 @@
-"""The role of a container that SageMaker runs, with access to its image, its log, its metrics, and the storage that its program needs."""
+"""The role of a container that SageMaker runs, with access to its image, its log, its metrics,
+and the storage that its program needs.
+"""
 
 from collections.abc import Iterable
 from typing import Final
@@ -15,8 +17,8 @@ from edgetrain.deployment.constructs.storage import Storage
 #: The log group of all training jobs, and the namespace of their metrics.
 JOBS_LOG_GROUP: Final = "/aws/sagemaker/TrainingJobs"
 NO_RESOURCE_REASON: Final = (
-    "ecr:GetAuthorizationToken and cloudwatch:PutMetricData: IAM defines no resources for them; the metrics' namespace is fixed "
-    "by a condition"
+    "ecr:GetAuthorizationToken and cloudwatch:PutMetricData: IAM defines no resources for them; "
+    "the metrics' namespace is fixed by a condition"
 )
 LOGS_PATTERN_REASON: Final = (
     "SageMaker creates the log group or stream when the container starts, and names it after the started resource; "
@@ -27,8 +29,8 @@ LOGS_PATTERN_REASON: Final = (
 class SageMakerRole(Construct):
     """Creates `role`, the execution role of a SageMaker container.
 
-    It may pull from the repository `repository_arn`, write to the log groups that match `log_groups`, and publish metrics in
-    `namespace`. It also gets `access` to `storage`, and the statements in `more`.
+    It may pull from the repository `repository_arn`, write to the log groups that match `log_groups`,
+    and publish metrics in `namespace`. It also gets `access` to `storage`, and the statements in `more`.
     """
 
     def __init__(

@@ -25,7 +25,8 @@ VARIANT: Final = "AllTraffic"
 TARGET: Final = "serve"
 #: Processor time is proportional to the memory. A detection needs some 150 MB.
 DEFAULT_MEMORY_MB: Final = 3072
-#: The loaded versions get a third of the memory. The rest is for the program, for requests, and for versions that are being loaded.
+#: The loaded versions get a third of the memory.
+#: The rest is for the program, for requests, and for versions that are being loaded.
 LOADED_MEMORY_DIVISOR: Final = 3
 #: The files of a version that a container may read. Its weights are not among them.
 READABLE_FILES: Final = (
@@ -44,7 +45,9 @@ class Capacity:
 
     @property
     def kind(self) -> str:
-        """Return the part of logical ids for the kind of endpoint, because SageMaker cannot convert one kind into the other."""
+        """Return the part of logical ids for the kind of endpoint,
+        because SageMaker cannot convert one kind into the other.
+        """
         return "Serverless" if self.instance_type is None else "Instance"
 
 
@@ -105,7 +108,9 @@ class ServedEndpoint(Construct):
         repository_arn: str,
         rows: tuple[Rows, ...],
     ) -> iam.Role:
-        """Create the container's role, which gets `rows`, and reads `asset` and a `task`'s models, or else all tasks' served files."""
+        """Create the container's role, which gets `rows`, and reads `asset` and a `task`'s models,
+        or else all tasks' served files.
+        """
         first = [] if asset is None else [asset.bucket.arn_for_objects(asset.s3_object_key)]
         shared = (key_patterns.SERVED, *(f"{key_patterns.MODELS}/{name}" for name in READABLE_FILES))
         return SageMakerRole(

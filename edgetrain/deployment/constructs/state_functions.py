@@ -23,9 +23,10 @@ SMALL_MB: Final = 512
 class StateSpec:
     """The needs of one state's function.
 
-    In `access`, a write-once object also needs the permission to read, because a put that finds the object reads it. `runs_models` adds
-    the layers for inference and images, and `counts_privacy` the layer for privacy accounting. `environment` is added to the variables
-    that name the buckets and the state table. With `writes_model_files`, /tmp is as large as the memory, through which the files pass.
+    In `access`, a write-once object also needs the permission to read, because a put that finds the object reads it.
+    `runs_models` adds the layers for inference and images, and `counts_privacy` the layer for privacy accounting.
+    `environment` is added to the variables that name the buckets and the state table.
+    With `writes_model_files`, /tmp is as large as the memory, through which the files pass.
     """
 
     access: Access

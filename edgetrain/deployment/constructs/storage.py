@@ -1,4 +1,7 @@
-"""The resources that outlive all others: data, runs, models and the state table. They are retained even if their stack is deleted."""
+"""The resources that outlive all others: data, runs, models and the state table.
+
+They are retained even if their stack is deleted.
+"""
 
 from dataclasses import dataclass
 from typing import Any, Final
@@ -30,8 +33,9 @@ NONCURRENT_LIFETIME: Final = Duration.days(90)
 #: The path of the only role with access to the secrets of private runs (edgetrain/deployment/constructs/noise_role.py).
 NOISE_ROLE_PATH: Final = "/edgetrain-noise/"
 
-#: The web app downloads models by presigned URLs, from an origin that is created after this stack. All origins are allowed: the URL is
-#: the authorisation, it is only given to signed-in users, and CORS adds nothing to it (no cookies; without the URL the answer is 403).
+#: The web app downloads models by presigned URLs, from an origin that is created after this stack.
+#: All origins are allowed: the URL is the authorisation, it is only given to signed-in users,
+#: and CORS adds nothing to it (no cookies; without the URL the answer is 403).
 DOWNLOAD_CORS_RULE: Final[dict[str, Any]] = {
     "allowed_methods": [s3.HttpMethods.GET, s3.HttpMethods.HEAD],
     "allowed_origins": ["*"],
@@ -61,7 +65,8 @@ class Storage:
     runs: s3.IBucket
     models: s3.IBucket
     state_table: dynamodb.ITable
-    #: The customer-managed key, if the application was deployed with one. It encrypts everything that contains data or logs.
+    #: The customer-managed key, if the application was deployed with one.
+    #: It encrypts everything that contains data or logs.
     key: kms.IKey | None = None
 
     def outputs(self) -> dict[str, str]:
@@ -75,9 +80,11 @@ class Storage:
 
 
 class Stores(Construct):
-    """DataBucket, RunsBucket, ModelsBucket and LedgerTable, encrypted with `key` if there is one. `data` replaces DataBucket.
+    """DataBucket, RunsBucket, ModelsBucket and LedgerTable, encrypted with `key` if there is one.
+    `data` replaces DataBucket.
 
-    With `recovery_days`, DataBucket and ModelsBucket have versioning, and keep deleted and replaced objects for this time.
+    With `recovery_days`, DataBucket and ModelsBucket have versioning,
+    and keep deleted and replaced objects for this time.
     """
 
     def __init__(
@@ -126,9 +133,10 @@ class Stores(Construct):
     def _create_runs_bucket(self) -> s3.Bucket:
         """Create a versioned write-once bucket.
 
-        Life cycle: S3 selects objects by prefix, tag or size, and a round's intermediate results (updates, partial sums) are below
-        `runs/<run>/rounds/<round>/`, where no prefix distinguishes them from its records. Unless they are set to expire
-        (`edgetrain.deployment.constructs.update_expiry`) they stay, so that published rounds can be recomputed. But they become cheaper:
+        Life cycle: S3 selects objects by prefix, tag or size, and a round's intermediate results (updates,
+        partial sums) are below `runs/<run>/rounds/<round>/`, where no prefix distinguishes them from its records.
+        Unless they are set to expire (`edgetrain.deployment.constructs.update_expiry`) they stay,
+        so that published rounds can be recomputed. But they become cheaper:
         after 30 days without access S3 moves them to colder tiers, and back when they are read.
         """
         bucket = create_private_bucket(
@@ -164,7 +172,9 @@ class Stores(Construct):
 
 
 def _build_rules(name: str, prefix: str, lifetime: Duration, recovery_days: int | None) -> tuple[s3.LifecycleRule, ...]:
-    """Return a bucket's life cycle: temporary objects below `prefix` expire, and with versioning so do noncurrent versions."""
+    """Return a bucket's life cycle: temporary objects below `prefix` expire,
+    and with versioning so do noncurrent versions.
+    """
     if recovery_days is None:
         return (s3.LifecycleRule(id=name, prefix=prefix, expiration=lifetime),)
     return (
@@ -206,7 +216,8 @@ def create_private_bucket(
 
 
 def deny_overwrites(bucket: s3.IBucket, pattern: str = "*") -> iam.PolicyStatement:
-    """Return a bucket policy statement that makes the objects of `pattern` write-once: it denies puts without `If-None-Match`.
+    """Return a bucket policy statement that makes the objects of `pattern` write-once:
+    it denies puts without `If-None-Match`.
 
     The parts of a multipart upload do not have the header: they create no object (`s3:ObjectCreationOperation` is
     false for them), and the request that completes the upload has it. A copy creates an object and needs it, too.
@@ -223,7 +234,8 @@ def deny_overwrites(bucket: s3.IBucket, pattern: str = "*") -> iam.PolicyStateme
 
 
 def deny_seed_access(bucket: s3.Bucket) -> iam.PolicyStatement:
-    """Return a bucket policy statement that denies access to the seeds of private runs to everybody except the noise role.
+    """Return a bucket policy statement that denies access to the seeds of private runs to everybody except
+    the noise role.
 
     That role belongs to another stack, which is deployed later, so it is identified by its path.
     """

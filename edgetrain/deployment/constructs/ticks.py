@@ -37,7 +37,9 @@ def create_tick(
     lambdas: Path,
     output: str | None = None,
 ) -> LeastPrivilegeFunction:
-    """Create the function `name`, the rule that calls it with `{}`, and the stack's output `<output or name>Function`."""
+    """Create the function `name`, the rule that calls it with `{}`,
+    and the stack's output `<output or name>Function`.
+    """
     tick = LeastPrivilegeFunction(
         scope,
         f"{name}Function",

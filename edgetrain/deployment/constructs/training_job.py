@@ -15,7 +15,8 @@ from edgetrain.deployment.constructs.retries import INSTANCE_QUOTA_ERROR, JOB_ST
 #: The rule that tells Step Functions about the end of a training job. AWS manages it, and defines its name.
 JOB_EVENTS_RULE: Final = "StepFunctionsGetEventsForSageMakerTrainingJobsRule"
 CAUGHT: Final = "$.caught"
-#: "The account-level service limit 'ml.g5.xlarge for training job usage' is 0 Instances, with current utilization of ..."
+#: "The account-level service limit 'ml.g5.xlarge for training job usage' is 0 Instances,
+#: with current utilization of ..."
 ZERO_QUOTA_MESSAGE: Final = "*' is 0 Instances*"
 
 
@@ -24,7 +25,8 @@ def create_job_state(
 ) -> sfn.CustomState:
     """Create a state that starts a SageMaker training job and waits for its end.
 
-    `fields` are merged into the state's JSON, such as its `Parameters`. `retriers` are added to those for a failed start.
+    `fields` are merged into the state's JSON, such as its `Parameters`.
+    `retriers` are added to those for a failed start.
     """
     resource = f"arn:{Aws.PARTITION}:states:::sagemaker:createTrainingJob.sync"
     state = sfn.CustomState(scope, name, state_json={"Type": "Task", "Resource": resource, **fields})
@@ -38,7 +40,8 @@ def wait_for_instance(
 ) -> None:
     """Catch SageMaker's quota error on the job `state`.
 
-    Go to `later` if all instances of the type are in use, and to `never` if the account's quota is zero. Only AWS's message shows which.
+    Go to `later` if all instances of the type are in use, and to `never` if the account's quota is zero.
+    Only AWS's message shows which.
     """
     allowed = sfn.Choice(scope, "AnyInstanceAllowed?")
     allowed.when(sfn.Condition.string_matches(f"{CAUGHT}.Cause", ZERO_QUOTA_MESSAGE), never)
@@ -46,7 +49,9 @@ def wait_for_instance(
 
 
 def build_job_grants(scope: Construct, job_role: iam.IRole, prefix: str = "") -> list[iam.PolicyStatement]:
-    """Return the statements that let a state machine run training jobs as `job_role`, with names that begin with `prefix`."""
+    """Return the statements that let a state machine run training jobs as `job_role`,
+    with names that begin with `prefix`.
+    """
 
     def format_arn(service: str, resource: str, name: str) -> str:
         return Stack.of(scope).format_arn(

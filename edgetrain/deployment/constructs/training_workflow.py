@@ -1,7 +1,7 @@
 """The state machine `FederatedTraining`: the rounds of a run (docs/architecture.md, "A round, with its objects").
 
-Only ids, keys, counts and metrics are passed from state to state. A task passes on its function's reply. Each state lists the fields of
-its request, because contracts refuse unknown fields.
+Only ids, keys, counts and metrics are passed from state to state. A task passes on its function's reply.
+Each state lists the fields of its request, because contracts refuse unknown fields.
 """
 
 import json
@@ -78,7 +78,10 @@ class TrainingWorkflow(Construct):
         self.state_machine = sfn.StateMachine(
             self,
             "FederatedTraining",
-            comment=f"Edgetrain: start this state machine for a federated run, with an input such as {json.dumps(sample_input(RunInput))}.",
+            comment=(
+                "Edgetrain: start this state machine for a federated run, "
+                f"with an input such as {json.dumps(sample_input(RunInput))}."
+            ),
             definition_body=sfn.DefinitionBody.from_chainable(self._build_definition()),
             role=role.without_policy_updates(),
             tracing_enabled=True,
@@ -90,7 +93,9 @@ class TrainingWorkflow(Construct):
     # --- the definition
 
     def _build_definition(self) -> sfn.IChainable:
-        """Build a run's state machine: start, repeat the rounds (select, train, seal, aggregate, close, evaluate), publish and promote."""
+        """Build a run's state machine: start, repeat the rounds (select, train, seal, aggregate, close, evaluate),
+        publish and promote.
+        """
         functions = self._functions
         start = create_invoke_state(self, "StartRun", functions.start_run, START_REQUEST)
         more = sfn.Choice(self, "MoreRounds?")
@@ -145,7 +150,10 @@ class TrainingWorkflow(Construct):
         return start.next(more)
 
     def _train_cohort(self) -> sfn.Parallel:
-        """Create the state in which Lambda clients and devices train in parallel. It adds the batches' outcomes to its input."""
+        """Create the state in which Lambda clients and devices train in parallel.
+
+        It adds the batches' outcomes to its input.
+        """
         both = sfn.Parallel(self, "TrainCohort", result_selector={"batches.$": "$[0]"}, result_path="$.trained")
         return both.branch(self._train_any_clients()).branch(self._wait_for_devices())
 
@@ -158,13 +166,15 @@ class TrainingWorkflow(Construct):
         return wanted.otherwise(self._train_clients())
 
     def _wait_for_devices(self) -> sfn.Choice:
-        """Create the states that invite devices or sites and wait for their updates, and return the choice state that leads into them.
+        """Create the states that invite devices or sites and wait for their updates,
+        and return the choice state that leads into them.
 
-        The wait ends when enough updates have arrived (`edgetrain.server.api.rounds.add_update` returns the task token), when the time is
-        over, or when no device was seen for half of it. Step Functions requires a heartbeat that is shorter than the timeout. Sites send
-        none, so they have their own state.
+        The wait ends when enough updates have arrived (`edgetrain.server.api.rounds.add_update` returns the task
+        token), when the time is over, or when no device was seen for half of it. Step Functions requires a heartbeat
+        that is shorter than the timeout. Sites send none, so they have their own state.
 
-        The choice skips the wait if the round wants no device or site. A timeout is no failure: SealRound checks the quorum afterwards.
+        The choice skips the wait if the round wants no device or site. A timeout is no failure:
+        SealRound checks the quorum afterwards.
         """
         invite = self._invite(
             "InviteDevices", build_payload(ROUND), "$.device_wait_seconds", "$.device_silence_seconds"
@@ -201,7 +211,10 @@ class TrainingWorkflow(Construct):
         return invite
 
     def _train_clients(self) -> sfn.DistributedMap:
-        """Train batches of clients concurrently. Items never fail. They end with a `BatchOutcome`; receipts are in the state table."""
+        """Train batches of clients concurrently.
+
+        Items never fail. They end with a `BatchOutcome`; receipts are in the state table.
+        """
         train = create_invoke_state(
             self,
             "TrainClient",
@@ -283,8 +296,8 @@ class TrainingWorkflow(Construct):
         return every_tile
 
     def _hand_over(self) -> sfn.CustomState:
-        """Let a new execution run the next rounds, and pass on the run's position afterwards. So no history becomes too long, and the
-        first execution's status is the run's (docs/adr/0015).
+        """Let a new execution run the next rounds, and pass on the run's position afterwards.
+        So no history becomes too long, and the first execution's status is the run's (docs/adr/0015).
         """
         given = {"run_id.$": "$.run_id", f"{STARTED_BY}.$": "$$.Execution.Id"}
         return self._nest_execution("HandOver", {"Input": given}, {"OutputPath": "$.Output"})
@@ -292,8 +305,8 @@ class TrainingWorkflow(Construct):
     def _nest_execution(self, name: str, parameters: dict[str, Any], paths: dict[str, str]) -> sfn.CustomState:
         """Create a state that starts another execution of this state machine, and waits for it.
 
-        The state machine reads its own ARN from the context, because a reference to itself would be circular. This is a `CustomState`,
-        because the CDK's own task requires a state machine that already exists.
+        The state machine reads its own ARN from the context, because a reference to itself would be circular.
+        This is a `CustomState`, because the CDK's own task requires a state machine that already exists.
         """
         state = sfn.CustomState(
             self,
@@ -332,7 +345,9 @@ class TrainingWorkflow(Construct):
         return sfn.Choice(self, "Promote?").when(sfn.Condition.is_present("$.promote"), promote).otherwise(report)
 
     def _write_report(self) -> sfn.Chain:
-        """Write the report. If that fails, the execution ends as it would have ended without it: with the version or with the error."""
+        """Write the report. If that fails, the execution ends as it would have ended without it:
+        with the version or with the error.
+        """
         write = create_invoke_state(
             self, "WriteReport", self._functions.write_report, REPORT_REQUEST, keeps_reply=False
         )
@@ -343,8 +358,8 @@ class TrainingWorkflow(Construct):
         return write.next(published)
 
     def _fail_run(self, report: sfn.IChainable) -> tasks.LambdaInvoke:
-        """Record the error, write the report, and end FAILED with one error and one message. If even recording fails, use the error
-        that was caught.
+        """Record the error, write the report, and end FAILED with one error and one message.
+        If even recording fails, use the error that was caught.
         """
         record = create_invoke_state(self, "FailRun", self._functions.fail_run, FAIL_REQUEST)
         record.next(report)
@@ -361,7 +376,9 @@ class TrainingWorkflow(Construct):
     # --- the role
 
     def _create_role(self) -> iam.Role:
-        """Create the state machine's role, which invokes the rounds' functions, reads the clients' batches, and waits for executions."""
+        """Create the state machine's role, which invokes the rounds' functions, reads the clients' batches,
+        and waits for executions.
+        """
         role = iam.Role(
             self,
             "Role",
@@ -374,7 +391,8 @@ class TrainingWorkflow(Construct):
                             resources=[function.function.function_arn for function in self._functions.all()],
                         ),
                         *build_statements(READS_BATCHES, self._storage),
-                        # Part of the role itself: a state machine that waits for executions cannot be created without these rights.
+                        # Part of the role itself:
+                        # a state machine that waits for executions cannot be created without these rights.
                         iam.PolicyStatement(
                             actions=["events:PutTargets", "events:PutRule", "events:DescribeRule"],
                             resources=[
@@ -393,8 +411,8 @@ class TrainingWorkflow(Construct):
         return role
 
     def _allow_executions(self, role: iam.Role) -> None:
-        """Grant the rights on the state machine's own executions: a Distributed Map starts its items as such, and HandOver starts another
-        one and waits for it.
+        """Grant the rights on the state machine's own executions: a Distributed Map starts its items as such,
+        and HandOver starts another one and waits for it.
 
         The state machine does not depend on this separate policy, because the two refer to each other.
         """

@@ -1,6 +1,7 @@
 """The expiry of updates without noise: a function and its schedule.
 
-A lifecycle rule cannot do it, because no prefix separates a round's updates from its records, and because `verify` needs the cause.
+A lifecycle rule cannot do it, because no prefix separates a round's updates from its records,
+and because `verify` needs the cause.
 """
 
 from pathlib import Path

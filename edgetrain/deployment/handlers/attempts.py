@@ -1,4 +1,6 @@
-"""Runs the steps of a custom resource so that no failure and no delay reaches CloudFormation, which would roll the stack back."""
+"""Runs the steps of a custom resource so that no failure and no delay reaches CloudFormation,
+which would roll the stack back.
+"""
 
 import logging
 import signal

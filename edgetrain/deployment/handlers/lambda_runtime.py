@@ -1,7 +1,7 @@
 """Shared runtime of all functions: the environment's settings, AWS clients, log lines and metrics.
 
-Only this module uses Powertools. Metrics are written as log lines (CloudWatch's embedded metric format), so the function needs no
-permission and makes no request for them. Traces are Lambda's own (docs/adr/0014).
+Only this module uses Powertools. Metrics are written as log lines (CloudWatch's embedded metric format),
+so the function needs no permission and makes no request for them. Traces are Lambda's own (docs/adr/0014).
 """
 
 import json
@@ -27,7 +27,8 @@ Answer = Callable[[dict[str, Any]], dict[str, Any]]
 
 #: For states, whose work takes minutes.
 PATIENT: Final = ClientOptions(
-    # The stores build all requests, and the services check them. botocore's own check takes a twentieth of a request's time.
+    # The stores build all requests, and the services check them.
+    # botocore's own check takes a twentieth of a request's time.
     validates_parameters=False,
     only_for_s3={
         # Every put has a checksum in a signed header. Without TLS botocore would hash the body a second time.
@@ -36,14 +37,16 @@ PATIENT: Final = ClientOptions(
         "response_checksum_validation": "when_required",
     },
 )
-#: For routes. One retry, because a connection may have closed while the function was frozen. Time-outs are short: a caller waits.
+#: For routes. One retry, because a connection may have closed while the function was frozen.
+#: Time-outs are short: a caller waits.
 PROMPT: Final = ClientOptions(
     connect_timeout=2,
     read_timeout=5,
     attempts=2,
     only_for_s3={
-        # Presigned URLs with the region's own host. botocore's default is the global host, which redirects requests for a new bucket
-        # for up to a day: the signature is not valid at another host, and a browser's preflight request follows no redirect.
+        # Presigned URLs with the region's own host.
+        # botocore's default is the global host, which redirects requests for a new bucket for up to a day:
+        # the signature is not valid at another host, and a browser's preflight request follows no redirect.
         "signature_version": "s3v4",
         # A signed payload would be read twice, and an update in parts is large. Its put has a checksum.
         "s3": {"addressing_style": "virtual", "payload_signing_enabled": False},
@@ -51,7 +54,8 @@ PROMPT: Final = ClientOptions(
 )
 
 PACKAGE: Final = "edgetrain"
-#: Used unless the function's environment names another (edgetrain/deployment/constructs/least_privilege_function.py: the stack's name).
+#: Used unless the function's environment names another (edgetrain/deployment/constructs/least_privilege_function.py:
+#: the stack's name).
 NAMESPACE: Final = "Edgetrain"
 #: Event fields that are added to every log line and metric of an invocation.
 IDS: Final = ("run_id", "round", "tile", "training_id")

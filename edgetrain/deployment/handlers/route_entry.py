@@ -28,9 +28,9 @@ JSON: Final = "application/json"
 def serve_route(route: Route, measures: Measures | None = None) -> Handler:
     """Wrap a route in a Lambda handler for an HTTP API's events (payload 2.0).
 
-    Errors of the caller or of a service become responses; any other exception is a bug and becomes Lambda's error. The log has the route,
-    the status and the code, but nothing that the caller sent. `measures` collects the route's metrics, if it has any. A function with
-    the variable `CHANGES_TABLE` records who calls it.
+    Errors of the caller or of a service become responses; any other exception is a bug and becomes Lambda's error.
+    The log has the route, the status and the code, but nothing that the caller sent. `measures` collects the route's
+    metrics, if it has any. A function with the variable `CHANGES_TABLE` records who calls it.
     """
     telemetry = Telemetry(measures or Measures())
     logger = telemetry.logger
@@ -74,7 +74,10 @@ def _recorded(route: Route, table: str, failed: Callable[[], None]) -> Route:
 
 
 def serve_routes(**routes: Route) -> Handler:
-    """Wrap several routes that need the same grants in one handler. Their names are those of `edgetrain.server.api.routes`."""
+    """Wrap several routes that need the same grants in one handler.
+
+    Their names are those of `edgetrain.server.api.routes`.
+    """
     from edgetrain.server.api.routes import ROUTES  # here, so that other functions start without every route's types
 
     by_key = {
@@ -84,9 +87,11 @@ def serve_routes(**routes: Route) -> Handler:
 
 
 def serve_authoriser(authorise: Callable[[str], Mapping[str, str]]) -> Handler:
-    """Wrap a check of the header `Authorization` in a Lambda authoriser of an HTTP API (type REQUEST, payload 2.0, simple answers).
+    """Wrap a check of the header `Authorization` in a Lambda authoriser of an HTTP API (type REQUEST, payload 2.0,
+    simple answers).
 
-    The check's result reaches the route as `Request.caller`. If a service is unavailable, Lambda reports an error and the caller gets 500:
+    The check's result reaches the route as `Request.caller`.
+    If a service is unavailable, Lambda reports an error and the caller gets 500:
     a caller is not refused just because the state table did not answer.
     """
     telemetry = Telemetry(Measures())

@@ -1,6 +1,7 @@
 """Answers the CDK's provider framework for the custom resources `Setup` and `Operator` (docs/adr/0011).
 
-It never raises, because CloudFormation would roll the stack back, or refuse to delete it. A failure becomes the attribute `Result`.
+It never raises, because CloudFormation would roll the stack back, or refuse to delete it.
+A failure becomes the attribute `Result`.
 """
 
 import logging

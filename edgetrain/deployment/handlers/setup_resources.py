@@ -30,8 +30,8 @@ from edgetrain.storage.s3 import S3ObjectStore
 
 logger = logging.getLogger(__name__)
 
-#: While a stack has one of these statuses, its bucket is about to be deleted. `Setup` is also deleted when an update drops it or is
-#: rolled back, and then the web app has to stay.
+#: While a stack has one of these statuses, its bucket is about to be deleted.
+#: `Setup` is also deleted when an update drops it or is rolled back, and then the web app has to stay.
 STACK_ENDS: Final = frozenset({"DELETE_IN_PROGRESS", "ROLLBACK_IN_PROGRESS"})
 NOT_BUILT: Final = "the synthesis could not build it"
 
@@ -81,7 +81,10 @@ class SetupResource:
         self._notes: list[str] = []
 
     def fill(self, attempts: Attempts, command: str) -> str:
-        """Add each part, whatever becomes of the others, and return the result. `command` is the remedy for a failure."""
+        """Add each part, whatever becomes of the others, and return the result.
+
+        `command` is the remedy for a failure.
+        """
         steps = {"web": self._publish, "digits": self._add_digits, "objects": self._add_small, "coco": self._add_coco}
         missing = []
         for part, title in PARTS.items():
@@ -106,7 +109,10 @@ class SetupResource:
                 self._connect_site().remove()
 
     def _require_earlier(self, part: Part) -> None:
-        """Raise `LookupError` for a part without an archive, unless an earlier deployment has added it. The web app changes."""
+        """Raise `LookupError` for a part without an archive, unless an earlier deployment has added it.
+
+        The web app changes.
+        """
         if part == "digits" and is_sample_in_use(self._data, self._models):
             return
         if part in (PRETRAINED_TASK, COCO_TASK) and read_manifests(self._models, part):

@@ -90,7 +90,10 @@ def _bucket() -> S3ObjectStore:
 
 
 def _handler(step: Callable[[dict[str, Any], float], dict[str, Any] | None]) -> Handler:
-    """Return a handler whose step gets the event and the function's remaining seconds. It writes no metrics, which cost money."""
+    """Return a handler whose step gets the event and the function's remaining seconds.
+
+    It writes no metrics, which cost money.
+    """
     logger = Telemetry(Measures()).logger
 
     @logger.inject_lambda_context(clear_state=True)

@@ -49,8 +49,9 @@ STORES = ("DATA_BUCKET", "RUNS_BUCKET", "MODELS_BUCKET", "LEDGER_TABLE")
 #: The mask keeper may take as long as a function can, after its cold start. Its connection is silent meanwhile.
 SUMMING: Final = replace(PATIENT, read_timeout=limits.LAMBDA_TIMEOUT_SECONDS + 60, tcp_keepalive=True)
 KEY_REMEDY: Final = (
-    "the key has to be enabled, and its policy has to admit this role or the account. For the construct's data_bucket, name a key of "
-    "another account with Bucket.from_bucket_attributes(encryption_key=...) (docs/deploying.md#the-cdk-construct)"
+    "the key has to be enabled, and its policy has to admit this role or the account. "
+    "For the construct's data_bucket, name a key of another account with "
+    "Bucket.from_bucket_attributes(encryption_key=...) (docs/deploying.md#the-cdk-construct)"
 )
 #: A function's process runs only one state, so `serve_state` publishes all metrics that its step records here.
 MEASURES = Measures()
@@ -101,10 +102,13 @@ def describe_executions() -> Describe:
 
 
 class AssumedClients:
-    """`ClientSessions` that assume the role `CLIENT_ROLE_ARN` for each client, with the client and the run as session tags."""
+    """`ClientSessions` that assume the role `CLIENT_ROLE_ARN` for each client,
+    with the client and the run as session tags.
+    """
 
     def __init__(self, environment: Mapping[str, str] = os.environ) -> None:
-        """Read the settings. The boto3 clients are created with the first session: not every round is evaluated on clients.
+        """Read the settings. The boto3 clients are created with the first session:
+        not every round is evaluated on clients.
 
         Raises:
             RuntimeError: a variable is missing, so the cold start fails.

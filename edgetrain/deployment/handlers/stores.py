@@ -37,7 +37,8 @@ ENDPOINT: Final = replace(PROMPT, read_timeout=25)
 class Stores:
     """Creates each store on first use, so a function needs only the variables of those that it uses.
 
-    A store whose variable is missing raises `RuntimeError`. Handlers take their stores on import, so that the cold start fails.
+    A store whose variable is missing raises `RuntimeError`.
+    Handlers take their stores on import, so that the cold start fails.
     """
 
     def __init__(self, environment: Mapping[str, str] = os.environ) -> None:

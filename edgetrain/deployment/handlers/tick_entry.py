@@ -9,7 +9,10 @@ from edgetrain.deployment.handlers.lambda_runtime import Handler, Telemetry
 
 
 def serve_tick(step: Callable[[dict[str, Any], datetime], None], measures: Measures | None = None) -> Handler:
-    """Wrap a step, which takes the event and the time, in a Lambda handler. An idle tick writes no log line and no metric."""
+    """Wrap a step, which takes the event and the time, in a Lambda handler.
+
+    An idle tick writes no log line and no metric.
+    """
 
     def answer(event: dict[str, Any]) -> dict[str, Any]:
         step(event, datetime.now(UTC))

@@ -34,7 +34,8 @@ def write_zip(entries: Mapping[str, bytes], destination: Path, level: int | None
 def zip_folder(folder: Path, cache: Path) -> Path:
     """Return a zip file in `cache` with a folder's files, without bytecode.
 
-    The CDK's own archive would have the modes of the builder's umask, and Lambda cannot read a file that only its owner may read.
+    The CDK's own archive would have the modes of the builder's umask,
+    and Lambda cannot read a file that only its owner may read.
     """
     files = (path for path in folder.rglob("*") if path.is_file() and path.suffix != ".pyc")
     entries = {path.relative_to(folder).as_posix(): path.read_bytes() for path in files}
@@ -62,6 +63,9 @@ def unpacked_bytes(archive: Path) -> int:
 
 @lru_cache(maxsize=64)
 def _sum_sizes(archive: Path, _state: tuple[int, ...]) -> int:
-    """Add the sizes in a zip file, once for each state of it. A synthesis asks for a layer's size for each of its functions."""
+    """Add the sizes in a zip file, once for each state of it.
+
+    A synthesis asks for a layer's size for each of its functions.
+    """
     with zipfile.ZipFile(archive) as file:
         return sum(info.file_size for info in file.infolist())

@@ -1,7 +1,8 @@
 """Compile the modules of a layer with the functions' version of Python.
 
-Lambda's folders are read-only, so a module without bytecode is compiled again in every cold start. The bytecode is not checked against
-its source (PEP 552): a layer never changes, and the dates in its zip file would invalidate bytecode with timestamps.
+Lambda's folders are read-only, so a module without bytecode is compiled again in every cold start.
+The bytecode is not checked against its source (PEP 552):
+a layer never changes, and the dates in its zip file would invalidate bytecode with timestamps.
 """
 
 import contextlib
@@ -19,7 +20,8 @@ from typing import Final
 from edgetrain.deployment import uv
 from edgetrain.deployment.packaging.wheels import LayerBuildFailed
 
-#: Where Lambda unpacks layers. Bytecode contains its source's path, which must not depend on the machine that builds it.
+#: Where Lambda unpacks layers.
+#: Bytecode contains its source's path, which must not depend on the machine that builds it.
 OPT: Final = "/opt"
 #: Prints the implementation and the version, such as `cpython 3.13.1 final`, and the interpreter's path.
 DESCRIBE: Final = (
@@ -38,7 +40,9 @@ class Compiler:
 
 @functools.cache
 def find_compiler(version: str) -> Compiler | None:
-    """Return a CPython of a version such as `3.13`: this one, one on the PATH or of pyenv, or one that uv has installed."""
+    """Return a CPython of a version such as `3.13`: this one, one on the PATH or of pyenv,
+    or one that uv has installed.
+    """
     environment = {**os.environ, "PYENV_VERSION": version}  # pyenv's programs on the PATH run only the selected version
     for python in _candidates(version):
         with contextlib.suppress(OSError):  # it cannot be run, so the next one is tried
@@ -64,7 +68,10 @@ def _candidates(version: str) -> Iterator[str]:
 def missing_compiler(version: str) -> tuple[str, str]:
     """Return the consequence of having no Python of this version, and the remedy."""
     return (
-        f"Python {version} was not found, so the functions' layers get no bytecode, and cold starts take up to twice as long",
+        (
+            f"Python {version} was not found, so the functions' layers get no bytecode, "
+            "and cold starts take up to twice as long"
+        ),
         f"install it, for example with `python -m uv python install {version}`",
     )
 

@@ -22,7 +22,9 @@ SERVING_CACHE: Final = Path("build", "serving", "image")
 
 
 def site_context(target: Target, application: Path, requirements: Iterable[str] = ()) -> Path:
-    """Return the build context of a site's jobs. It has the code and the engine of the functions, so both give the same updates.
+    """Return the build context of a site's jobs.
+
+    It has the code and the engine of the functions, so both give the same updates.
 
     `requirements` are the owner's further packages, as lines for pip.
     """
@@ -39,7 +41,8 @@ def serving_context(application: Path) -> Path:
 def contents(application: Path, patterns: Iterable[str]) -> dict[str, bytes]:
     """Return name -> content for a build context, as the stacks in an earlier copy of the application ask for it.
 
-    They list the parts of `edgetrain` for the training image by paths that have moved, and get the whole package in their place.
+    They list the parts of `edgetrain` for the training image by paths that have moved,
+    and get the whole package in their place.
     """
     patterns = list(patterns)
     if any(find_current_name(pattern.removesuffix(".py").replace("/", ".")) for pattern in patterns):

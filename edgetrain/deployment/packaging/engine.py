@@ -30,7 +30,10 @@ def engine_library(target: Target, application: Path) -> Path | None:
 
 
 def read_engine(target: Target, application: Path) -> dict[str, bytes]:
-    """Return name -> content for a target's library, as an artifact contains it. The result is empty if there is no library."""
+    """Return name -> content for a target's library, as an artifact contains it.
+
+    The result is empty if there is no library.
+    """
     library = engine_library(target, application)
     if library is None:
         return {}

@@ -1,9 +1,10 @@
 """The functions' layers, each as a zip file in a cache whose keys depend on the sources.
 
 `dependencies` is for every handler, `runtime` has LiteRT and COCO's metrics (only for training and evaluation),
-`pictures` is Pillow (only for detection), `signatures` is cryptography (for devices' keys and tokens), `accounting` is dp-accounting with
-SciPy (only for private runs), `site` reads an owner's files (only at sites), `code` is the part of `edgetrain` that runs in Lambda, with
-its engine in C. Lambda's runtime includes boto3. Each layer has the bytecode of its modules.
+`pictures` is Pillow (only for detection), `signatures` is cryptography (for devices' keys and tokens),
+`accounting` is dp-accounting with SciPy (only for private runs), `site` reads an owner's files (only at sites),
+`code` is the part of `edgetrain` that runs in Lambda, with its engine in C. Lambda's runtime includes boto3.
+Each layer has the bytecode of its modules.
 """
 
 import hashlib
@@ -61,8 +62,8 @@ DROPPED: Final = (
     *("pillow.libs/libfreetype-*", "pillow.libs/libharfbuzz-*", "pillow.libs/libpng16-*"),
     *("pillow.libs/libbrotli*", "pillow.libs/liblcms2-*"),
 )
-#: The part of ai-edge-litert's 200 MB that its interpreter loads, and the metrics for detectors. The rest is compilers, accelerators,
-#: vendors' tools.
+#: The part of ai-edge-litert's 200 MB that its interpreter loads, and the metrics for detectors.
+#: The rest is compilers, accelerators, vendors' tools.
 RUNTIME_PARTS: Final = (
     "ai_edge_litert/__init__.py",
     "ai_edge_litert/interpreter.py",
@@ -82,10 +83,11 @@ ACCOUNTING_PARTS: Final = (
 )
 #: Layer -> its parts, if it does not have whole wheels. Each part has to exist.
 PARTS: Final = {"runtime": RUNTIME_PARTS, "accounting": ACCOUNTING_PARTS}
-#: Layer -> files that it has, too, if the target's wheels have them. On macOS, SciPy's libraries are inside the package.
+#: Layer -> files that it has, too, if the target's wheels have them.
+#: On macOS, SciPy's libraries are inside the package.
 SPARED: Final = {"accounting": ("scipy.libs/*",), "site": IMAGE_FORMATS}
-#: Layers of wheels -> True if the wheels' own requirements are locked with them. (LiteRT's are for its tools, and dp-accounting's are
-#: listed individually. So are those of `site`, where other layers have NumPy and cffi.)
+#: Layers of wheels -> True if the wheels' own requirements are locked with them. (LiteRT's are for its tools,
+#: and dp-accounting's are listed individually. So are those of `site`, where other layers have NumPy and cffi.)
 WHEEL_LAYERS: Final = {
     "dependencies": True,
     "runtime": False,
@@ -110,7 +112,8 @@ class LayerArchives:
 
 
 def build_layers(target: Target, application: Path, cache: Path | None = None) -> LayerArchives:
-    """Return all layers of `target` for the application in a folder, from `cache` if possible, which by default is in that folder.
+    """Return all layers of `target` for the application in a folder, from `cache` if possible,
+    which by default is in that folder.
 
     Raises:
         LayerBuildFailed: the locked wheels could not be downloaded.
@@ -191,7 +194,9 @@ def _files(folder: Path) -> Mapping[str, Path]:
 
 
 def _key(content: bytes, target: Target) -> str:
-    """Return a hash of everything that determines a layer: its lock file or its sources, this builder, the target, the compiler."""
+    """Return a hash of everything that determines a layer: its lock file or its sources, this builder,
+    the target, the compiler.
+    """
     machine = sysconfig.get_platform() if target.name == "host" else ""
     compiler = find_compiler(target.python)
     total = hashlib.sha256(repr((target, machine, compiler and compiler.version)).encode() + content)

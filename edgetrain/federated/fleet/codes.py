@@ -1,7 +1,7 @@
 """The enrolment code of a device: a secret, and the fingerprint of the publisher's key.
 
-The fingerprint goes from the administrator's terminal to the device's without passing the API. So the device accepts only the real
-publisher's key, even if an attacker answers in place of the API.
+The fingerprint goes from the administrator's terminal to the device's without passing the API.
+So the device accepts only the real publisher's key, even if an attacker answers in place of the API.
 """
 
 import base64

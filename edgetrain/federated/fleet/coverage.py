@@ -1,7 +1,8 @@
 """Find input that training did not cover (ADR 84). It uses a reference's merged bins, and no extreme value.
 
 A version without a reference is trusted to have learned from data with its task's means and deviations.
-Of a column that a reference lacks, nothing is known: the task's scale may be that of a sample. Only a source's first days judge it.
+Of a column that a reference lacks, nothing is known: the task's scale may be that of a sample.
+Only a source's first days judge it.
 """
 
 import math
@@ -29,7 +30,8 @@ def list_outside(
     *,
     only_far: bool = False,
 ) -> list[HistogramDifference]:
-    """Return the columns and summaries with many values outside the reference, or where that lacks them, outside the `baseline`.
+    """Return the columns and summaries with many values outside the reference, or where that lacks them,
+    outside the `baseline`.
 
     For `accepted` names, and with `only_far`, only far values count.
     """
@@ -43,7 +45,8 @@ def list_outside(
         known = trained.get(key) or usual.get(key)
         difference = None
         if known is not None and not only_far and one.name not in accepted:
-            # A summary is outside for hours without a fault, such as brightness at night. A baseline knows only one season.
+            # A summary is outside for hours without a fault, such as brightness at night.
+            # A baseline knows only one season.
             is_strict = is_trained and one.subject == "column"
             min_share = limits.UNCOVERED_COLUMN_SHARE if is_strict else limits.UNCOVERED_SHARE
             covered = _list_covered_bins(one, known, NEAR_BIN)
@@ -64,7 +67,9 @@ def _index_histograms(counts: Counts | None) -> dict[tuple[str, str], Histogram]
 
 
 def _list_covered_bins(today: Histogram, known: Histogram, reach: int) -> range:
-    """Return those of today's bins that are within `reach` of the centre, or overlap the known range with its margin."""
+    """Return those of today's bins that are within `reach` of the centre,
+    or overlap the known range with its margin.
+    """
     if not known.bins:
         return range(-limits.MAX_BIN, limits.MAX_BIN + 1)
     low, high = compute_span(known)

@@ -1,6 +1,7 @@
 """Judge a source's day, and the days of a fleet together: a fault is alarming, and a change is only shown (ADR 84).
 
-Devices differ from each other, and so from the reference. A change is therefore measured from a source's own first days, its baseline.
+Devices differ from each other, and so from the reference.
+A change is therefore measured from a source's own first days, its baseline.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -24,7 +25,8 @@ from edgetrain.federated.fleet.coverage import list_outside
 from edgetrain.federated.fleet.histograms import add_counts, list_differences, list_grids, select_subjects
 from edgetrain.federated.fleet.steps import extend_history, find_step_fault
 
-#: A number with this share of the reference in one bin, such as rain, may stand still for any time, and then be high for days.
+#: A number with this share of the reference in one bin, such as rain, may stand still for any time,
+#: and then be high for days.
 RESTING_SHARE: Final = 0.8
 
 
@@ -68,7 +70,9 @@ def advance_watch(watch: Watch, counts: Counts | None, reference: Counts | None,
 def find_outside(
     counts: Counts, reference: Counts | None = None, baseline: Counts | None = None
 ) -> HistogramDifference | None:
-    """Return the first column or summary with so many far values that they are judged at once, before their day ends."""
+    """Return the first column or summary with so many far values that they are judged at once,
+    before their day ends.
+    """
     return next(iter(list_outside(_drop_silence(counts), reference, baseline, only_far=True)), None)
 
 
@@ -96,13 +100,18 @@ def judge_fleet(watches: Mapping[str, Watch], reference: Counts | None) -> Fleet
 
 
 def measure_change(drift: Drift) -> float:
-    """Return a day's distance from its baseline, or the share of its values far outside the training data; 0 on a first day."""
+    """Return a day's distance from its baseline, or the share of its values far outside the training data;
+    0 on a first day.
+    """
     cause = drift.outside or drift.from_baseline
     return 0 if cause is None else cause.distance
 
 
 def _drop_silence(day: Counts) -> Counts:
-    """Return a day without its loudness, if most of it was silent. Training data have little silence, but it is no fault."""
+    """Return a day without its loudness, if most of it was silent.
+
+    Training data have little silence, but it is no fault.
+    """
     silent = sum(one.categories.get(NONE, 0) for one in day.histograms if one.subject == "answer")
     if 2 * silent < day.answers:
         return day
@@ -154,7 +163,10 @@ def _pool_days(days: Sequence[Counts], reference: Counts) -> Counts:
 
 
 def _find_cause(pairs: Iterable[tuple[Counts, Counts]], threshold: float) -> HistogramDifference | None:
-    """Return the largest difference. A column that reaches the threshold comes first, because it explains the answers."""
+    """Return the largest difference.
+
+    A column that reaches the threshold comes first, because it explains the answers.
+    """
     found = list_differences(pairs)
     columns = [one for one in found if one.subject in ("column", "gaps") and one.distance >= threshold]
     return next(iter(columns or found), None)

@@ -12,7 +12,9 @@ BLIND_SPOT: Final = "Counts cannot see labels that change their meaning: only an
 
 
 def describe_drift(drift: Drift) -> str:
-    """Return a day's judgement as the rest of a sentence after a singular subject, such as "has changed: …", without a full stop."""
+    """Return a day's judgement as the rest of a sentence after a singular subject, such as "has changed:
+    …", without a full stop.
+    """
     if drift.is_faulty:
         return _describe_faults(drift)
     if drift.state == "changed" and drift.from_baseline is not None:
@@ -21,14 +23,20 @@ def describe_drift(drift: Drift) -> str:
     if drift.state == "differs" and drift.from_reference is not None:
         share = _describe_share(drift.from_reference, drift.answers)
         usual = _format_share(drift.from_reference.usual_share)
-        return f"differs from the version's reference, which is no alarm: {share}, and in {usual} of all clients' examples together"
+        return (
+            "differs from the version's reference, which is no alarm: "
+            f"{share}, and in {usual} of all clients' examples together"
+        )
     if drift.state == "learning":
         return f"has counted its first day, of {drift.answers:,} answers"
     return f"is steady, over {drift.answers:,} answers"
 
 
 def describe_fleet(place: Place, fleet: FleetDrift, names: Sequence[str], changed: Sequence[tuple[str, Drift]]) -> str:
-    """Say whether single devices or the fleet have changed, and how. `changed` has those of the `names` that have, worst first."""
+    """Say whether single devices or the fleet have changed, and how.
+
+    `changed` has those of the `names` that have, worst first.
+    """
     if place == "endpoint":
         return f"The endpoint {describe_drift(fleet.drift)}." if names else "The endpoint has no recent counts."
     if not names:

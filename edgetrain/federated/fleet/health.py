@@ -10,14 +10,19 @@ from edgetrain.contracts.drift import DriftState, SourceRow
 from edgetrain.federated.fleet.drift_words import describe_drift
 from edgetrain.federated.fleet.rollouts import LACKS, version_for
 
-#: A report within this time after a roll-out's change may follow a poll from before it. A tick dates its changes by its start.
+#: A report within this time after a roll-out's change may follow a poll from before it.
+#: A tick dates its changes by its start.
 INSTALLING_TIME: Final = timedelta(seconds=2 * limits.TICK_SECONDS)
 PROBLEMS: Final[dict[DeviceProblem, str]] = {
     "disk_full": "its disk is full",
     "disk_unwritable": "its disk cannot be written",
     "download_failed": "the download of its version failed, and is retried",
-    "rollout_outdated": "it rejects the roll-out as older than one that it has seen: after a restored backup, roll out again",
-    "rollout_invalid": "it rejects the roll-out, which its publisher has not signed for it: after a change of key, enrol it again",
+    "rollout_outdated": (
+        "it rejects the roll-out as older than one that it has seen: after a restored backup, roll out again"
+    ),
+    "rollout_invalid": (
+        "it rejects the roll-out, which its publisher has not signed for it: after a change of key, enrol it again"
+    ),
     "own_model": "its owner runs another version with `device run --model`",
 }
 CAUSES: Final[dict[RefusalCause, str]] = {
@@ -42,7 +47,10 @@ def is_serious(refused: RefusedInput) -> bool:
 
 
 def assess_health(row: ReportRow, rollout: Rollout | None, now: float, source: SourceRow | None = None) -> DeviceHealth:
-    """Compare a device's last report with its task's current roll-out. `source` has its drift, and `now` is in seconds since 1970."""
+    """Compare a device's last report with its task's current roll-out.
+
+    `source` has its drift, and `now` is in seconds since 1970.
+    """
     report = row.report
     refused = row.report.refused
     assigned = None if rollout is None else version_for(rollout, row.device)

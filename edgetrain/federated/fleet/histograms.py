@@ -1,4 +1,7 @@
-"""Add histograms, hide their small groups, and measure how far they are apart (ADR 84). This module does not import NumPy."""
+"""Add histograms, hide their small groups, and measure how far they are apart (ADR 84).
+
+This module does not import NumPy.
+"""
 
 import math
 import zlib
@@ -12,7 +15,8 @@ from edgetrain.contracts.drift import RARE, Counts, Histogram, HistogramDifferen
 from edgetrain.federated.fleet.steps import add_steps, hide_few_steps
 from edgetrain.federated.small_groups import merge_bins, merge_categories
 
-#: A number's bin is `round(RESOLUTION * asinh((value - centre) / scale))`: even near the centre, and logarithmic far from it.
+#: A number's bin is `round(RESOLUTION * asinh((value - centre) / scale))`:
+#: even near the centre, and logarithmic far from it.
 RESOLUTION: Final = 4
 #: A distance is reduced by this many times `sqrt(1/n + 1/m)`. It allows for answers that come in runs of similar ones.
 ALLOWANCE: Final = 3
@@ -80,7 +84,10 @@ def trim_counts(counts: Counts) -> Counts:
 
 
 def hide_small_groups(counts: Counts, min_group: int) -> Counts:
-    """Return counts in which no number is below `min_group`. Small bins join their neighbours, and small categories become `RARE`."""
+    """Return counts in which no number is below `min_group`.
+
+    Small bins join their neighbours, and small categories become `RARE`.
+    """
     merged = (
         one.model_copy(
             update={
@@ -99,10 +106,12 @@ def hide_small_groups(counts: Counts, min_group: int) -> Counts:
 def list_differences(
     sources: Iterable[tuple[Counts, Counts]], max_hidden: float = 1, wildcards: frozenset[str] = frozenset()
 ) -> list[HistogramDifference]:
-    """Compare the sources' counts with their usual ones, largest distance first. Each source has the same weight on both sides.
+    """Compare the sources' counts with their usual ones, largest distance first.
 
-    `max_hidden` is the largest share of all values that one category can have in `RARE`. `wildcards` are categories that may stand
-    for any other, without that limit.
+    Each source has the same weight on both sides.
+
+    `max_hidden` is the largest share of all values that one category can have in `RARE`.
+    `wildcards` are categories that may stand for any other, without that limit.
     """
     pairs: dict[tuple[str, str, bool], list[Pair]] = defaultdict(list)
     for now, usual in sources:
@@ -124,7 +133,10 @@ def _estimate_error(pairs: Sequence[Pair]) -> float:
 
 
 def _average_bins(histograms: Sequence[Histogram], grid: Histogram) -> dict[int, float]:
-    """Return the mean share of each of the grid's bins. A bin of another version is divided among those that it overlaps."""
+    """Return the mean share of each of the grid's bins.
+
+    A bin of another version is divided among those that it overlaps.
+    """
     shares: dict[int, float] = defaultdict(float)
     for one in histograms:
         total = one.total * len(histograms)

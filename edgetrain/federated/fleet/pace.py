@@ -1,8 +1,9 @@
-"""Estimate the fleet's size from a sample of its clients, and share a fixed rate of requests among them (docs/adr/0019).
+"""Estimate the fleet's size from a sample of its clients,
+and share a fixed rate of requests among them (docs/adr/0019).
 
-Clients are counted in groups: those that ask for work on one task, those that poll for models, and requests that no answer can delay. A
-client is in its group's sample if the hash of its id is below the sampling rate, which falls as the group grows. So small groups are
-counted exactly, and the sample of a large one has a fixed size.
+Clients are counted in groups: those that ask for work on one task, those that poll for models, and
+requests that no answer can delay. A client is in its group's sample if the hash of its id is below the sampling rate,
+which falls as the group grows. So small groups are counted exactly, and the sample of a large one has a fixed size.
 """
 
 import hashlib
@@ -118,7 +119,10 @@ class Census:
         self._clients = None
 
     def count_clients(self) -> float:
-        """Estimate the number of clients. A device in several groups counts once, unless they are large enough to be sampled."""
+        """Estimate the number of clients.
+
+        A device in several groups counts once, unless they are large enough to be sampled.
+        """
         if self._clients is None:
             groups = [group for name, group in self._groups.items() if name != UNPACED]
             known = {client.partition("/")[0] for group in groups if group.sampling == 1 for client in group.rows}
@@ -132,7 +136,9 @@ class Census:
         return self._pauses[name]
 
     def row_for(self, name: str, client: str, every: float, due: float, sleep: int | None = None) -> Poller | None:
-        """Return the row to store for a client that will ask again by the time `due`; None if it is not sampled, or its row suffices."""
+        """Return the row to store for a client that will ask again by the time `due`; None if it is not sampled,
+        or its row suffices.
+        """
         draw = draw_of(name, client)
         sampling = self._sampling(name)
         if draw >= sampling:
@@ -170,9 +176,11 @@ class Census:
         return rows / max(self.group(name).size, rows)
 
     def _share(self) -> float:
-        """Return the highest rate that one group may have: small groups get what they want, and large ones equal parts of the rest.
+        """Return the highest rate that one group may have: small groups get what they want,
+        and large ones equal parts of the rest.
 
-        A task's clients want one request a second also between runs, because the other groups could not slow down in time for a run.
+        A task's clients want one request a second also between runs,
+        because the other groups could not slow down in time for a run.
         """
         left = max(limits.CHECK_INS_A_SECOND - self.group(UNPACED).rate(), MIN_RATE)
         wanted = sorted(group.rate() for name, group in self._groups.items() if name != UNPACED)

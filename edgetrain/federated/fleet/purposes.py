@@ -1,4 +1,6 @@
-"""The purpose of a device's token. Reading requests share one token for some minutes; each changing request has its own.
+"""The purpose of a device's token.
+
+Reading requests share one token for some minutes; each changing request has its own.
 
 The purpose is a prefix of the token's id: older deployments accept such a token, but would refuse an unknown claim.
 """

@@ -44,7 +44,8 @@ class Candidates(NamedTuple):
 def is_chosen(order: RolloutOrder, percent: int, device: str) -> bool:
     """Return whether a device is among the first `percent` of a roll-out.
 
-    The result is stable: a device selected at 10 per cent is also selected at 20. Each roll-out begins with other devices.
+    The result is stable: a device selected at 10 per cent is also selected at 20.
+    Each roll-out begins with other devices.
     """
     return compute_first_percent(order, device) <= percent
 
@@ -105,12 +106,15 @@ def upgrade_advice(task: str, version: int | None, lack: Lack | None) -> str:
     """Return the message for a device that cannot run its version."""
     if lack == "onnxruntime":
         return (
-            f"version {version} of task {task} is an ONNX model, and this device has no ONNX Runtime: run `pip install onnxruntime` "
-            "on it, and upgrade Edgetrain if that does not help"
+            f"version {version} of task {task} is an ONNX model, and this device has no ONNX Runtime: "
+            "run `pip install onnxruntime` on it, and upgrade Edgetrain if that does not help"
         )
     if lack in LACKS:
         return f"version {version} of task {task} {LACKS[lack].format('this device')}: upgrade Edgetrain on it"
-    return f"version {version} of task {task} is not a detector, and this device runs only detectors: upgrade Edgetrain on it"
+    return (
+        f"version {version} of task {task} is not a detector, and this device runs only detectors: "
+        "upgrade Edgetrain on it"
+    )
 
 
 def renumber_failure(failure: VersionFailure | None, rollout: Rollout | None) -> VersionFailure | None:
@@ -129,8 +133,9 @@ def failures_that_halt(chosen: int) -> int:
 def stands_still(rollout: Rollout, device: str, report: DeviceReport, now: datetime) -> bool:
     """Return whether a device's report shows that the roll-out has stalled.
 
-    That is the case if the roll-out has covered only a part of the devices for a week, or if this device has not run its assigned version
-    for a day and reports no failure of it. Devices update before they report, so a device that was offline does not count as stalled.
+    That is the case if the roll-out has covered only a part of the devices for a week,
+    or if this device has not run its assigned version for a day and reports no failure of it.
+    Devices update before they report, so a device that was offline does not count as stalled.
     """
     if rollout.state == "HALTED" or rollout.is_staged:
         return False

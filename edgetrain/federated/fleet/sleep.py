@@ -10,23 +10,32 @@ from edgetrain.contracts import Rollout
 from edgetrain.contracts.schedules import Appointment
 from edgetrain.federated.fleet.pace import MIN_RATE, UNKNOWN_TASK, Census
 
-#: Each stage of a roll-out gets at least this many reports from a device, and in each wait at most this many early parts of counts.
+#: Each stage of a roll-out gets at least this many reports from a device,
+#: and in each wait at most this many early parts of counts.
 REPORTS_PER_STAGE: Final = 4
 
 
 def compute_idle_pause(devices: float) -> int:
-    """Return the seconds between two polls in an idle fleet of this size. A device's usual interval holds if that is longer."""
+    """Return the seconds between two polls in an idle fleet of this size.
+
+    A device's usual interval holds if that is longer.
+    """
     return min(limits.MAX_SLEEP_SECONDS, round(limits.SLEEP_SECONDS_PER_DEVICE * devices))
 
 
 def shorten_for_appointments(pause: int, appointments: Iterable[Appointment], now: float) -> int:
-    """Shorten a pause so that it ends by the next appointment, also with a device's jitter. Return 0 during an appointment."""
+    """Shorten a pause so that it ends by the next appointment, also with a device's jitter.
+
+    Return 0 during an appointment.
+    """
     left = min((one.begins_at - now for one in appointments if now < one.ends_at), default=math.inf)
     return max(0, int(min(pause, left / (1 + limits.DEVICE_JITTER))))
 
 
 def is_rollout_recent(rollout: Rollout, now: float) -> bool:
-    """Return whether a roll-out keeps devices awake: during its stages, and for `AWAKE_SECONDS` after its last change."""
+    """Return whether a roll-out keeps devices awake:
+    during its stages, and for `AWAKE_SECONDS` after its last change.
+    """
     times = [rollout.changed_at, None if rollout.stages is None else rollout.stages.checked_at]
     changed_at = max(datetime.fromisoformat(time).timestamp() for time in times if time is not None)
     return rollout.is_staged or now < changed_at + limits.AWAKE_SECONDS
@@ -40,8 +49,8 @@ def compute_stage_report_seconds(wait_seconds: int, devices: float) -> int:
 def compute_waking_seconds(census: Census, task: str) -> int:
     """Return the seconds within which all of a task's sleeping devices ask for work again; 0 if none sleeps.
 
-    That is a whole pause, because a device outside the sample may just have begun one. Devices that asked before the task had a
-    program count, too.
+    That is a whole pause, because a device outside the sample may just have begun one.
+    Devices that asked before the task had a program count, too.
     """
     rows = (row for group in (task, UNKNOWN_TASK) for row in census.group(group).rows.values())
     return math.ceil(max((row.sleep_seconds or 0 for row in rows), default=0) * (1 + limits.DEVICE_JITTER))

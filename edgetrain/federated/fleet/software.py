@@ -28,7 +28,10 @@ _NAMED: Final = re.compile(rf"edgetrain/([0-9][0-9A-Za-z.+!-]{{0,{limits.SOFTWAR
 
 
 def software_of(headers: Mapping[str, str]) -> str | None:
-    """Return the version in a request's `User-Agent`. None for any other text, which earlier versions and other programs send."""
+    """Return the version in a request's `User-Agent`.
+
+    None for any other text, which earlier versions and other programs send.
+    """
     match = _NAMED.match(headers.get("user-agent", ""))
     return None if match is None else match[1]
 

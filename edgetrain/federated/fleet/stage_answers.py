@@ -27,13 +27,16 @@ MIN_PAIRED_SHARE: Final = 0.9
 
 @dataclass(frozen=True)
 class Evidence:
-    """What is known of a task's devices. `new` and `old` have the counts of a sample with the roll-out's two versions, by id."""
+    """What is known of a task's devices.
+    `new` and `old` have the counts of a sample with the roll-out's two versions, by id.
+    """
 
     candidates: Candidates
     reports: Sequence[ReportRow]
     new: Mapping[str, WatchRow]
     old: Mapping[str, WatchRow]
-    #: That of the previous version. Only a first roll-out uses the version's own, because a constant model matches that.
+    #: That of the previous version.
+    #: Only a first roll-out uses the version's own, because a constant model matches that.
     reference: Counts | None
 
 
@@ -45,7 +48,9 @@ class Verdict(NamedTuple):
 
 
 class AnswerPairs(NamedTuple):
-    """The new version's counts, each beside usual ones of one kind. `words` names that kind at the end of a sentence."""
+    """The new version's counts, each beside usual ones of one kind.
+    `words` names that kind at the end of a sentence.
+    """
 
     words: str
     pairs: list[tuple[Counts, Counts]]
@@ -100,7 +105,10 @@ def _compare_on_same_input(previous: int | None, new: Mapping[str, Counts], evid
 
 
 def _compare_with_sound_times(previous: int | None, new: Mapping[str, Counts], evidence: Evidence) -> list[AnswerPairs]:
-    """Pair the answers with the previous version's first days and its test. A version that mends a drift is like these."""
+    """Pair the answers with the previous version's first days and its test.
+
+    A version that mends a drift is like these.
+    """
     baselines = {device: row.watch.baseline for device, row in evidence.old.items()}
     found = [_pair_by_device(f"in the same devices' first days with version {previous}", new, baselines, evidence)]
     if evidence.reference is not None:
@@ -137,12 +145,15 @@ def _pair_by_device(
 
 
 def _find_difference(comparison: AnswerPairs, changed: frozenset[str]) -> HistogramDifference | None:
-    """Return the largest difference of the answers, or None if a side has so few that their allowance would pass any version."""
+    """Return the largest difference of the answers, or None if a side has so few that their allowance would
+    pass any version.
+    """
     for side in (0, 1):
         if sum(_count_comparable(pair[side], changed) for pair in comparison.pairs) < limits.MIN_STAGE_ANSWERS:
             return None
     answers = ((select_subjects(now, "answer"), usual) for now, usual in comparison.pairs)
-    # Small parts with many classes hide them all. But a hidden class is rare, so they are still unlike a constant answer.
+    # Small parts with many classes hide them all.
+    # But a hidden class is rare, so they are still unlike a constant answer.
     return next(iter(list_differences(answers, 1 / limits.MIN_PART_GROUPS, changed)), None)
 
 
@@ -161,7 +172,10 @@ def _add_answers(by_device: Mapping[str, Counts]) -> Counts:
 
 
 def _count_comparable(counts: Counts, changed: frozenset[str]) -> int:
-    """Return the number of answers whose class both versions surely have. Hidden answers may be of the `changed` classes."""
+    """Return the number of answers whose class both versions surely have.
+
+    Hidden answers may be of the `changed` classes.
+    """
     classes = [one.categories for one in counts.histograms if (one.subject, one.name) == ("answer", "")]
     shown = sum(count for one in classes for name, count in one.items() if name in changed)
     hidden = sum(one.get(RARE, 0) for one in classes)

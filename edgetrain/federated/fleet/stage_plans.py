@@ -29,7 +29,8 @@ def parse_stage_plan(
     valid = sorted({percent for percent in percents if 1 <= percent <= 100})
     if percents != valid or not 1 <= len(percents) <= limits.MAX_STAGES:
         raise UsageError(
-            f"--stages is {stages!r}: expected up to {limits.MAX_STAGES} increasing percentages from 1 to 100, such as 10,50,100"
+            f"--stages is {stages!r}: expected up to {limits.MAX_STAGES} increasing percentages from 1 to 100, "
+            "such as 10,50,100"
         )
     seconds = round(parse_duration("1d" if wait is None else wait, "--wait", at_least=1))
     if seconds > limits.MAX_STAGE_SECONDS:

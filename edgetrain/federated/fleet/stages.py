@@ -100,7 +100,9 @@ def _list_refusals(rows: Sequence[ReportRow]) -> list[str]:
 
 
 def _find_wider_percent(rollout: Rollout, stages: Stages, evidence: Evidence) -> int | None:
-    """Return the percentage that selects a first device that can give evidence, if that exposes only a few more devices."""
+    """Return the percentage that selects a first device that can give evidence,
+    if that exposes only a few more devices.
+    """
     order = rollout.first_order
     sharing = {*evidence.new, *evidence.old}
     places = {row.device: compute_first_percent(order, row.device) for row in _list_active(stages, evidence)}
@@ -110,7 +112,9 @@ def _find_wider_percent(rollout: Rollout, stages: Stages, evidence: Evidence) ->
 
 
 def _is_overdue(stages: Stages) -> bool:
-    """Return whether a stage's time was up at the check before this one, so that the first check after an outage does not end it."""
+    """Return whether a stage's time was up at the check before this one,
+    so that the first check after an outage does not end it.
+    """
     allowed = max(limits.STAGE_WAITS * stages.plan.wait_seconds, 1.25 * limits.MAX_SLEEP_SECONDS)
     return _count_seconds(stages.began_at, datetime.fromisoformat(stages.checked_at or stages.began_at)) >= allowed
 

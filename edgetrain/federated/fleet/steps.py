@@ -1,6 +1,7 @@
 """Find a stuck sensor or a changed unit by a number's steps from one example to the next (ADR 84).
 
-Weekends and seasons move a number's level, but hardly the size of its steps. A new unit multiplies that size, and a stuck sensor has none.
+Weekends and seasons move a number's level, but hardly the size of its steps.
+A new unit multiplies that size, and a stuck sensor has none.
 """
 
 import math
@@ -15,12 +16,14 @@ MIN_MOVES: Final = 10
 #: A number stands still if it moves at most once, and if this share of its values are known to be repeats.
 MIN_REPEATED_SHARE: Final = 0.9
 MAX_USUAL_DAYS: Final = 14
-#: The days that are needed to call steps too small. Too large ones need a week, because the first days may be a weekend.
+#: The days that are needed to call steps too small.
+#: Too large ones need a week, because the first days may be a weekend.
 MIN_USUAL_DAYS: Final = 2
 WEEK_DAYS: Final = 7
 #: A day is like a usual one if their sizes differ by less than this factor.
 LIKE_FACTOR: Final = 2
-#: A number that was odd on a larger share of its usual days, such as rain, may rest for any time. Weekends are two days of seven.
+#: A number that was odd on a larger share of its usual days, such as rain, may rest for any time.
+#: Weekends are two days of seven.
 MAX_ODD_SHARE: Final = 0.3
 
 
@@ -36,7 +39,9 @@ def add_steps(first: Steps | None, second: Steps | None) -> Steps | None:
 
 
 def hide_few_steps(steps: Steps | None, total: int, min_group: int) -> Steps | None:
-    """Return the steps of `total` values so that they show no group below `min_group`, also not by subtraction from the total."""
+    """Return the steps of `total` values so that they show no group below `min_group`,
+    also not by subtraction from the total.
+    """
     if steps is None:
         return None
     if steps.moves >= min_group:

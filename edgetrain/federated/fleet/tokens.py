@@ -25,7 +25,9 @@ TOKEN_CHARACTERS: Final = 1_500
 
 
 class Claims(Contract):
-    """A token's claims: sender (`iss`), recipient (`aud`), validity in seconds since 1970 (`iat`, `exp`), and its own id (`jti`)."""
+    """A token's claims: sender (`iss`), recipient (`aud`), validity in seconds since 1970 (`iat`, `exp`),
+    and its own id (`jti`).
+    """
 
     iss: Identifier
     aud: str = Field(min_length=1, max_length=200)
@@ -43,7 +45,9 @@ class Token:
 
 
 def new_token(key: PrivateKey, device: str, audience: str, now: float, purpose: Purpose | None = None) -> str:
-    """Create a token that is valid for `limits.DEVICE_TOKEN_SECONDS`; without a purpose it is valid for reading and changing."""
+    """Create a token that is valid for `limits.DEVICE_TOKEN_SECONDS`;
+    without a purpose it is valid for reading and changing.
+    """
     start = int(now)
     claims = Claims(iss=device, aud=audience, iat=start, exp=start + limits.DEVICE_TOKEN_SECONDS, jti=new_id(purpose))
     return jwt.encode(claims.model_dump(), key, ALGORITHM)
@@ -71,7 +75,8 @@ def check_token(token: Token, key: PublicKey, audience: str, now: float) -> None
     """Check a token for `audience` at the time `now`; the clocks may differ by `limits.DEVICE_CLOCK_SECONDS`.
 
     Raises:
-        TokenRefused: it is signed by another key, is for another audience, has expired, is from the future, or is valid for too long.
+        TokenRefused: it is signed by another key, is for another audience, has expired, is from the future,
+            or is valid for too long.
     """
     try:
         jwt.PyJWS().decode(token.text, key, [ALGORITHM])  # only the signature: the claims are checked by `now`

@@ -18,7 +18,10 @@ MAX_ROW_BYTES: Final = 380_000
 
 
 def start_row(received: ReceivedCounts, earlier: WatchRow | None) -> WatchRow:
-    """Return a row without counts for a part's source and version. It keeps the `earlier` row's steps, and what was accepted."""
+    """Return a row without counts for a part's source and version.
+
+    It keeps the `earlier` row's steps, and what was accepted.
+    """
     watch = Watch(version=received.part.version)
     if earlier is not None:
         watch = Watch(version=watch.version, histories=earlier.watch.histories, accepted=earlier.watch.accepted)
@@ -28,7 +31,9 @@ def start_row(received: ReceivedCounts, earlier: WatchRow | None) -> WatchRow:
 def add_part(
     row: WatchRow | None, received: ReceivedCounts, reference: Counts | None, stage_began_at: str | None
 ) -> WatchRow:
-    """Return a source's row with the part, and with a new judgement if it ends a day. A source with other bins starts again.
+    """Return a source's row with the part, and with a new judgement if it ends a day.
+
+    A source with other bins starts again.
 
     Raises:
         ValueError: the part or the sum is too large.
@@ -57,7 +62,9 @@ def add_part(
 
 
 def _has_other_grid(watch: Watch, counts: Counts) -> bool:
-    """Return whether new counts have other bins than the earlier ones, as after a device has got the version's reference."""
+    """Return whether new counts have other bins than the earlier ones,
+    as after a device has got the version's reference.
+    """
     new = list_grids(counts)
     earlier = filter(None, (watch.today, watch.last_day, watch.baseline))
     return any(new.get(name, grid) != grid for one in earlier for name, grid in list_grids(one).items())

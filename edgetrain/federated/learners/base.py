@@ -10,14 +10,18 @@ from edgetrain.common.array_types import Array, Float32, Int64
 from edgetrain.contracts import AUXILIARY, TaskSpec
 from edgetrain.contracts.drift import Counts
 
-#: Read-only tensors by name, with the types of `TensorSpec`. Every client of a round gets all of them, so none may hold totals.
+#: Read-only tensors by name, with the types of `TensorSpec`.
+#: Every client of a round gets all of them, so none may hold totals.
 Model = Mapping[str, Array]
-#: Prefix of the tensors that only further rounds need, such as unfinished trees. They are neither evaluated nor published.
+#: Prefix of the tensors that only further rounds need, such as unfinished trees.
+#: They are neither evaluated nor published.
 WORK: Final = "work" + AUXILIARY
 
 
 class Step(NamedTuple):
-    """The round, counted from 1 in each run, the run's seed, and the fewest examples on which the server may base a threshold."""
+    """The round, counted from 1 in each run, the run's seed,
+    and the fewest examples on which the server may base a threshold.
+    """
 
     round: int
     seed: int
@@ -32,9 +36,11 @@ class Batch:
     x: Float32
     #: [examples, *spec.y[0].shape]: a class's number, or a number for each label.
     y: Float32
-    #: The product of `sample_weight` and a fixed `class_weight`. Classes can be `balanced` only from totals, which a learner does itself.
+    #: The product of `sample_weight` and a fixed `class_weight`.
+    #: Classes can be `balanced` only from totals, which a learner does itself.
     weights: Float32 | None = None
-    #: What the learner has left here for these examples in any earlier round or run, or nothing. No result may depend on it.
+    #: What the learner has left here for these examples in any earlier round or run, or nothing.
+    #: No result may depend on it.
     cache: dict[str, Array] = field(default_factory=dict)
 
 
@@ -54,7 +60,8 @@ class Learner(ABC):
     max_rounds: int | None = None
     #: False allows faster arithmetic whose last bits depend on the processor, for models that are only measured.
     is_exact: bool = True
-    #: True promises that all rounds have the same examples, so that they need not be described again. Both sides must agree on it.
+    #: True promises that all rounds have the same examples, so that they need not be described again.
+    #: Both sides must agree on it.
     has_same_examples: bool = False
 
     @abstractmethod
@@ -77,12 +84,14 @@ class Learner(ABC):
     def compute_next_model(self, model: Model, total: Int64, step: Step) -> dict[str, Array]:
         """Return the next model, which must be complete without its `WORK` tensors: any round may be the last.
 
-        The result has the same bits on every processor, so it uses no BLAS, LAPACK, `exp` or `log`. Other clients may take part in
-        each round, and masks hide false sums, so any `total` has to give a finite model.
+        The result has the same bits on every processor, so it uses no BLAS, LAPACK, `exp` or `log`.
+        Other clients may take part in each round, and masks hide false sums, so any `total` has to give a finite model.
         """
 
     def has_finished(self, model: Model, step: Step) -> bool:  # noqa: ARG002 (for subclasses)
-        """Return whether further rounds on the same examples would hardly change the `model` that this `step` has made."""
+        """Return whether further rounds on the same examples would hardly change the `model` that this
+        `step` has made.
+        """
         return False
 
     def count_columns(self, model: Model, total: Int64, step: Step) -> Counts | None:  # noqa: ARG002 (for subclasses)
@@ -91,7 +100,9 @@ class Learner(ABC):
 
 
 class StandaloneLearner(Learner):
-    """A learner whose model is no network. Its tensors may grow from round to round; `spec.weights` has their first shapes."""
+    """A learner whose model is no network. Its tensors may grow from round to round;
+    `spec.weights` has their first shapes.
+    """
 
     @abstractmethod
     def make_initial_model(self) -> dict[str, Array]:

@@ -22,15 +22,16 @@ def add_learner(spec: TaskSpec, settings: LearnerSettings) -> TaskSpec:
     """
     if spec.client.example_privacy is not None:
         raise TaskInvalid(
-            f"task {spec.task!r}: client has example_privacy, which does not cover the sums of a learner: remove one of the two"
+            f"task {spec.task!r}: client has example_privacy, which does not cover the sums of a learner: "
+            "remove one of the two"
         )
     values = settings.model_dump(mode="json")
     learner = LEARNERS[settings.name](spec, values)
     tensors = spec.weights
     if learner.sums > limits.MAX_SUMS:
         raise TaskInvalid(
-            f"task {spec.task!r}: with the learner {settings.name}, a client would send {learner.sums:,} sums: expected at most "
-            f"{limits.MAX_SUMS:,}; use fewer inputs or classes, or train a network"
+            f"task {spec.task!r}: with the learner {settings.name}, a client would send {learner.sums:,} sums: "
+            f"expected at most {limits.MAX_SUMS:,}; use fewer inputs or classes, or train a network"
         )
     if isinstance(learner, StandaloneLearner):
         first = learner.make_initial_model()
@@ -51,7 +52,8 @@ def create_learner(spec: TaskSpec) -> Learner:
     """Return the learner of a task that has one.
 
     Raises:
-        ProgramInvalid: this version of Edgetrain lacks it, or would compute other sums than the one that built the task.
+        ProgramInvalid: this version of Edgetrain lacks it,
+            or would compute other sums than the one that built the task.
     """
     entry = spec.learner
     remedy = "use the version of Edgetrain that built the task, or build it again"

@@ -6,7 +6,8 @@ from edgetrain.contracts import KeeperTerms, SeedsQuestion, SumQuestion
 
 
 class MaskKeeper(Protocol):
-    """The party in secure aggregation that decrypts the seeds of the clients' masks, and returns only the sum of the masks.
+    """The party in secure aggregation that decrypts the seeds of the clients' masks,
+    and returns only the sum of the masks.
 
     All methods raise `TransientError` if a retry may succeed.
     """
@@ -23,6 +24,7 @@ class MaskKeeper(Protocol):
         """Return a part of the sum of these clients' masks, in numbers of `masked_bytes`.
 
         Raises:
-            MasksRefused: there are too few clients, the numbers are too narrow for noise, or the round was answered for another set.
+            MasksRefused: there are too few clients, the numbers are too narrow for noise,
+                or the round was answered for another set.
         """
         ...

@@ -1,4 +1,7 @@
-"""The checks that are possible on a masked update: its size, its metadata, and its seed or context. Its numbers are not readable."""
+"""The checks that are possible on a masked update: its size, its metadata, and its seed or context.
+
+Its numbers are not readable.
+"""
 
 import base64
 from collections.abc import Mapping
@@ -31,7 +34,10 @@ def read_masked_header(source: ByteSource, masked_bytes: int, *, client: str, ha
 
 
 def find_context_mismatch(contexts: Mapping[str, str | None]) -> str | None:
-    """Return why the masks of these sites do not cancel, or None if all have the same context. That includes all their keys."""
+    """Return why the masks of these sites do not cancel, or None if all have the same context.
+
+    That includes all their keys.
+    """
     groups: dict[str | None, list[str]] = {}
     for site, context in contexts.items():
         groups.setdefault(context, []).append(site)
@@ -40,11 +46,15 @@ def find_context_mismatch(contexts: Mapping[str, str | None]) -> str | None:
     if len(groups) == 1:
         return None
     first, *others = (", ".join(sites) for sites in groups.values())
-    return f"the masks of {first} are for other keys or terms than those of {' and of '.join(others)}, so the sum would be noise"
+    return (
+        f"the masks of {first} are for other keys or terms than those of {' and of '.join(others)}, "
+        "so the sum would be noise"
+    )
 
 
 def read_sealed_seed(header: Header, *, client: str) -> str:
-    """Return the seed of an update's mask from its header, in base64 and still sealed, that is, encrypted for the mask keeper.
+    """Return the seed of an update's mask from its header, in base64 and still sealed, that is,
+    encrypted for the mask keeper.
 
     Raises:
         UpdateSeedUnreadable: it is missing, is not base64, or has the wrong length.

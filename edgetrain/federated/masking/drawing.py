@@ -22,7 +22,9 @@ class MaskTarget(NamedTuple):
 
 
 class DrawnMask(NamedTuple):
-    """A mask, and what is sent with the masked numbers: its `seed`, encrypted for the mask keeper, or the `context` of a site's peers."""
+    """A mask, and what is sent with the masked numbers: its `seed`, encrypted for the mask keeper,
+    or the `context` of a site's peers.
+    """
 
     mask: Mask
     seed: str | None = None

@@ -11,8 +11,8 @@ from edgetrain.federated.sums import number_format
 def choose_round_format(run: RunRecord, clients: Sequence[ClientData], privacy: RoundPrivacy | None) -> NumberFormat:
     """Return the number format of a round in which functions train `clients`.
 
-    With masks the format includes the bytes of an element: the fewest in which the sum of all updates fits. If the run is also private,
-    the format includes how much noise the mask keeper adds.
+    With masks the format includes the bytes of an element: the fewest in which the sum of all updates fits.
+    If the run is also private, the format includes how much noise the mask keeper adds.
     """
     given = run.input
     chosen = number_format.choose_number_format(given.clients_per_round, given.max_abs_delta, given.max_examples)
@@ -37,7 +37,7 @@ def choose_round_format(run: RunRecord, clients: Sequence[ClientData], privacy: 
 def count_elements(specs: Sequence[TensorSpec], statistics: Collection[str]) -> int:
     """Return the number of integers in a masked update. A parameter takes one, or two if `statistics` names its tensor.
 
-    Those are the moving means and variances of normalisation layers. They can be too large for one fixed-point integer, so each is split
-    into two (`edgetrain.federated.sums.large_numbers`).
+    Those are the moving means and variances of normalisation layers. They can be too large for one fixed-point integer,
+    so each is split into two (`edgetrain.federated.sums.large_numbers`).
     """
     return sum(spec.size * (2 if spec.name in statistics else 1) for spec in specs)

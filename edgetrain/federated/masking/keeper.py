@@ -31,7 +31,10 @@ class AnsweredRounds(Protocol):
     """The keeper's memory of the rounds that it answered."""
 
     def claim(self, question: MaskedRound, row: AnsweredRound) -> bool:
-        """Record the question for which a round is answered. Returns False if the round was answered for a different one."""
+        """Record the question for which a round is answered.
+
+        Returns False if the round was answered for a different one.
+        """
         ...
 
 
@@ -61,26 +64,27 @@ class Keeper:
         """Return a part of the sum of the clients' masks, less the round's noise. Raises as `MaskKeeper.masks` does."""
         if question.noise is not None and question.masked_bytes != NOISY_BYTES:
             raise MasksRefused(
-                f"round {question.round} of {question.run_id}: noise was requested for numbers of {question.masked_bytes} bytes: "
-                f"expected {NOISY_BYTES}"
+                f"round {question.round} of {question.run_id}: "
+                f"noise was requested for numbers of {question.masked_bytes} bytes: expected {NOISY_BYTES}"
             )
         fewest = max(self._fewest, question.fewest)
         if len(question.seeds) < fewest:
             raise MasksRefused(
-                f"round {question.round} of {question.run_id}: the masks of {len(question.seeds)} clients were requested: "
-                f"expected at least {fewest}"
+                f"round {question.round} of {question.run_id}: "
+                f"the masks of {len(question.seeds)} clients were requested: expected at least {fewest}"
             )
         opened = self._decrypt_seeds(question)
         seeds = [seed for seed in opened.values() if seed is not None]
         if len(seeds) < len(opened):
             raise MasksRefused(
-                f"round {question.round} of {question.run_id}: {len(opened) - len(seeds)} seeds cannot be decrypted: expected "
-                "seeds for this keeper and this round"
+                f"round {question.round} of {question.run_id}: {len(opened) - len(seeds)} seeds cannot be decrypted: "
+                "expected seeds for this keeper and this round"
             )
         row = _summarize_question(question)
         if not self._answered.claim(question, row):
             raise MasksRefused(
-                f"round {question.round} of {question.run_id} was already summed for other clients: expected the same clients"
+                f"round {question.round} of {question.run_id} was already summed for other clients: "
+                "expected the same clients"
             )
         total = np.zeros(question.count, np.uint64)
         for start, stop in split_into_chunks(question.count, BLOCK):
@@ -91,16 +95,23 @@ class Keeper:
         return pack_elements(total, question.masked_bytes).tobytes()
 
     def _draw_noise(self, question: SumQuestion, row: AnsweredRound) -> npt.NDArray[np.int64]:
-        """Draw the noise of a private round. It follows from the keeper's key, so that the same question gets the same answer."""
+        """Draw the noise of a private round.
+
+        It follows from the keeper's key, so that the same question gets the same answer.
+        """
         secret = private_pem(self._key)
         seed = hmac.digest(secret, f"noise/{question.nonce}/{row.question_sha256}".encode(), "sha256")
         return discrete_gaussian(seed, question.first, question.count, float(question.noise or 0))
 
     def _decrypt_seeds(self, question: MaskedRound) -> dict[str, bytes | None]:
-        """Return each client's decrypted seed, or None for one that cannot be decrypted. The last question's result is cached."""
+        """Return each client's decrypted seed, or None for one that cannot be decrypted.
+
+        The last question's result is cached.
+        """
         asked = MaskedRound(**{name: getattr(question, name) for name in MaskedRound.model_fields})
         if self._opened[0] != asked:
-            # Earlier clients use the first context. It implies the width where that matters, because noise is only added to 8 bytes.
+            # Earlier clients use the first context.
+            # It implies the width where that matters, because noise is only added to 8 bytes.
             first = asked.model_copy(update={"version": 1})
             opened = {}
             for client, sealed in asked.seeds.items():
@@ -116,7 +127,9 @@ class Keeper:
 
 
 def _summarize_question(question: SumQuestion) -> AnsweredRound:
-    """Return the number of a question's clients, and a hash of their seeds, the size of the summed numbers, and the noise."""
+    """Return the number of a question's clients, and a hash of their seeds, the size of the summed numbers,
+    and the noise.
+    """
     fields = [question.fewest, question.masked_bytes, *sorted(question.seeds.items())]
     fields += [] if question.noise is None else [question.noise]
     return AnsweredRound(clients=len(question.seeds), question_sha256=hashlib.sha256(repr(fields).encode()).hexdigest())

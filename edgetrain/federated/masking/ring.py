@@ -18,8 +18,8 @@ SPARE_BYTES: Final = 2
 def view_elements(memory: bytes | bytearray | memoryview, count: int, size: MaskedBytes) -> UInt64:
     """Return the first `count` numbers in `memory`, which has `SPARE_BYTES` bytes beyond them.
 
-    The upper 16 bits of a 6-byte element belong to the next one. They do not affect sums modulo 2^48, and `reduce_to_ring` removes
-    them. So nothing is copied or shifted.
+    The upper 16 bits of a 6-byte element belong to the next one.
+    They do not affect sums modulo 2^48, and `reduce_to_ring` removes them. So nothing is copied or shifted.
     """
     return np.ndarray((count,), "<u8", buffer=memory, strides=(size,))
 

@@ -1,7 +1,7 @@
 """Encryption of seeds for the mask keeper: HPKE (RFC 9180) in base mode, with P-256, HKDF-SHA256 and AES-128-GCM.
 
-To *seal* a seed is to encrypt it, and to *open* it is to decrypt it; this is unrelated to a round's seal. The context, HPKE's `info`, names
-the sum for which the seed may be used. With another context the seed cannot be opened.
+To *seal* a seed is to encrypt it, and to *open* it is to decrypt it; this is unrelated to a round's seal. The context,
+HPKE's `info`, names the sum for which the seed may be used. With another context the seed cannot be opened.
 """
 
 import base64

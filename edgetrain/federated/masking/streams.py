@@ -1,4 +1,7 @@
-"""A client's mask: numbers derived from its seed, from any position on. AES-256 in counter mode encrypts zeros with the seed as its key."""
+"""A client's mask: numbers derived from its seed, from any position on.
+
+AES-256 in counter mode encrypts zeros with the seed as its key.
+"""
 
 from dataclasses import dataclass, field
 from typing import Final
@@ -29,7 +32,10 @@ class Mask:
 
 
 def expand_seed(seed: bytes, first: int, count: int, size: MaskedBytes) -> UInt64:
-    """Return `count` pseudorandom elements from position `first` on, like `view_elements`. The cipher's counter is the block's number."""
+    """Return `count` pseudorandom elements from position `first` on, like `view_elements`.
+
+    The cipher's counter is the block's number.
+    """
     block, skipped = divmod(first * size, AES_BLOCK)
     cipher = Cipher(algorithms.AES(seed), modes.CTR(block.to_bytes(AES_BLOCK)))
     stream = cipher.encryptor().update(bytes(skipped + count * size + SPARE_BYTES))

@@ -51,7 +51,9 @@ def sum_masked(
     ahead: int,
     has_seed: bool,
 ) -> TileSum:
-    """Write the sum of the updates with their masks to `sink`, as `sum_updates` does: raw little-endian int64, modulo 2^64."""
+    """Write the sum of the updates with their masks to `sink`, as `sum_updates` does:
+    raw little-endian int64, modulo 2^64.
+    """
     look = partial(open_masked, rules=rules, size=size, has_seed=has_seed)
     opened, refused = open_updates(updates, rules.number_format, look, max(1, ahead))
     numbers = count_elements(rules.specs, rules.statistics)
@@ -100,7 +102,9 @@ class UnmaskedSum:
     """Partial sums of masked updates, without their masks, as one partial sum: a `ByteSource`."""
 
     def __init__(self, partials: Sequence[ByteSource], masks: ByteSource | None, size: MaskedBytes) -> None:
-        """Combine the partial sums. `masks` is the sum of all masks, in elements of `size` bytes, or None if they cancel.
+        """Combine the partial sums.
+
+        `masks` is the sum of all masks, in elements of `size` bytes, or None if they cancel.
 
         Raises:
             ValueError: the sizes of the masks and of the partial sums differ.

@@ -15,7 +15,10 @@ def encode_tally(
     peers: PeerSeeds | None = None,
     omissions: Int64 | None = None,
 ) -> Tally:
-    """Return the numbers as they leave the client: masked, if the work has masks. The same `peers` may cover only one tally."""
+    """Return the numbers as they leave the client: masked, if the work has masks.
+
+    The same `peers` may cover only one tally.
+    """
     if terms.masks is None:
         return pack_tally(numbers, omissions=omissions)
     drawn = draw_mask(terms.masks, MaskTarget("tally", terms.run_id, terms.round, client, BYTES_PER_NUMBER), peers)

@@ -1,4 +1,6 @@
-"""Masked updates: one tensor of bytes, with the seed of its mask, encrypted for the mask keeper, or the context of a site's peers."""
+"""Masked updates: one tensor of bytes, with the seed of its mask, encrypted for the mask keeper,
+or the context of a site's peers.
+"""
 
 from collections.abc import Mapping
 from typing import Final
@@ -33,10 +35,13 @@ def mask_update(
     metadata: Mapping[str, str],
     peers: PeerSeeds | None = None,
 ) -> Pieces:
-    """Return the file that a client sends instead of its plain update, which has `metadata`. The same `peers` may cover only one.
+    """Return the file that a client sends instead of its plain update, which has `metadata`.
+
+    The same `peers` may cover only one.
 
     Raises:
-        UpdateOutOfBounds: the change of a normalisation layer's moving mean or variance does not fit into the masked sum.
+        UpdateOutOfBounds: the change of a normalisation layer's moving mean or variance does not fit into
+            the masked sum.
     """
     client = metadata["client"]
     examples = int(metadata["num_examples"])
@@ -59,7 +64,8 @@ def quantize_and_mask(
     A learner's sums are only masked.
 
     Raises:
-        UpdateOutOfBounds: the change of a normalisation layer's moving mean or variance does not fit into the masked sum.
+        UpdateOutOfBounds: the change of a normalisation layer's moving mean or variance does not fit into
+            the masked sum.
     """
     size = number_format.masked_bytes or 8
     masked = np.empty(size * count_elements(spec.weights, spec.statistics), np.uint8)
@@ -78,7 +84,8 @@ def quantize_and_mask(
             wholes.append(weight * split_off_wholes(values, unit))
             if wholes[-1].size and np.abs(wholes[-1]).max() >= bound:
                 raise UpdateOutOfBounds(
-                    f"{tensor.name} changed too much for a masked sum: expected data of a smaller range, or norm_statistics local",
+                    f"{tensor.name} changed too much for a masked sum: expected data of a smaller range, "
+                    "or norm_statistics local",
                     client=client,
                 )
         for start, stop in weights.split_into_chunks(tensor.size, BLOCK):

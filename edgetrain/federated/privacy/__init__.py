@@ -1,4 +1,6 @@
-"""Differential privacy. Each mechanism's module states its neighbouring relation, sensitivity, sampling, accountant and test.
+"""Differential privacy.
+
+Each mechanism's module states its neighbouring relation, sensitivity, sampling, accountant and test.
 
 Mechanisms:
     `private_sums`: DP-FedAvg, with noise from the aggregator, the mask keeper or each client.

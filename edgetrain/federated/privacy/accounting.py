@@ -1,14 +1,16 @@
 """Account for client-level differential privacy with Google's dp-accounting, which is loaded on first use.
 
-A round is the Poisson-subsampled Gaussian mechanism (`private_sums`). Renyi differential privacy (RDP; Mironov 2017) and the privacy loss
-distribution (PLD; Doroshenko et al. 2022) each give an upper bound on epsilon, and the smaller one is reported.
+A round is the Poisson-subsampled Gaussian mechanism (`private_sums`).
+Renyi differential privacy (RDP; Mironov 2017) and the privacy loss distribution (PLD; Doroshenko et al.
+2022) each give an upper bound on epsilon, and the smaller one is reported.
 
-An observer who knows the cohorts gains nothing from the sampling: a round is then the Gaussian mechanism with the sampling probability,
-and otherwise reveals nothing. That is the *cohort epsilon*. Devices are not sampled, and are accounted exactly (`gaussian`). A
-federation's epsilon is the larger of that of its imported clients and that of its devices.
+An observer who knows the cohorts gains nothing from the sampling:
+a round is then the Gaussian mechanism with the sampling probability, and otherwise reveals nothing.
+That is the *cohort epsilon*. Devices are not sampled, and are accounted exactly (`gaussian`).
+A federation's epsilon is the larger of that of its imported clients and that of its devices.
 
-The *uses* of a task's data are what is charged to its privacy budget: each run's *share* (its rounds and noisy metrics), and each noisy
-release of the task's column statistics (means and deviations).
+The *uses* of a task's data are what is charged to its privacy budget: each run's *share* (its rounds and noisy
+metrics), and each noisy release of the task's column statistics (means and deviations).
 """
 
 from collections import Counter
@@ -29,7 +31,8 @@ from edgetrain.federated.privacy.gaussian import (
 
 #: Integer orders. Fractional orders cost more time than they gain, because the PLD is tighter there anyway.
 RDP_ORDERS: Final = (*range(2, 64), 80, 96, 128, 192, 256, 512, 1024)
-#: Discretisation of the privacy loss. A finer one changes epsilon in the third decimal at most, and takes ten times as long.
+#: Discretisation of the privacy loss. A finer one changes epsilon in the third decimal at most,
+#: and takes ten times as long.
 PLD_STEP: Final = 1e-3
 #: Bounds of the search for a noise multiplier, and its relative precision.
 MIN_NOISE = 0.3
@@ -39,7 +42,8 @@ PRECISION: Final = 1.005
 SEARCH_FACTOR: Final = 1.25
 #: A metric's noise is at least that of this share of the run's epsilon, which costs the rounds little.
 METRIC_SHARE: Final = 0.25
-#: Bounds of the standard deviation of a metric's noise, as a fraction of its range. A metric that needs more is left out.
+#: Bounds of the standard deviation of a metric's noise, as a fraction of its range.
+#: A metric that needs more is left out.
 MIN_METRIC_DEVIATION = 0.005
 MAX_METRIC_DEVIATION = 0.15
 
@@ -48,7 +52,8 @@ GaussianRounds = tuple[float, float, int]
 
 
 def compute_epsilon(uses: Uses, delta: float) -> float:
-    """Return the epsilon of all `uses` (runs and noisy column statistics) together, against an observer who does not know the cohorts.
+    """Return the epsilon of all `uses` (runs and noisy column statistics) together,
+    against an observer who does not know the cohorts.
 
     Raises:
         ExtraMissing: dp-accounting is not installed.
@@ -57,7 +62,8 @@ def compute_epsilon(uses: Uses, delta: float) -> float:
 
 
 def compute_privacy_loss(uses: Uses, delta: float) -> PrivacyLoss:
-    """Return the epsilon of all `uses` (runs and noisy column statistics), and the larger one for an observer who knows the cohorts.
+    """Return the epsilon of all `uses` (runs and noisy column statistics),
+    and the larger one for an observer who knows the cohorts.
 
     Raises:
         ExtraMissing: dp-accounting is not installed.
@@ -71,10 +77,12 @@ def compute_privacy_loss(uses: Uses, delta: float) -> PrivacyLoss:
 
 
 def plan_share(run_id: str, run_input: RunInput, clients: int, measured: int = 0) -> RunShare:
-    """Return the share of the privacy budget that all rounds of a run will use, with the given noise or one calibrated to its epsilon.
+    """Return the share of the privacy budget that all rounds of a run will use,
+    with the given noise or one calibrated to its epsilon.
 
-    `measured` is the number of clients from whose test sets a metric with noise is wanted. If clients add the noise, its multiplier counts
-    half: the sensitivity is then twice the clip norm, because any update may be replaced by its opposite, and sampling does not help.
+    `measured` is the number of clients from whose test sets a metric with noise is wanted.
+    If clients add the noise, its multiplier counts half: the sensitivity is then twice the clip norm,
+    because any update may be replaced by its opposite, and sampling does not help.
 
     Raises:
         ExtraMissing: dp-accounting is not installed.
@@ -119,7 +127,9 @@ def calibrate_noise(epsilon: float, delta: float, sampling_probability: float, r
 
 
 def _calibrate_share(share: RunShare, epsilon: float, delta: float) -> RunShare:
-    """Return a run's `share` of the budget with the smallest noise multiplier that keeps it within `epsilon`, or raise `ValueError`."""
+    """Return a run's `share` of the budget with the smallest noise multiplier that keeps it within `epsilon`,
+    or raise `ValueError`.
+    """
 
     def with_noise(noise: float) -> Uses:
         return Uses(runs=(share.model_copy(update={"noise_multiplier": noise}),))
@@ -136,7 +146,8 @@ def _calibrate_share(share: RunShare, epsilon: float, delta: float) -> RunShare:
 
     if not suffices_by_rdp(MAX_NOISE):
         raise ValueError(
-            f"epsilon is {epsilon:g}: {share.rounds} rounds cannot reach it, even with noise of {MAX_NOISE:g} times the clip norm"
+            f"epsilon is {epsilon:g}: {share.rounds} rounds cannot reach it, "
+            f"even with noise of {MAX_NOISE:g} times the clip norm"
         )
     high = bisect_noise(suffices_by_rdp, MIN_NOISE, MAX_NOISE, PRECISION)
     low = max(MIN_NOISE, high / SEARCH_FACTOR)
@@ -146,7 +157,8 @@ def _calibrate_share(share: RunShare, epsilon: float, delta: float) -> RunShare:
 
 
 def _count_sampled_rounds(uses: Uses) -> tuple[GaussianRounds, ...]:
-    """Return the Gaussian mechanisms that are composed for an imported client: rounds, the task's column statistics, and metrics.
+    """Return the Gaussian mechanisms that are composed for an imported client:
+    rounds, the task's column statistics, and metrics.
 
     Each entry is a noise multiplier, a sampling probability, and how often that mechanism is applied.
     """

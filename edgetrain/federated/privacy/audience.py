@@ -1,4 +1,7 @@
-"""What a promotion or a roll-out reveals of a model that was trained on protected data. This module does not import NumPy."""
+"""What a promotion or a roll-out reveals of a model that was trained on protected data.
+
+This module does not import NumPy.
+"""
 
 from edgetrain import keys
 from edgetrain.contracts import Manifest
@@ -16,14 +19,18 @@ def describe_api_audience(manifest: Manifest) -> str | None:
 
 
 def describe_device_audience(manifest: Manifest) -> str | None:
-    """Return who gets the weights of a rolled-out version and with which epsilon, if it comes from sites or from a private run."""
+    """Return who gets the weights of a rolled-out version and with which epsilon,
+    if it comes from sites or from a private run.
+    """
     return _describe_disclosure(
         manifest, "Devices get the whole model: whoever has one can read its weights, and query it."
     )
 
 
 def _describe_disclosure(manifest: Manifest, audience: str) -> str | None:
-    """Return sentences on how a version was trained, its `audience` and its epsilon; None if it is neither from sites nor private."""
+    """Return sentences on how a version was trained, its `audience` and its epsilon;
+    None if it is neither from sites nor private.
+    """
     lineage = manifest.lineage
     conditions = list_version_conditions(manifest)
     sites = str(lineage.get("sites", "")).replace(",", ", ")
@@ -31,10 +38,16 @@ def _describe_disclosure(manifest: Manifest, audience: str) -> str | None:
         return None
     origin = f"was trained at the sites {sites}" if sites else "comes from a private run"
     if "example_epsilon" in lineage:
-        bound = f"It has {describe_example_epsilon(lineage['example_epsilon'], lineage['example_delta'])}, however often it is queried."
+        bound = (
+            f"It has {describe_example_epsilon(lineage['example_epsilon'], lineage['example_delta'])}, "
+            "however often it is queried."
+        )
     elif "epsilon" in lineage:
         unit = "site" if sites else "client"
-        bound = f"It has epsilon {lineage['epsilon']:.3g} per {unit} at delta {lineage['delta']:g}, however often it is queried."
+        bound = (
+            f"It has epsilon {lineage['epsilon']:.3g} per {unit} at delta {lineage['delta']:g}, "
+            "however often it is queried."
+        )
     else:
         bound = "It has no epsilon, so its answers may reveal something about the training data."
     doubts = [one.why for one in conditions if one.state != "holds"]

@@ -1,6 +1,7 @@
 """The privacy budget of a task's data: what may be charged to it, and how much of it runs in progress have reserved.
 
-A *use* is one charge: a run's rounds and noisy metrics (its *share*), or one noisy release of the task's column statistics.
+A *use* is one charge: a run's rounds and noisy metrics (its *share*),
+or one noisy release of the task's column statistics.
 """
 
 from collections.abc import Collection, Iterable
@@ -15,23 +16,27 @@ INSTEAD_OF_CENTRAL: Final = "a private federated run in place of central trainin
 
 
 def refuse_without_privacy(budget: PrivacyBudget, expected: str = "privacy in the run's input") -> None:
-    """Refuse to use data without differential privacy if they have a privacy budget. `expected` is what the user can do instead.
+    """Refuse to use data without differential privacy if they have a privacy budget.
+
+    `expected` is what the user can do instead.
 
     Raises:
         InvalidRunInput: they have one.
     """
     if budget.epsilon is not None:
         raise InvalidRunInput(
-            f"the data of task {budget.task!r} have a privacy budget (epsilon {budget.epsilon:g}): expected {expected}, or lift the "
-            f"budget with `edgetrain privacy budget {budget.task} --lift`"
+            f"the data of task {budget.task!r} have a privacy budget (epsilon {budget.epsilon:g}): "
+            f"expected {expected}, or lift the budget with `edgetrain privacy budget {budget.task} --lift`"
         )
 
 
 def list_charged_uses(budget: PrivacyBudget, devices: Iterable[DeviceRounds], running: Collection[str] = ()) -> Uses:
-    """Return what is charged to a privacy budget: the rounds and noisy metrics of each run, and the task's noisy column statistics.
+    """Return what is charged to a privacy budget: the rounds and noisy metrics of each run,
+    and the task's noisy column statistics.
 
-    The `running` runs count with all their reserved rounds, and the others with their completed rounds. In those others, a device is
-    charged only for the rounds that it took part in, and the result has the rounds of the device with the highest total privacy cost.
+    The `running` runs count with all their reserved rounds, and the others with their completed rounds.
+    In those others, a device is charged only for the rounds that it took part in,
+    and the result has the rounds of the device with the highest total privacy cost.
     """
     past = [share for share in budget.runs if share.run_id not in running and share.has_devices]
 
@@ -54,7 +59,9 @@ def list_charged_uses(budget: PrivacyBudget, devices: Iterable[DeviceRounds], ru
 def compute_spent_epsilon(
     budget: PrivacyBudget, devices: Iterable[DeviceRounds], running: Collection[str] = ()
 ) -> float:
-    """Return the epsilon of `list_charged_uses` plus that of lost runs, which basic composition adds because their noise is unknown."""
+    """Return the epsilon of `list_charged_uses` plus that of lost runs,
+    which basic composition adds because their noise is unknown.
+    """
     return compute_epsilon(list_charged_uses(budget, devices, running), budget.delta) + budget.lost_epsilon
 
 
@@ -63,8 +70,8 @@ def charge_run(
 ) -> PrivacyBudget:
     """Return the budget with a run's completed rounds charged, and with room for those that it has reserved.
 
-    Runs that are not `running` lose their room, and have to reserve it again if they are resumed. The budget is returned unchanged if it
-    already has more rounds of this run than `share`.
+    Runs that are not `running` lose their room, and have to reserve it again if they are resumed.
+    The budget is returned unchanged if it already has more rounds of this run than `share`.
 
     Raises:
         PrivacyBudgetSpent: there is not enough left.
@@ -87,10 +94,11 @@ def charge_program(
     devices: Collection[DeviceRounds],
     running: Collection[str],
 ) -> PrivacyBudget:
-    """Return the privacy budget after a training program was given to clients, with its task's noisy column statistics charged once.
+    """Return the privacy budget after a training program was given to clients,
+    with its task's noisy column statistics charged once.
 
-    `origin` says where the task's values come from. If they come from the clients' data without noise, the program is recorded among the
-    budget's `exposing_programs` instead.
+    `origin` says where the task's values come from. If they come from the clients' data without noise,
+    the program is recorded among the budget's `exposing_programs` instead.
 
     Raises:
         InvalidRunInput: it has values from the clients' data, and these have a budget.
@@ -116,14 +124,17 @@ def _check_room(
     what: str,
     remedy: str,
 ) -> None:
-    """Raise `PrivacyBudgetSpent` if the `changed` budget exceeds its epsilon. `what` and `remedy` are for the message."""
+    """Raise `PrivacyBudgetSpent` if the `changed` budget exceeds its epsilon.
+
+    `what` and `remedy` are for the message.
+    """
     if budget.epsilon is None or (wanted := compute_spent_epsilon(changed, devices, running)) <= budget.epsilon:
         return
     spent = compute_spent_epsilon(budget, devices)
     others = [run.run_id for run in budget.runs if run in changed.runs and run.reserved is not None]
     reserved = f", and more is reserved for {', '.join(others)}" if others else ""
     raise PrivacyBudgetSpent(
-        f"{what} would bring the data of task {budget.task!r} to epsilon {wanted:.3g}: their privacy budget is {budget.epsilon:g}, of "
-        f"which {spent:.3g} is spent{reserved}; {remedy}, or raise the budget with "
-        f"`edgetrain privacy budget {budget.task} --epsilon EPSILON`"
+        f"{what} would bring the data of task {budget.task!r} to epsilon {wanted:.3g}: "
+        f"their privacy budget is {budget.epsilon:g}, of which {spent:.3g} is spent{reserved}; "
+        f"{remedy}, or raise the budget with `edgetrain privacy budget {budget.task} --epsilon EPSILON`"
     )

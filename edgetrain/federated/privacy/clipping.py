@@ -1,14 +1,16 @@
 """Clipping of updates in private rounds: an update is scaled down to a norm, which may adapt to the clients.
 
-Adaptive: Andrew, Thakkar, McMahan, Ramaswamy: "Differentially Private Learning with Adaptive Clipping" (NeurIPS 2021), algorithm 1 with its
-settings. The norm C moves towards the median of the updates' norms. With b of n clients below C, and m expected clients:
+Adaptive: Andrew, Thakkar, McMahan, Ramaswamy: "Differentially Private Learning with Adaptive Clipping" (NeurIPS 2021),
+algorithm 1 with its settings. The norm C moves towards the median of the updates' norms.
+With b of n clients below C, and m expected clients:
 
     C <- C exp(-0.2 (s - 0.5)),   s = 0.5 + (b - n / 2 + N(0, t^2)) / m
 
 The count is a Gaussian mechanism, which shares the round's noise multiplier z: the sum gets (z^-2 - t^-2)^(-1/2).
 
 - Neighbouring relation: one client's update is replaced by zeros, as in `private_sums`.
-- Sensitivity: 1, because zeros are below any norm. Theorem 1 has 1/2, for an absent client; runs that an `earlier` version began keep that.
+- Sensitivity: 1, because zeros are below any norm. Theorem 1 has 1/2, for an absent client;
+  runs that an `earlier` version began keep that.
 - Sampling: that of the round.
 - Accountant: `accounting`, for which count and sum together are one mechanism with the noise multiplier z.
 - Test: `test_the_noise_of_sum_and_count_together_hides_an_update_against_zeros`.
@@ -32,7 +34,8 @@ LEARNING_RATE = 0.2
 #: Bounds of the norm, whatever the noise.
 MIN_CLIP_NORM = 1e-4
 MAX_CLIP_NORM = 1e4
-#: An update that is too long is scaled to slightly less than the norm, so that rounding does not exceed it. One below both was not scaled.
+#: An update that is too long is scaled to slightly less than the norm, so that rounding does not exceed it.
+#: One below both was not scaled.
 CLIPPED_FRACTION: Final = 1 - 2.0**-20
 UNCLIPPED_FRACTION: Final = 1 - 2.0**-16
 #: Counts are integers in this fraction of a client, so that their noise is fine enough.
@@ -41,7 +44,8 @@ EXACT: Final = Context(prec=50)
 
 
 def clip(delta: Mapping[str, Float32], order: Iterable[str], norm: float) -> dict[str, Float32]:
-    """Return the update `delta`, scaled down so that its Euclidean norm, over its tensors in this order, is at most `norm`.
+    """Return the update `delta`, scaled down so that its Euclidean norm, over its tensors in this order,
+    is at most `norm`.
 
     An update within the norm is returned unchanged. So is one with NaN or infinity, which is refused later.
     """
@@ -63,7 +67,9 @@ def count_unclipped(run_input: RunInput, cohort: Cohort, norms: Collection[float
 
 
 def compute_sum_noise(settings: PrivacySettings, privacy: RoundPrivacy, *, earlier: bool = False) -> float:
-    """Return the noise multiplier for the sum of the updates. It is larger than the round's if an adaptive clip norm takes a part.
+    """Return the noise multiplier for the sum of the updates.
+
+    It is larger than the round's if an adaptive clip norm takes a part.
 
     `earlier` means that an earlier version of Edgetrain began the run.
     """
@@ -98,5 +104,7 @@ def adapt_clip_norm(
 
 
 def _choose_count_noise(privacy: RoundPrivacy, *, earlier: bool) -> float:
-    """Return the deviation t of the count's noise: the paper's twentieth of the expected clients, but at least twice the multiplier."""
+    """Return the deviation t of the count's noise: the paper's twentieth of the expected clients,
+    but at least twice the multiplier.
+    """
     return max(privacy.expected_clients / 20, privacy.noise_multiplier * (1 if earlier else 2))

@@ -25,9 +25,14 @@ from edgetrain.federated.privacy.origins import (
 
 METRICS: Final = {
     "public": "The metrics are from a test set that belongs to no client.",
-    "noise": "The metric is the mean over the clients' own test sets after the last round, with noise that epsilon includes.",
-    None: "There are no metrics, because the test set belongs to the clients. Import a public one (--public-test; for a trainer with "
-    "`read`, simulate with --test DIR); a metric with noise needs more imported clients or a larger epsilon, and for an error --max-error.",
+    "noise": (
+        "The metric is the mean over the clients' own test sets after the last round, with noise that epsilon includes."
+    ),
+    None: (
+        "There are no metrics, because the test set belongs to the clients. "
+        "Import a public one (--public-test; for a trainer with `read`, simulate with --test DIR); "
+        "a metric with noise needs more imported clients or a larger epsilon, and for an error --max-error."
+    ),
 }
 TASK: Final = {
     "public": "The task's classes, columns and first weights are public, according to its author.",
@@ -38,8 +43,8 @@ EXAMPLE_TASK: Final = (
 )
 EXAMPLE_METRICS: Final = "Test examples are not protected, even the clients' own, because metrics have no noise."
 NOISY_METRICS: Final = (
-    "Sites that share noisy_metrics protect their test examples with noise, which their budgets pay for. Other test examples are not "
-    "protected."
+    "Sites that share noisy_metrics protect their test examples with noise, which their budgets pay for. "
+    "Other test examples are not protected."
 )
 EXAMPLE_COUNTS: Final = "Which clients take part, and how many examples each has, is not protected."
 #: Of a trainer that does its own DP-SGD.
@@ -47,7 +52,10 @@ AS_DECLARED: Final = "as declared by the trainer's code"
 DECLARED: Final = PrivacyCondition(
     name="noise",
     state="unknown",
-    why="The trainer's own code clips and adds the noise. Edgetrain checks what it declares, but cannot see whether that is true.",
+    why=(
+        "The trainer's own code clips and adds the noise. "
+        "Edgetrain checks what it declares, but cannot see whether that is true."
+    ),
 )
 
 
@@ -63,11 +71,15 @@ def describe_example_epsilon(epsilon: float | None, delta: float, *, is_declared
 
 def describe_privacy_loss(loss: PrivacyLoss) -> str:
     """Describe an epsilon per client, with that against an observer who knows the cohorts."""
-    return f"epsilon {loss.epsilon:.3g} at delta {loss.delta:g} ({loss.cohort_epsilon:.3g} for those who know who was drawn)"
+    return (
+        f"epsilon {loss.epsilon:.3g} at delta {loss.delta:g} ({loss.cohort_epsilon:.3g} for those who know "
+        "who was drawn)"
+    )
 
 
 def _assess_base(unprotected: str | None) -> PrivacyCondition:
-    """Return the condition that epsilon includes the base version (the one that the run started from) and its ancestors.
+    """Return the condition that epsilon includes the base version (the one that the run started from) and
+    its ancestors.
 
     It is broken if `unprotected` gives a reason why the model has no epsilon, and holds otherwise.
     """
@@ -79,7 +91,10 @@ def _assess_base(unprotected: str | None) -> PrivacyCondition:
 
 
 def _list_example_conditions(uses: ExampleUses, *, has_noise: bool, is_declared: bool) -> tuple[PrivacyCondition, ...]:
-    """Return the conditions of an epsilon per example. `has_noise`: sites share noisy metrics. `is_declared`: a trainer does the DP-SGD."""
+    """Return the conditions of an epsilon per example.
+
+    `has_noise`: sites share noisy metrics. `is_declared`: a trainer does the DP-SGD.
+    """
     return (
         PrivacyCondition(name="task", state="holds", why=EXAMPLE_TASK),
         PrivacyCondition(name="metrics", state="holds", why=NOISY_METRICS if has_noise else EXAMPLE_METRICS),
@@ -90,7 +105,9 @@ def _list_example_conditions(uses: ExampleUses, *, has_noise: bool, is_declared:
 
 
 def _list_client_conditions(origins: RunOrigins) -> tuple[PrivacyCondition, ...]:
-    """Return the conditions of an epsilon per client: on the task's values, the metrics, the base version and the published counts."""
+    """Return the conditions of an epsilon per client: on the task's values, the metrics,
+    the base version and the published counts.
+    """
     return (
         PrivacyCondition(name="task", state="holds", why=TASK[origins.task]),
         PrivacyCondition(name="metrics", state="holds", why=METRICS[origins.metrics]),
@@ -104,7 +121,10 @@ def _list_client_conditions(origins: RunOrigins) -> tuple[PrivacyCondition, ...]
 
 
 def _list_legacy_conditions(index: DataIndex | None, base_version: int | None) -> tuple[PrivacyCondition, ...]:
-    """Return the conditions of an epsilon that an earlier version of Edgetrain has recorded. `index` is that of the data, if known."""
+    """Return the conditions of an epsilon that an earlier version of Edgetrain has recorded.
+
+    `index` is that of the data, if known.
+    """
     task = PrivacyCondition(
         name="task", state="unknown", why="Its classes, means and variances may come from the clients' data."
     )
@@ -120,7 +140,10 @@ def _list_legacy_conditions(index: DataIndex | None, base_version: int | None) -
     base = PrivacyCondition(name="base", state="holds", why="It has no base version.")
     if base_version is not None:
         base = PrivacyCondition(name="base", state="broken", why=f"Epsilon leaves out base version {base_version}.")
-    why = "The size of each cohort and the data set's id were published, so epsilon is too small, often by a factor of three to four."
+    why = (
+        "The size of each cohort and the data set's id were published, so epsilon is too small, "
+        "often by a factor of three to four."
+    )
     return task, metrics, base, PrivacyCondition(name="counts", state="broken", why=why)
 
 
@@ -138,7 +161,10 @@ def list_version_conditions(manifest: Manifest, index: DataIndex | None = None) 
 def list_run_conditions(
     run: RunRecord, model: ModelPrivacy | None, index: DataIndex | None
 ) -> tuple[PrivacyCondition, ...]:
-    """Return the conditions of a private run's epsilon. `model` is that of any of its rounds, and `index` that of its data, if known."""
+    """Return the conditions of a private run's epsilon.
+
+    `model` is that of any of its rounds, and `index` that of its data, if known.
+    """
     if run.example_uses is not None:
         has_noise = bool(run.site_needs and run.site_needs.noisy)
         return _list_example_conditions(run.example_uses, has_noise=has_noise, is_declared=run.trainer is not None)

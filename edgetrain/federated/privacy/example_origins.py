@@ -1,7 +1,9 @@
-"""What the models of a run with `example_privacy` depend on, and their epsilon per example. This module does not import NumPy.
+"""What the models of a run with `example_privacy` depend on, and their epsilon per example.
 
-A *use* of the examples is one charge to that epsilon: a run's steps of DP-SGD, or one noisy release of the task's column statistics. A
-model also inherits the uses of its *base* version, the one that its run started from.
+This module does not import NumPy.
+
+A *use* of the examples is one charge to that epsilon: a run's steps of DP-SGD, or one noisy release of the task's
+column statistics. A model also inherits the uses of its *base* version, the one that its run started from.
 """
 
 from collections.abc import Mapping
@@ -28,11 +30,12 @@ EXAMPLE_USES: Final = "example_uses"
 
 
 def collect_earlier_uses(index: DataIndex, program: ProgramPointer, base: Manifest | None) -> ExampleUses:
-    """Return what counts towards a run's epsilon per example before it trains: its task's column statistics and its base version.
+    """Return what counts towards a run's epsilon per example before it trains:
+    its task's column statistics and its base version.
 
-    `base` is the version that the run starts from. The column statistics have noise that hides whether a client has data. One example can
-    change a client's part in them from one extreme to the other, which is twice as far, so their noise counts half. If that is too little
-    noise, the result says that the model has no epsilon.
+    `base` is the version that the run starts from. The column statistics have noise that hides whether a client
+    has data. One example can change a client's part in them from one extreme to the other, which is twice as far,
+    so their noise counts half. If that is too little noise, the result says that the model has no epsilon.
 
     Raises:
         InvalidRunInput: the task has values from the clients' data as they are.
@@ -49,23 +52,30 @@ def collect_earlier_uses(index: DataIndex, program: ProgramPointer, base: Manife
 
 
 def read_example_uses(manifest: Manifest) -> ExampleUses | None:
-    """Return what a version's epsilon per example is composed of, from its manifest; None if its run had no `example_privacy`.
+    """Return what a version's epsilon per example is composed of, from its manifest;
+    None if its run had no `example_privacy`.
 
-    These are the DP-SGD steps of its run and of the versions that it descends from, and any noisy column statistics of their task.
+    These are the DP-SGD steps of its run and of the versions that it descends from,
+    and any noisy column statistics of their task.
     """
     entry = manifest.lineage.get(EXAMPLE_USES)
     return None if entry is None else ExampleUses.model_validate(entry)
 
 
 def make_example_use(run_id: str, client: ClientSettings, rounds: int) -> ExampleUse:
-    """Return a run's steps of DP-SGD in this many rounds. Each round counts, whether or not the example's client has trained in it."""
+    """Return a run's steps of DP-SGD in this many rounds.
+
+    Each round counts, whether or not the example's client has trained in it.
+    """
     assert client.example_privacy is not None, "the run protects examples"  # noqa: S101
     assert client.steps is not None, "such settings have steps"  # noqa: S101
     return ExampleUse(id=run_id, privacy=client.example_privacy, steps=rounds * client.steps)
 
 
 def compute_example_epsilon(uses: ExampleUses, delta: float) -> float | None:
-    """Return the epsilon per example of all `uses` (DP-SGD steps and noisy column statistics), or None if they are marked unprotected."""
+    """Return the epsilon per example of all `uses` (DP-SGD steps and noisy column statistics),
+    or None if they are marked unprotected.
+    """
     return None if uses.unprotected else compute_tight_epsilon(((use.privacy, use.steps) for use in uses.uses), delta)
 
 
@@ -91,13 +101,17 @@ def check_example_epsilon(run: RunRecord, rounds: int) -> None:
     epsilon = compute_tight_epsilon([(use.privacy, use.steps)], settings.delta)
     if epsilon > settings.epsilon:
         raise PrivacyBudgetSpent(
-            f"{rounds} rounds would bring run {run.run_id!r} to epsilon {epsilon:.3g} per example, but its input allows "
-            f"{settings.epsilon:g}: start another run from its model (base_version), which spends more of the privacy budget"
+            f"{rounds} rounds would bring run {run.run_id!r} to epsilon {epsilon:.3g} per example, "
+            f"but its input allows {settings.epsilon:g}: start another run from its model (base_version), "
+            "which spends more of the privacy budget"
         )
 
 
 def add_example_lineage(lineage: Mapping[str, Any], run: RunRecord, rounds: int) -> dict[str, Any]:
-    """Return a version's lineage. With `example_privacy` it gets its epsilon, and loses the data's id, which is a checksum of them."""
+    """Return a version's lineage.
+
+    With `example_privacy` it gets its epsilon, and loses the data's id, which is a checksum of them.
+    """
     settings = run.input.example_privacy
     earlier = run.example_uses
     if settings is None or earlier is None:
@@ -114,7 +128,8 @@ def add_example_lineage(lineage: Mapping[str, Any], run: RunRecord, rounds: int)
 def _inherit_uses(base: Manifest | None) -> ExampleUses:
     """Return the privacy charges per example that a run inherits from `base`, the version that it starts from.
 
-    There are none without a base or with a pretrained one. A base trained without `example_privacy` marks the result as unprotected.
+    There are none without a base or with a pretrained one.
+    A base trained without `example_privacy` marks the result as unprotected.
     """
     if base is None or base.lineage.get("architecture") == "pretrained":
         return ExampleUses()

@@ -1,4 +1,7 @@
-"""The clients' settings in a run with `example_privacy`, and what their noise cannot cover. This module does not import NumPy."""
+"""The clients' settings in a run with `example_privacy`, and what their noise cannot cover.
+
+This module does not import NumPy.
+"""
 
 from edgetrain import limits
 from edgetrain.contracts import ClientSettings, ExamplePrivacy, RunInput, TaskSpec
@@ -9,7 +12,8 @@ from edgetrain.inputs.declarations import find_settings, is_forecast
 
 
 def apply_example_privacy(client: ClientSettings, run_input: RunInput, spec: TaskSpec) -> ClientSettings:
-    """Return the settings of a run's clients with its `example_privacy`, if it has any: with a number of steps, and their noise.
+    """Return the settings of a run's clients with its `example_privacy`, if it has any:
+    with a number of steps, and their noise.
 
     Raises:
         InvalidRunInput: the noise cannot cover the task, or cannot reach the epsilon.
@@ -17,15 +21,16 @@ def apply_example_privacy(client: ClientSettings, run_input: RunInput, spec: Tas
     wanted = run_input.example_privacy
     if spec.client.example_privacy is not None:
         raise InvalidRunInput(
-            f"task {spec.task!r} has example_privacy in its client settings: remove it there, and give it to the run (--example-epsilon)"
+            f"task {spec.task!r} has example_privacy in its client settings: "
+            "remove it there, and give it to the run (--example-epsilon)"
         )
     if wanted is None:
         return client
     steps = count_private_steps(client, wanted.sampling_rate)
     if steps > limits.MAX_CLIENT_STEPS:
         raise InvalidRunInput(
-            f"example_privacy.sampling_rate is {wanted.sampling_rate:g}, which makes {steps:,} steps in a round: expected at most "
-            f"{limits.MAX_CLIENT_STEPS:,}; give a larger rate, or client.steps"
+            f"example_privacy.sampling_rate is {wanted.sampling_rate:g}, which makes {steps:,} steps in a round: "
+            f"expected at most {limits.MAX_CLIENT_STEPS:,}; give a larger rate, or client.steps"
         )
     # Sites and devices charge Renyi's bound to their ledgers, and a run whose epsilon is their budget has to fit.
     is_tight = not run_input.sites and not run_input.devices
@@ -48,7 +53,9 @@ def count_private_steps(client: ClientSettings, sampling_rate: float) -> int:
 
 
 def find_dp_sgd_obstacle(spec: TaskSpec, settings: ClientSettings) -> str | None:
-    """Return a sentence about what would escape the noise of the settings' `example_privacy`, or None if nothing would."""
+    """Return a sentence about what would escape the noise of the settings' `example_privacy`,
+    or None if nothing would.
+    """
     if settings.example_privacy is None:
         return None
     if settings.without_steps is not None:
@@ -59,7 +66,8 @@ def find_dp_sgd_obstacle(spec: TaskSpec, settings: ClientSettings) -> str | None
 
 
 def find_shared_data(spec: TaskSpec, *, by_owners: bool) -> str | None:
-    """Return a sentence if several of a task's training examples have the same data, of which noise would hide only one; else None.
+    """Return a sentence if several of a task's training examples have the same data,
+    of which noise would hide only one; else None.
 
     `by_owners` means that sites or devices hold all examples.
     """
@@ -76,25 +84,29 @@ def find_shared_data(spec: TaskSpec, *, by_owners: bool) -> str | None:
 
 
 def find_task_obstacle(spec: TaskSpec) -> str | None:
-    """Return a sentence about what in a task would escape the noise of any `example_privacy`, or None if nothing would."""
+    """Return a sentence about what in a task would escape the noise of any `example_privacy`,
+    or None if nothing would.
+    """
     if is_forecast(spec):
         return (
-            f"example_privacy cannot cover task {spec.task!r}, because each reading of a forecast is in many windows, and the label of "
-            "another: train it without noise; --secure-aggregation hides each client's sums"
+            f"example_privacy cannot cover task {spec.task!r}, because each reading of a forecast is in many windows, "
+            "and the label of another: train it without noise; --secure-aggregation hides each client's sums"
         )
     if spec.trainer is not None and DP_SGD not in spec.trainer.takes:
         return (
-            f"example_privacy cannot cover task {spec.task!r}, which has its own trainer, whose steps Edgetrain cannot clip: let train "
-            f"do DP-SGD itself, with the parameter {DP_SGD} (docs/privacy.md), or use privacy for whole clients (--epsilon)"
+            f"example_privacy cannot cover task {spec.task!r}, which has its own trainer, "
+            "whose steps Edgetrain cannot clip: let train do DP-SGD itself, "
+            f"with the parameter {DP_SGD} (docs/privacy.md), or use privacy for whole clients (--epsilon)"
         )
     if spec.statistics:
         return (
-            f"example_privacy cannot cover task {spec.task!r}, because {spec.statistics[0]} is computed from whole batches: expected "
-            "LayerNormalization or GroupNormalization in place of BatchNormalization, or that layer frozen"
+            f"example_privacy cannot cover task {spec.task!r}, because {spec.statistics[0]} is computed "
+            "from whole batches: expected LayerNormalization or GroupNormalization in place of BatchNormalization, "
+            "or that layer frozen"
         )
     if spec.class_weight == "balanced":
         return (
-            f"example_privacy cannot cover task {spec.task!r}, because with class_weight 'balanced' one label changes the weights of all "
-            "examples: expected a number for each class, or no class_weight"
+            f"example_privacy cannot cover task {spec.task!r}, because with class_weight 'balanced' one label changes "
+            "the weights of all examples: expected a number for each class, or no class_weight"
         )
     return None

@@ -1,11 +1,14 @@
-"""Account for DP-SGD: the epsilon of one example, and the noise multiplier for an epsilon. This module needs only the standard library.
+"""Account for DP-SGD: the epsilon of one example, and the noise multiplier for an epsilon.
+
+This module needs only the standard library.
 
 - Neighbouring relation: a client's training set with one example added or removed.
 - Sensitivity: the clip norm, in L2, of a step's sum of gradients (`edgetrain.models.runtime.private_steps`).
 - Sampling: Poisson, in secret, anew for each step.
-- Accountant: a run's steps are fixed beforehand, so its models get the tight epsilon (`fourier_accountant`). An owner's ledger charges
-  runs that were chosen after earlier results. It is a Renyi filter, which is known to hold for those (Feldman, Zrnic: "Individual Privacy
-  Accounting via a Renyi Filter", 2021), and converts to epsilon as in Canonne, Kamath, Steinke (2020), proposition 12.
+- Accountant: a run's steps are fixed beforehand, so its models get the tight epsilon (`fourier_accountant`).
+  An owner's ledger charges runs that were chosen after earlier results. It is a Renyi filter,
+  which is known to hold for those (Feldman, Zrnic: "Individual Privacy Accounting via a Renyi Filter", 2021),
+  and converts to epsilon as in Canonne, Kamath, Steinke (2020), proposition 12.
 - Test: `tests/unit/federated/test_example_accounting.py`, against both accountants of dp-accounting.
 """
 
@@ -49,7 +52,9 @@ def compute_rdp_epsilon(releases: Releases, delta: float) -> float:
 
 
 def compute_tight_epsilon(releases: Releases, delta: float) -> float:
-    """Return the epsilon of one example after these releases. It is never above `compute_rdp_epsilon`, and raises as that does.
+    """Return the epsilon of one example after these releases.
+
+    It is never above `compute_rdp_epsilon`, and raises as that does.
 
     It is tight except at small rates or with few steps (docs/reference/privacy.md#where-the-accountants-are-loose).
     """
@@ -66,7 +71,8 @@ def compute_tight_epsilon(releases: Releases, delta: float) -> float:
 def calibrate_example_noise(
     epsilon: float, delta: float, sampling_rate: float, steps: int, earlier: Releases = (), *, is_tight: bool = False
 ) -> float:
-    """Return the smallest noise multiplier, from `MIN_EXAMPLE_NOISE`, that keeps these steps and the `earlier` ones within `epsilon`.
+    """Return the smallest noise multiplier, from `MIN_EXAMPLE_NOISE`,
+    that keeps these steps and the `earlier` ones within `epsilon`.
 
     The epsilon is that of ledgers, unless it `is_tight`.
 
@@ -84,7 +90,8 @@ def calibrate_example_noise(
 
     if not is_enough(compute_rdp_epsilon, MAX_EXAMPLE_NOISE):
         raise ValueError(
-            f"epsilon is {epsilon:g}: {steps:,} steps cannot reach it, even with noise of {MAX_EXAMPLE_NOISE:g} times the clip norm"
+            f"epsilon is {epsilon:g}: {steps:,} steps cannot reach it, "
+            f"even with noise of {MAX_EXAMPLE_NOISE:g} times the clip norm"
         )
     noise = bisect(compute_rdp_epsilon, MIN_EXAMPLE_NOISE, MAX_EXAMPLE_NOISE)
     if not is_tight:
@@ -94,9 +101,11 @@ def calibrate_example_noise(
 
 
 def is_dominated(releases: Releases, allowed: Releases) -> bool:
-    """Return whether the Renyi divergence of these releases is within that of the `allowed` ones, at each order that can count.
+    """Return whether the Renyi divergence of these releases is within that of the `allowed` ones,
+    at each order that can count.
 
-    Further releases and a larger delta only lower the best order, so those above the best one for `MIN_DELTA` never count.
+    Further releases and a larger delta only lower the best order,
+    so those above the best one for `MIN_DELTA` never count.
     """
     steps = _count_steps(releases)
     most = _count_steps(allowed)

@@ -1,16 +1,18 @@
-"""Compute the tight epsilon of Poisson-subsampled Gaussian steps from the moments of their privacy loss, with the standard library alone.
+"""Compute the tight epsilon of Poisson-subsampled Gaussian steps from the moments of their privacy loss,
+with the standard library alone.
 
-The privacy loss L of a composition is the sum of its steps' losses, so its moment-generating function M(z) = E[exp(z L)] is the product of
-theirs. For any real part of z above 0, the hockey-stick divergence is an integral of M along a vertical line (Alghamdi et al., "The
-Saddle-Point Accountant for Differential Privacy", ICML 2023):
+The privacy loss L of a composition is the sum of its steps' losses, so its moment-generating function M(z) = E[exp(z
+L)] is the product of theirs. For any real part of z above 0, the hockey-stick divergence is an integral of M along a
+vertical line (Alghamdi et al., "The Saddle-Point Accountant for Differential Privacy", ICML 2023):
 
     delta(epsilon) = 1 / (2 pi) * integral of M(z) exp(-z epsilon) / (z (z + 1)) over the imaginary part of z
 
-The trapezoidal rule can only overestimate it: by Poisson's summation formula its error is a sum of further, positive deltas. The integral
-is cut off where M has become negligible. Adding an example and removing one have different losses, and the larger delta counts.
+The trapezoidal rule can only overestimate it: by Poisson's summation formula its error is a sum of further,
+positive deltas. The integral is cut off where M has become negligible.
+Adding an example and removing one have different losses, and the larger delta counts.
 
-This is what an accountant of privacy loss distributions computes. Functions and devices lack dp-accounting and SciPy, so its result
-serves as the reference in `tests/unit/federated/test_example_accounting.py`.
+This is what an accountant of privacy loss distributions computes. Functions and devices lack dp-accounting and SciPy,
+so its result serves as the reference in `tests/unit/federated/test_example_accounting.py`.
 """
 
 import cmath
@@ -25,7 +27,8 @@ from edgetrain.federated.privacy.subsampled_gaussian import compute_log_moment
 StepCounts = Mapping[tuple[float, float], int]
 #: The points are so dense that the trapezoidal rule adds about exp(-this) times delta.
 ALIASING: Final = 8
-#: The integral ends where the rest is below this share of delta. The result keeps `MARGIN` of delta in reserve for that.
+#: The integral ends where the rest is below this share of delta.
+#: The result keeps `MARGIN` of delta in reserve for that.
 NEGLIGIBLE = 1e-5
 MARGIN = 1e-3
 #: Few steps at a small rate have a loss that is nearly discrete, and an integral that needs more points than this.
@@ -36,7 +39,10 @@ BISECTIONS = 24
 
 
 def tighten_epsilon(steps: StepCounts, delta: float, bound: float, order: float) -> float:
-    """Return an epsilon of at most `bound`, which is the Renyi accountant's at its best `order`. It stays if the integral does not end."""
+    """Return an epsilon of at most `bound`, which is the Renyi accountant's at its best `order`.
+
+    It stays if the integral does not end.
+    """
     tilt = order - 1
     spacing = 2 * pi * tilt / (ALIASING - log(delta))
     low = MIN_SHARE * bound
@@ -64,7 +70,9 @@ def tighten_epsilon(steps: StepCounts, delta: float, bound: float, order: float)
 def _sample_line(
     steps: StepCounts, tilt: float, spacing: float, log_limit: float, is_removal: bool
 ) -> list[tuple[complex, complex]]:
-    """Return z with log M(z) for z = tilt + i k spacing, until the rest of the integral is below the limit; nothing if it never is."""
+    """Return z with log M(z) for z = tilt + i k spacing, until the rest of the integral is below the limit;
+    nothing if it never is.
+    """
     line = []
     for k in range(MAX_POINTS):
         z = complex(tilt, k * spacing)

@@ -1,9 +1,10 @@
 """Account exactly for the Gaussian mechanism without sampling. This module needs only the standard library.
 
-Releases with the noise multipliers z_i are together one release with z^-2 = sum(z_i^-2), its *cost*. That is mu^2 in mu-GDP (Dong,
-Roth, Su: "Gaussian Differential Privacy", 2022). It also holds if each release is chosen after the earlier ones, within a limit that
-was fixed before (Smith, Thakurta: "Fully Adaptive Composition for Gaussian Differential Privacy", 2022). Delta is that of Balle and
-Wang, "Improving the Gaussian Mechanism for Differential Privacy" (ICML 2018), theorem 8.
+Releases with the noise multipliers z_i are together one release with z^-2 = sum(z_i^-2), its *cost*.
+That is mu^2 in mu-GDP (Dong, Roth, Su: "Gaussian Differential Privacy", 2022).
+It also holds if each release is chosen after the earlier ones, within a limit that was fixed before (Smith, Thakurta:
+"Fully Adaptive Composition for Gaussian Differential Privacy", 2022).
+Delta is that of Balle and Wang, "Improving the Gaussian Mechanism for Differential Privacy" (ICML 2018), theorem 8.
 """
 
 from collections.abc import Callable
@@ -29,7 +30,10 @@ def calibrate_gaussian_noise(epsilon: float, delta: float) -> float:
 
 
 def bisect_noise(is_enough: Callable[[float], bool], low: float, high: float, precision: float) -> float:
-    """Return a noise multiplier that is enough, within the factor `precision` of the smallest one from `low` on. `high` must be enough."""
+    """Return a noise multiplier that is enough, within the factor `precision` of the smallest one from `low` on.
+
+    `high` must be enough.
+    """
     while high / low > precision:
         middle = sqrt(low * high)
         low, high = (low, middle) if is_enough(middle) else (middle, high)
@@ -37,7 +41,10 @@ def bisect_noise(is_enough: Callable[[float], bool], low: float, high: float, pr
 
 
 def _compute_delta(cost: float, epsilon: float) -> float:
-    """Return the exact delta at `epsilon` of composed Gaussian mechanisms. `cost` is the sum of their 1 / noise_multiplier^2."""
+    """Return the exact delta at `epsilon` of composed Gaussian mechanisms.
+
+    `cost` is the sum of their 1 / noise_multiplier^2.
+    """
     mu = sqrt(cost)
     below, above = (erfc((epsilon / mu + side * mu / 2) / sqrt(2)) / 2 for side in (-1, 1))
     return below - exp(epsilon + log(above)) if above else below

@@ -1,12 +1,14 @@
 """Discrete Gaussian noise: whole numbers x with probability proportional to exp(-x^2 / (2 sigma^2)), drawn from a seed.
 
-Canonne, Kamath, Steinke: "The Discrete Gaussian for Differential Privacy" (NeurIPS 2020). As in the paper, a number is proposed and then
-accepted with the exact probability, by algorithm 1. Here the proposals are strips of a width w that is a power of two: strip k has a weight
-of exp(-(k w)^2 / (2 sigma^2)), and a number in it is accepted with exp(-j (2 k w + j) / (2 sigma^2)), j being its position in the strip.
+Canonne, Kamath, Steinke: "The Discrete Gaussian for Differential Privacy" (NeurIPS 2020).
+As in the paper, a number is proposed and then accepted with the exact probability, by algorithm 1.
+Here the proposals are strips of a width w that is a power of two: strip k has a weight of exp(-(k w)^2 / (2 sigma^2)),
+and a number in it is accepted with exp(-j (2 k w + j) / (2 sigma^2)), j being its position in the strip.
 
-The numbers have positions, as a model's parameters have. They are drawn in blocks, each from its own part of a stream of SHAKE-128, so
-that a range has the same numbers however it is requested. Only integers, decimals and operations that IEEE 754 rounds identically
-everywhere are used: a seed gives the same bits on every machine. The distribution differs from the exact one by less than 2^-50.
+The numbers have positions, as a model's parameters have. They are drawn in blocks,
+each from its own part of a stream of SHAKE-128, so that a range has the same numbers however it is requested.
+Only integers, decimals and operations that IEEE 754 rounds identically everywhere are used:
+a seed gives the same bits on every machine. The distribution differs from the exact one by less than 2^-50.
 """
 
 import hashlib
@@ -82,8 +84,8 @@ def _accepted(words: "_Words", proposals: int, sigma: float) -> Int64:
 def _happens(words: "_Words", exponents: Float64) -> npt.NDArray[np.bool_]:
     """Draw, for each exponent x >= 0, an event of probability exp(-x): algorithm 1 of the paper, vectorised.
 
-    Draws with probabilities x/1, x/2, x/3, ... continue until one fails; the event is that this draw has an odd number. For x >= 1 it
-    is the conjunction of two events of probability exp(-x/2).
+    Draws with probabilities x/1, x/2, x/3, ... continue until one fails; the event is that this draw has an odd number.
+    For x >= 1 it is the conjunction of two events of probability exp(-x/2).
     """
     happened = np.ones(len(exponents), np.bool_)
     large = exponents >= 1

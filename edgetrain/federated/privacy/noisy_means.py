@@ -1,7 +1,9 @@
-"""The Gaussian mechanism for means over clients: a metric on their test sets, or the means and deviations of their tables' columns.
+"""The Gaussian mechanism for means over clients: a metric on their test sets,
+or the means and deviations of their tables' columns.
 
 - Neighbouring relation: one client has data, or has none.
-- Sensitivity: sqrt(groups (numbers + 1)) in L2, because a client adds a number from -1 to 1 to each sum and to each group's count.
+- Sensitivity: sqrt(groups (numbers + 1)) in L2, because a client adds a number from -1 to 1 to each sum and to each
+  group's count.
 - Sampling: none is counted.
 - Accountant: `accounting`, as one round with the sampling probability 1.
 - Test: `test_a_mean_with_noise_has_the_noise_of_its_multiplier`.
@@ -21,10 +23,12 @@ STEPS: Final = 2**20
 
 
 def compute_noisy_means(values: Float64, noise_multiplier: float) -> Float64:
-    """Return the means [groups, numbers] of the clients' `values` [clients, groups, numbers], which are clipped to 0 to 1.
+    """Return the means [groups, numbers] of the clients' `values` [clients, groups, numbers],
+    which are clipped to 0 to 1.
 
-    A client whose numbers of a group are not all finite has no part in this group, so the number of clients in it gets noise, too. Each
-    client adds a number from -1 to 1 to each sum and count. The noise is new with every call, and nobody learns its seed.
+    A client whose numbers of a group are not all finite has no part in this group,
+    so the number of clients in it gets noise, too. Each client adds a number from -1 to 1 to each sum and count.
+    The noise is new with every call, and nobody learns its seed.
     """
     _, groups, numbers = values.shape
     has = np.isfinite(values).all(2, keepdims=True)
@@ -36,5 +40,7 @@ def compute_noisy_means(values: Float64, noise_multiplier: float) -> Float64:
 
 
 def compute_mean_noise(noise_multiplier: float, groups: int, numbers: int) -> float:
-    """Return the standard deviation of the noise on each sum: the multiplier times the sensitivity, in units of one client."""
+    """Return the standard deviation of the noise on each sum: the multiplier times the sensitivity,
+    in units of one client.
+    """
     return noise_multiplier * sqrt(groups * (numbers + 1))

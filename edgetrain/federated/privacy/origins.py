@@ -1,10 +1,10 @@
 """The origin of everything that a private run publishes. This module does not import NumPy.
 
-A value's *origin* says where it comes from: it is public, or computed from the clients' data with noise, or taken from them as they are. A
-version's *lineage* is the part of its manifest that says how it was made.
+A value's *origin* says where it comes from: it is public, or computed from the clients' data with noise,
+or taken from them as they are. A version's *lineage* is the part of its manifest that says how it was made.
 
-The rule is that a printed epsilon covers all that its audience can see. So each part is public, or has noise and is charged, or is left
-out. A run for which none of these is possible is refused before it begins.
+The rule is that a printed epsilon covers all that its audience can see. So each part is public,
+or has noise and is charged, or is left out. A run for which none of these is possible is refused before it begins.
 """
 
 from collections.abc import Iterable, Mapping
@@ -37,8 +37,8 @@ from edgetrain.errors import DataInvalid, InvalidRunInput
 
 #: The entry of a version's lineage that has its `VersionPrivacy`.
 PRIVACY: Final = "privacy"
-#: Files of a version, and entries of its lineage, that follow from the task, the run's input and its noisy sums. A private run
-#: publishes nothing else: whoever adds to a version has to give it an origin here.
+#: Files of a version, and entries of its lineage, that follow from the task, the run's input and its noisy sums.
+#: A private run publishes nothing else: whoever adds to a version has to give it an origin here.
 PUBLISHED: Final = frozenset(
     {keys.WEIGHTS_FILE, keys.PROGRAM_FILE, keys.SPEC_FILE, keys.MODEL_FILE, keys.DETECTOR_FILE, keys.LICENSE_FILE}
     | {keys.TRAINER_FILE, keys.SELF_TEST_FILE}
@@ -47,7 +47,8 @@ PUBLISHED: Final = frozenset(
     | {THRESHOLDS, TASK_THRESHOLDS}  # the task's, or an operator's
     | {SOLVED_LAYER}  # the task's
 )
-#: Files, and entries of a lineage, that are measured on the test set, and that a private run has only if that is public.
+#: Files, and entries of a lineage, that are measured on the test set,
+#: and that a private run has only if that is public.
 PUBLIC_TEST_ENTRIES: Final = frozenset({QUALITY, ASSESSMENT, PROBABILITIES, HEAD_RESULTS, keys.REFERENCE_FILE})
 #: Entries of a lineage that come from the clients' data, and that a private run leaves out.
 CLIENT_DATA_ENTRIES: Final = frozenset({"dataset_id"})
@@ -64,7 +65,9 @@ def has_public_test(index: DataIndex) -> bool:
 
 
 def has_clients_classes(index: DataIndex) -> bool:
-    """Return whether the classes were found in the clients' annotations, and not in generated or public data or in the user's list."""
+    """Return whether the classes were found in the clients' annotations,
+    and not in generated or public data or in the user's list.
+    """
     source = index.source
     return bool(index.labels) and not (
         PUBLIC_CLASSES in source or "dataset" in source or source.get("kind") == "generated"
@@ -72,19 +75,24 @@ def has_clients_classes(index: DataIndex) -> bool:
 
 
 def count_measured_clients(origins: RunOrigins | None, clients: int) -> int:
-    """Return how many clients measure a metric with noise: all, up to `MAX_EVALUATION_CLIENTS`, or 0 if the run has no such metric."""
+    """Return how many clients measure a metric with noise: all, up to `MAX_EVALUATION_CLIENTS`,
+    or 0 if the run has no such metric.
+    """
     return min(clients, limits.MAX_EVALUATION_CLIENTS) if origins is not None and origins.metrics == "noise" else 0
 
 
 def determine_origins(
     run_input: RunInput, index: DataIndex, program: ProgramPointer, spec: TaskSpec, base: Manifest | None
 ) -> RunOrigins:
-    """Return where a private run's task values and metrics come from: whether they are public or have noise, or the metrics are left out.
+    """Return where a private run's task values and metrics come from: whether they are public or have noise,
+    or the metrics are left out.
 
-    The result also has the privacy charges that the run inherits from its task and from `base`, the version that it starts from.
+    The result also has the privacy charges that the run inherits from its task and from `base`,
+    the version that it starts from.
 
     Raises:
-        InvalidRunInput: something would come from the clients' data as they are, and cannot be left out. The message has the remedy.
+        InvalidRunInput: something would come from the clients' data as they are, and cannot be left out.
+            The message has the remedy.
     """
     task = determine_task_origin(index, program)
     earlier, unprotected = _inherit_uses(base)
@@ -97,9 +105,11 @@ def determine_origins(
 
 
 def drop_unmeasured_metrics(origins: RunOrigins, share: RunShare) -> RunOrigins:
-    """Return a run's `origins` with the metrics marked as left out if they needed noise, but there were too few clients for it.
+    """Return a run's `origins` with the metrics marked as left out if they needed noise,
+    but there were too few clients for it.
 
-    `share` is the run's charge to the privacy budget, which then has no `metric_noise`. Otherwise `origins` is returned unchanged.
+    `share` is the run's charge to the privacy budget, which then has no `metric_noise`.
+    Otherwise `origins` is returned unchanged.
     """
     is_left_out = origins.metrics == "noise" and share.metric_noise is None
     return origins.model_copy(update={"metrics": None}) if is_left_out else origins
@@ -110,8 +120,8 @@ def redact_lineage(
 ) -> dict[str, Any]:
     """Return the lineage (the manifest's record of how a version was made) that a private run may publish.
 
-    The data set's id is removed, because it comes from the clients' data. The model's epsilons are added, if it has any, and an entry
-    `privacy` with what they are made of. `files`, the names of the version's files, are only checked.
+    The data set's id is removed, because it comes from the clients' data. The model's epsilons are added, if it has
+    any, and an entry `privacy` with what they are made of. `files`, the names of the version's files, are only checked.
 
     Raises:
         DataInvalid: a file or an entry is not known to be public or covered by epsilon.
@@ -129,13 +139,17 @@ def redact_lineage(
 
 
 def read_version_privacy(manifest: Manifest) -> VersionPrivacy | None:
-    """Return what a version's epsilon is made of. None: its run was not private, or an earlier version of Edgetrain began it."""
+    """Return what a version's epsilon is made of.
+
+    None: its run was not private, or an earlier version of Edgetrain began it.
+    """
     entry = manifest.lineage.get(PRIVACY)
     return None if entry is None else VersionPrivacy.model_validate(entry)
 
 
 def determine_task_origin(index: DataIndex, program: ProgramPointer) -> TaskOrigin:
-    """Return where a task's classes, columns and first weights come from: they are public, or its column statistics have noise.
+    """Return where a task's classes, columns and first weights come from:
+    they are public, or its column statistics have noise.
 
     Raises:
         InvalidRunInput: they come from the clients' data as they are, or may.
@@ -143,24 +157,26 @@ def determine_task_origin(index: DataIndex, program: ProgramPointer) -> TaskOrig
     refused = f"a private run cannot publish task {index.task!r}"
     if has_clients_classes(index):
         raise InvalidRunInput(
-            f"{refused}, whose classes were found in the clients' data: import the data again with --classes and their public names"
+            f"{refused}, whose classes were found in the clients' data: "
+            "import the data again with --classes and their public names"
         )
     if program.origin is None and index.source.get("kind") in MAY_DEFINE_A_TASK:
         raise InvalidRunInput(
-            f"{refused}, because an earlier version did not record whether its classes and columns come from the clients' data: "
-            "start the run with --task FILE, or import the data again"
+            f"{refused}, because an earlier version did not record whether its classes and columns come from the "
+            "clients' data: start the run with --task FILE, or import the data again"
         )
     if program.origin is not None and program.origin.kind == "clients" and index.dataset_id == AT_SITES:
         raise InvalidRunInput(
-            f"{refused}, whose classes and columns were computed from the clients' data without noise: delete its file, and "
-            f"write it again from public or made-up examples, with `edgetrain tasks new {index.task} --sample FILE --public`"
+            f"{refused}, whose classes and columns were computed from the clients' data without noise: "
+            "delete its file, and write it again from public or made-up examples, "
+            f"with `edgetrain tasks new {index.task} --sample FILE --public`"
         )
     if program.origin is not None and program.origin.kind == "clients":
         raise InvalidRunInput(
-            f"{refused}, whose classes or columns were computed from the clients' data without noise: delete its generated file, and "
-            "import the data again with public --classes, and for tables --bounds and --categories (for logs --bounds and --rate); "
-            "for a Keras model in Python, give "
-            "labels= (docs/privacy.md#public-values)"
+            f"{refused}, whose classes or columns were computed from the clients' data without noise: "
+            "delete its generated file, and import the data again with public --classes, "
+            "and for tables --bounds and --categories (for logs --bounds and --rate); for a Keras model in Python, "
+            "give labels= (docs/privacy.md#public-values)"
         )
     return program.origin or TaskOrigin(kind="public")
 
@@ -168,25 +184,28 @@ def determine_task_origin(index: DataIndex, program: ProgramPointer) -> TaskOrig
 def _determine_metrics_origin(
     run_input: RunInput, index: DataIndex, spec: TaskSpec
 ) -> Literal["public", "noise"] | None:
-    """Return "public" if a private run's test set is public, "noise" if its first metric is bounded and can get noise, or else None.
+    """Return "public" if a private run's test set is public,
+    "noise" if its first metric is bounded and can get noise, or else None.
 
     Raises:
-        InvalidRunInput: `max_error` does not apply, or normalisation statistics or a target would reveal the clients' test sets.
+        InvalidRunInput: `max_error` does not apply, or normalisation statistics or a target would reveal the
+            clients' test sets.
     """
     max_error = None if run_input.privacy is None else run_input.privacy.max_error
     is_public = has_public_test(index)
     needs_bound = not is_public and bool(spec.metrics) and metric_of(spec.metrics[0]).is_error
     if max_error is not None and not needs_bound:
         raise InvalidRunInput(
-            "privacy.max_error: expected none, unless the test set belongs to the clients and the task's first metric is an error"
+            "privacy.max_error: "
+            "expected none, unless the test set belongs to the clients and the task's first metric is an error"
         )
     if is_public:
         return "public"
     whose = f"the test set of task {index.task!r} belongs to the clients"
     if spec.statistics:
         raise InvalidRunInput(
-            f"{whose}, and a private run would publish its means and variances in {spec.statistics[0]}: expected {PUBLIC_TEST}, or a "
-            "model with LayerNormalization or GroupNormalization in place of BatchNormalization"
+            f"{whose}, and a private run would publish its means and variances in {spec.statistics[0]}: expected "
+            f"{PUBLIC_TEST}, or a model with LayerNormalization or GroupNormalization in place of BatchNormalization"
         )
     if run_input.target is not None:
         raise InvalidRunInput(
@@ -203,7 +222,9 @@ def is_from_0_to_1(metric: str) -> bool:
 
 
 def _inherit_uses(base: Manifest | None) -> tuple[Uses, str | None]:
-    """Return the privacy charges that a run inherits from `base`, the version that it starts from, and why it has no epsilon, or None."""
+    """Return the privacy charges that a run inherits from `base`, the version that it starts from,
+    and why it has no epsilon, or None.
+    """
     if base is None or base.lineage.get("architecture") == "pretrained":
         return Uses(), None
     privacy = read_version_privacy(base)

@@ -1,14 +1,17 @@
 """The Gaussian mechanism of a private round (DP-FedAvg; McMahan et al. 2018), with discrete noise on fixed-point sums.
 
-The aggregator's noise is one more partial sum, which `edgetrain.federated.next_model` adds to the others. With secure aggregation the
-mask keeper adds the same noise (`edgetrain.federated.masking.keeper`). With `where="client"`, each client adds its own.
+The aggregator's noise is one more partial sum, which `edgetrain.federated.next_model` adds to the others.
+With secure aggregation the mask keeper adds the same noise (`edgetrain.federated.masking.keeper`).
+With `where="client"`, each client adds its own.
 
-- Neighbouring relation: one client's update is replaced by zeros. If clients add the noise, it is replaced by any other update.
-- Sensitivity: clip_norm 2^f + sqrt(d) / 2 in L2, because sums are integers in units of 2^-f (docs/adr/0003), and rounding adds at most
-  half a unit to each of d elements. Twice that if clients add the noise.
+- Neighbouring relation: one client's update is replaced by zeros.
+  If clients add the noise, it is replaced by any other update.
+- Sensitivity: clip_norm 2^f + sqrt(d) / 2 in L2, because sums are integers in units of 2^-f (docs/adr/0003),
+  and rounding adds at most half a unit to each of d elements. Twice that if clients add the noise.
 - Sampling: Poisson and secret for imported clients. None is counted for sites and devices, or if clients add the noise.
 - Accountant: `accounting`; in an owner's own ledger, `gaussian`.
-- Test: `test_a_round_is_the_clipped_sum_with_noise_by_the_expected_number`, `test_published_bounds_are_met_by_closer_ones`.
+- Test: `test_a_round_is_the_clipped_sum_with_noise_by_the_expected_number`,
+  `test_published_bounds_are_met_by_closer_ones`.
 """
 
 import hmac

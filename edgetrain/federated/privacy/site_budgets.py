@@ -1,8 +1,10 @@
 """Divide a site's budget per example between DP-SGD and noisy metrics. This module does not import NumPy.
 
-A noisy metric is the Gaussian mechanism on the counts of right and wrong answers (`edgetrain.models.runtime.metrics.noisy_tallies`).
+A noisy metric is the Gaussian mechanism on the counts of right and wrong answers
+(`edgetrain.models.runtime.metrics.noisy_tallies`).
 
-- Neighbouring relation: a site's test set with one example added or removed; one person, if the policy names a person column.
+- Neighbouring relation: a site's test set with one example added or removed;
+  one person, if the policy names a person column.
 - Sensitivity: 1, because an example is in one of the two counts.
 - Sampling: none.
 - Accountant: the Renyi filter of `examples`, as one step of DP-SGD with the sampling rate 1.
@@ -33,14 +35,19 @@ Steps = Sequence[tuple[ExamplePrivacy, int]]
 
 
 def get_metrics_noise(policy: SitePolicy, task: str) -> float | None:
-    """Return the standard deviation of the noise in each count that a site shares for a task; None if it shares no such counts."""
+    """Return the standard deviation of the noise in each count that a site shares for a task;
+    None if it shares no such counts.
+    """
     if policy.max_example_epsilon is None or "noisy_metrics" not in policy.tasks[task].shares:
         return None
     return _calibrate_metrics_noise(policy.max_example_epsilon, policy.delta)
 
 
 def find_noisy_metric(spec: TaskSpec) -> str | None:
-    """Return the task's name for the share of examples that get the right class, or None. Only this metric is measured with noise."""
+    """Return the task's name for the share of examples that get the right class, or None.
+
+    Only this metric is measured with noise.
+    """
     if spec.kind != "classification" or spec.steps or spec.trainer is not None:
         return None
     known = (name for name in spec.metrics if name not in spec.own_metrics)
@@ -48,7 +55,9 @@ def find_noisy_metric(spec: TaskSpec) -> str | None:
 
 
 def list_measurement_steps(noise: float | None, spec: TaskSpec) -> Steps:
-    """Return the steps of DP-SGD that cost as much as one noisy measurement of a model; none if the task has no such metric."""
+    """Return the steps of DP-SGD that cost as much as one noisy measurement of a model;
+    none if the task has no such metric.
+    """
     if noise is None or find_noisy_metric(spec) is None:
         return ()
     return ((ExamplePrivacy(clip_norm=1, noise_multiplier=noise, sampling_rate=1), 1),)
@@ -60,7 +69,9 @@ def compute_site_epsilon(budget: DeclaredBudget, more: Steps = ()) -> float:
 
 
 def calibrate_default_noise(budget: DeclaredBudget, measuring: Steps, sampling_rate: float, steps: int) -> float | None:
-    """Return the noise multiplier with which a run takes half of the budget that remains after `measuring`; None if none remains."""
+    """Return the noise multiplier with which a run takes half of the budget that remains after `measuring`;
+    None if none remains.
+    """
     try:
         return calibrate_example_noise(
             budget.epsilon, budget.delta, sampling_rate, RUNS * steps, [*budget.spent, *measuring]
@@ -71,7 +82,9 @@ def calibrate_default_noise(budget: DeclaredBudget, measuring: Steps, sampling_r
 
 @lru_cache(maxsize=8)
 def _calibrate_metrics_noise(epsilon: float, delta: float) -> float:
-    """Return the noise multiplier with which `MEASUREMENTS` measurements use up this budget, but at most `MAX_EXAMPLE_NOISE`."""
+    """Return the noise multiplier with which `MEASUREMENTS` measurements use up this budget,
+    but at most `MAX_EXAMPLE_NOISE`.
+    """
     try:
         return calibrate_example_noise(epsilon, delta, 1, MEASUREMENTS)
     except ValueError:  # a measurement then takes more than its part of so small a budget

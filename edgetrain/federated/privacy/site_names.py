@@ -1,4 +1,7 @@
-"""A version without the names of its sites, for devices and for people without a role. This module does not import NumPy."""
+"""A version without the names of its sites, for devices and for people without a role.
+
+This module does not import NumPy.
+"""
 
 import json
 import re
@@ -21,7 +24,10 @@ def anonymize_lineage(lineage: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def anonymize_manifest(stored: bytes) -> bytes:
-    """Return a stored manifest without the names of sites. Stored signatures cover the result, so its bytes must never change."""
+    """Return a stored manifest without the names of sites.
+
+    Stored signatures cover the result, so its bytes must never change.
+    """
     manifest = json.loads(stored)
     if SITES not in manifest["lineage"]:
         return stored
@@ -29,12 +35,16 @@ def anonymize_manifest(stored: bytes) -> bytes:
 
 
 def choose_signature_file(stored: bytes, offered: bytes) -> str:
-    """Return the name of the file with the signature of the manifest that devices are `offered` in place of the `stored` one."""
+    """Return the name of the file with the signature of the manifest that devices are `offered` in place of
+    the `stored` one.
+    """
     return keys.SIGNATURE_FILE if offered == stored else keys.PUBLIC_SIGNATURE_FILE
 
 
 def anonymize_audience(sentences: str | None) -> str | None:
-    """Remove the names of the sites that trained a version from the sentences on who can query it (`describe_api_audience`)."""
+    """Remove the names of the sites that trained a version from the sentences on who can query it
+    (`describe_api_audience`).
+    """
     return sentences and NAMED.sub("was trained at sites", sentences)
 
 

@@ -1,8 +1,10 @@
-"""The moments of one step of DP-SGD, from which both of its accountants start. This module needs only the standard library.
+"""The moments of one step of DP-SGD, from which both of its accountants start.
 
-The step is the sampled Gaussian mechanism of Mironov, Talwar and Zhang, "Renyi Differential Privacy of the Sampled Gaussian Mechanism"
-(2019). With the sampling rate q and the noise multiplier s, the worst pair of outputs is Q = N(0, s^2) without the example, and
-P = (1 - q) N(0, s^2) + q N(1, s^2) with it. The moment of order a is
+This module needs only the standard library.
+
+The step is the sampled Gaussian mechanism of Mironov, Talwar and Zhang, "Renyi Differential Privacy of the Sampled
+Gaussian Mechanism" (2019). With the sampling rate q and the noise multiplier s, the worst pair of outputs is Q = N(0,
+s^2) without the example, and P = (1 - q) N(0, s^2) + q N(1, s^2) with it. The moment of order a is
 
     A(a) = E[(P / Q)^a] = E[(1 - q + q exp((2 z - 1) / (2 s^2)))^a]        for z from Q
 """
@@ -19,7 +21,8 @@ TAIL: Final = 10
 def compute_log_moment(noise: float, rate: float, order: complex) -> complex:
     """Return log A(order).
 
-    It is integrated by the trapezoidal rule. The integrand is analytic, so at this spacing the rule's error is below that of rounding.
+    It is integrated by the trapezoidal rule.
+    The integrand is analytic, so at this spacing the rule's error is below that of rounding.
     An imaginary part makes it oscillate, by at most that part / s^2, and the spacing shrinks accordingly.
     """
     if rate == 1:

@@ -1,1 +1,3 @@
-"""The protocol between a round and its clients: terms, required features and update formats (docs/reference/protocol.md)."""
+"""The protocol between a round and its clients:
+terms, required features and update formats (docs/reference/protocol.md).
+"""

@@ -16,8 +16,8 @@ HIDDEN_EXAMPLES: Final = 1
 class Assignment:
     """One client's work in a round.
 
-    `base_sha256` identifies the global model that the client starts from. With `hides_examples`, the service must not learn the client's
-    number of examples.
+    `base_sha256` identifies the global model that the client starts from.
+    With `hides_examples`, the service must not learn the client's number of examples.
     """
 
     terms: RoundTerms
@@ -28,7 +28,9 @@ class Assignment:
     peers: PeerSeeds | None = None
 
     def get_reported_examples(self, examples: int) -> int:
-        """Return the number of examples that the client reports: the true one, or `HIDDEN_EXAMPLES` if it must be hidden."""
+        """Return the number of examples that the client reports:
+        the true one, or `HIDDEN_EXAMPLES` if it must be hidden.
+        """
         return HIDDEN_EXAMPLES if self.hides_examples else examples
 
     def metadata(self, num_examples: int) -> dict[str, str]:
@@ -55,5 +57,8 @@ def make_assignment(ticket: Ticket) -> Assignment:
 
 
 def make_client_rng(seed: int, round_number: int, client: str) -> np.random.Generator:
-    """Return the generator that shuffles a client's examples in a round. It is the same on every host (see `web/src/learn/draws.ts`)."""
+    """Return the generator that shuffles a client's examples in a round.
+
+    It is the same on every host (see `web/src/learn/draws.ts`).
+    """
     return np.random.default_rng([seed, round_number, int.from_bytes(client.encode())])

@@ -36,11 +36,13 @@ CODE = "code_"
 LEARNER: Final = "learner_"
 #: The learner is `Trees(version=2)`.
 TREES_2: Final = "trees_2"
-#: Prefix of the feature for a kind of input, by its name. A trainer that declares any needs it, because clients execute its file.
+#: Prefix of the feature for a kind of input, by its name.
+#: A trainer that declares any needs it, because clients execute its file.
 INPUT: Final = "input_"
 #: The program is a task's own Python code.
 TRAINER: Final = "trainer"
-#: The trainer uses more than these fields of `TrainerSpec` and these parameters of `train`, which the first clients of trainers know.
+#: The trainer uses more than these fields of `TrainerSpec` and these parameters of `train`,
+#: which the first clients of trainers know.
 TRAINER_2: Final = "trainer_2"
 BASELINE_TRAINER_FIELDS: Final = frozenset({"file", "code", "takes", "uses_sgd", "dtypes"})
 BASELINE_TRAINER_PARAMETERS: Final = frozenset(
@@ -59,7 +61,8 @@ SHAPED_NUMBERS: Final = "shaped_numbers"
 THRESHOLDS: Final = "thresholds"
 #: The model has several heads, whose labels and tallies have a part for each.
 HEADS: Final = "heads"
-#: The client measures models if a run asks. No round requires it, and a device names it only if its owner shares metrics.
+#: The client measures models if a run asks.
+#: No round requires it, and a device names it only if its owner shares metrics.
 METRICS: Final = "metrics"
 #: The client can tell with a tally what it has left out. No round requires it.
 OMISSIONS: Final = "omissions"
@@ -98,7 +101,10 @@ FEATURES: Final = frozenset(
 
 
 def adapt_terms(terms: RoundTerms, features: Collection[str]) -> dict[str, Any]:
-    """Return the fields of a round's terms for a client with these features. A client without `MASKS_2` gets masks of version 1."""
+    """Return the fields of a round's terms for a client with these features.
+
+    A client without `MASKS_2` gets masks of version 1.
+    """
     adapted = terms.terms()
     if isinstance(terms.masks, Masks) and MASKS_2 not in features:
         adapted["masks"] = terms.masks.model_copy(update={"version": 1})
@@ -108,12 +114,17 @@ def adapt_terms(terms: RoundTerms, features: Collection[str]) -> dict[str, Any]:
 
 
 def would_count_otherwise(row: OpenRound, features: Collection[str]) -> bool:
-    """Return whether a client with these features would ignore the thresholds of a round's model. It is then asked for no metrics."""
+    """Return whether a client with these features would ignore the thresholds of a round's model.
+
+    It is then asked for no metrics.
+    """
     return row.has_thresholds and THRESHOLDS not in features
 
 
 def list_program_features(spec: TaskSpec) -> tuple[str, ...]:
-    """Return the features that a client needs to run and measure a task's program, in addition to those that a round's terms require."""
+    """Return the features that a client needs to run and measure a task's program,
+    in addition to those that a round's terms require.
+    """
     trainer = spec.trainer
     is_known = trainer is None or (
         trainer.model_dump().keys() <= BASELINE_TRAINER_FIELDS and set(trainer.takes) <= BASELINE_TRAINER_PARAMETERS
@@ -135,7 +146,10 @@ def list_program_features(spec: TaskSpec) -> tuple[str, ...]:
 
 
 def list_required_features(terms: RoundTerms) -> tuple[str, ...]:
-    """Return the features that a client needs for these terms, sorted. A newer setting counts only if it differs from its default."""
+    """Return the features that a client needs for these terms, sorted.
+
+    A newer setting counts only if it differs from its default.
+    """
     used = {"local_statistics": terms.norm_statistics == "local", "masks": terms.masks, "privacy": terms.privacy}
     settings = terms.settings.model_dump().keys() - BASELINE_SETTINGS
     choices = set[str]([terms.settings.optimizer, terms.update_format]) - BASELINE_CHOICES

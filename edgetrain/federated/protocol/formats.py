@@ -60,7 +60,8 @@ class UpdateFormat(Protocol):
     ) -> TileSum:
         """Write the exact sum of the valid updates to `sink`, and return which were accepted and refused.
 
-        `ahead` is the number of chunks to read in advance. `add` is `add_scaled`, or a faster function that computes the same bits.
+        `ahead` is the number of chunks to read in advance.
+        `add` is `add_scaled`, or a faster function that computes the same bits.
         """
         ...
 
@@ -111,7 +112,9 @@ class Int8(Plain):
         return Pieces(weights.encode_as_buffers(tensors, assignment.metadata(examples)))
 
     def expected_size(self, spec: TaskSpec) -> int:
-        """Return an update's size without its header: a byte per weight, a scale per tensor, and float32 for normalisation statistics."""
+        """Return an update's size without its header: a byte per weight, a scale per tensor,
+        and float32 for normalisation statistics.
+        """
         return sum(4 * tensor.size if tensor.name in spec.statistics else 4 + tensor.size for tensor in spec.weights)
 
     def open_reader(self, update: Update, header: headers.Header, rules: UpdateRules) -> Reader:
@@ -155,7 +158,9 @@ class Integers:
 
 @dataclass(frozen=True)
 class Masked:
-    """The format for secure aggregation: masked integers of `size` bytes (`edgetrain.federated.masking`). Only their sum can be read."""
+    """The format for secure aggregation: masked integers of `size` bytes (`edgetrain.federated.masking`).
+    Only their sum can be read.
+    """
 
     masks: Masks | PeerMasks
     size: MaskedBytes
@@ -171,7 +176,10 @@ class Masked:
         return mask_update(delta, spec, number_format, self.masks, metadata, assignment.peers)
 
     def max_size(self, model_bytes: int) -> int:
-        """Return an upper bound on an update's size. At worst, each float32 is a moving mean or variance, and becomes two integers."""
+        """Return an upper bound on an update's size.
+
+        At worst, each float32 is a moving mean or variance, and becomes two integers.
+        """
         numbers = model_bytes // 2 if self.learner is None else self.learner.sums
         return numbers * self.size + limits.UPDATE_HEADER_BYTES
 
@@ -207,10 +215,15 @@ def get_update_format(terms: RoundTerms) -> UpdateFormat:
 
 
 def make_update_rules(terms: RoundTerms, spec: TaskSpec, base_sha256: str) -> UpdateRules:
-    """Return the rules that a round's updates are checked against. `base_sha256` identifies the round's global model."""
+    """Return the rules that a round's updates are checked against.
+
+    `base_sha256` identifies the round's global model.
+    """
 
     def admit(header: headers.Header, update: Update) -> None:
-        """Check that the update was made for this round, from this base, by this client, and from as many examples as its receipt says."""
+        """Check that the update was made for this round, from this base, by this client,
+        and from as many examples as its receipt says.
+        """
         expected = Assignment(terms, update.client, base_sha256).metadata(update.num_examples)
         headers.check_metadata(header, expected, client=update.client)
 

@@ -1,8 +1,9 @@
 """Updates with one byte for each weight, rounded stochastically.
 
-A tensor is q * s, with integers q from -127 to 127 and one scale s, the smallest power of two that has room for it. A number d becomes
-q = floor(d / s + u), with u uniform in [0, 1), so its expected value is d (Alistarh et al., "QSGD", 2017, section 3.1). The moving means
-and variances of normalisation layers stay float32: a variance must not fall below zero.
+A tensor is q * s, with integers q from -127 to 127 and one scale s, the smallest power of two that has room for it.
+A number d becomes q = floor(d / s + u), with u uniform in [0, 1), so its expected value is d (Alistarh et al.,
+"QSGD", 2017, section 3.1). The moving means and variances of normalisation layers stay float32:
+a variance must not fall below zero.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -58,7 +59,9 @@ def quantise_update(
 
 
 class Int8Reader:
-    """Reads an int8 update as float32. An infinite or too large scale is not refused here, but by the checks of the resulting values."""
+    """Reads an int8 update as float32. An infinite or too large scale is not refused here,
+    but by the checks of the resulting values.
+    """
 
     def __init__(self, update: Update, header: Header, rules: UpdateRules) -> None:
         """Check the tensors, and read the scales.
@@ -98,7 +101,10 @@ class Int8Reader:
             self._read_together(ranges[low:high])
 
     def _read_together(self, ranges: Sequence[tuple[int, int, Float32, np.float32 | None]]) -> None:
-        """Read adjacent byte ranges in one request, and convert them. Each is (begin, end, destination, scale or None)."""
+        """Read adjacent byte ranges in one request, and convert them.
+
+        Each is (begin, end, destination, scale or None).
+        """
         offset = ranges[0][0]
         body = np.empty(ranges[-1][1] - offset, np.int8)
         self._source.read_into(offset, body.data.cast("B"))

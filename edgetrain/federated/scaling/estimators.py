@@ -1,9 +1,10 @@
 """Estimate centres and scales in a few rounds, from noisy means of bounded terms.
 
-Each round sees the numbers z as the last round has standardised them, so less is clipped each time. Clients compute the terms, and the
-server refines the estimate. Its side has the same bits on every processor.
+Each round sees the numbers z as the last round has standardised them, so less is clipped each time.
+Clients compute the terms, and the server refines the estimate. Its side has the same bits on every processor.
 
-An estimate has three rows: the centres, the scales, and the least variances that earlier rounds have shown. An example's terms have two:
+An estimate has three rows: the centres, the scales, and the least variances that earlier rounds have shown.
+An example's terms have two:
 one for the centres, and one for the scales.
 """
 
@@ -24,15 +25,23 @@ class Estimator(ABC):
 
     @abstractmethod
     def compute_terms(self, z: Float64, *, is_first: bool) -> Float64:
-        """Return the terms [examples, 2, numbers] of standardised numbers, in which gaps are NaN. No example's norm exceeds 1."""
+        """Return the terms [examples, 2, numbers] of standardised numbers, in which gaps are NaN.
+
+        No example's norm exceeds 1.
+        """
 
     @abstractmethod
     def refine(self, estimate: Float64, mean: Float64, noise: float, *, is_first: bool) -> Float64:
-        """Return the next estimate from the `mean` of the terms. `noise` is the standard deviation of each of its numbers."""
+        """Return the next estimate from the `mean` of the terms.
+
+        `noise` is the standard deviation of each of its numbers.
+        """
 
 
 class ColumnEstimator(Estimator):
-    """A mean and a standard deviation for each column. It starts from a guess that is at most a few deviations off, such as bounds."""
+    """A mean and a standard deviation for each column. It starts from a guess that is at most a few deviations off,
+    such as bounds.
+    """
 
     #: An example is clipped where the root mean square of its terms exceeds this, in the first round and in later ones.
     FIRST_LIMIT: Final = 2.0
@@ -68,7 +77,8 @@ class ColumnEstimator(Estimator):
         trust = _compute_trust(self.STRETCH, variance_error * variance_error)
         factor = np.clip(1 + (cautious - 1) * trust, *self.FACTORS)
         if not is_first:
-            # Clipping hides more of a rare large value as the scale shrinks, so an earlier round's variance is a lower bound.
+            # Clipping hides more of a rare large value as the scale shrinks,
+            # so an earlier round's variance is a lower bound.
             least = np.maximum(least, np.minimum(variance - variance_error, factor) * scales * scales)
         variances = np.maximum(scales * scales * factor, least)
         return np.stack([centres + scales * shift, np.sqrt(variances), least])
@@ -79,9 +89,11 @@ class ColumnEstimator(Estimator):
 
 
 class FeatureEstimator(Estimator):
-    """A centre for the features of frozen layers, and one scale for all, which gives a typical example the norm `LENGTH`.
+    """A centre for the features of frozen layers, and one scale for all,
+    which gives a typical example the norm `LENGTH`.
 
-    It needs no guess. The centre approaches the geometric median by Weiszfeld's steps, for which an example gives only its direction.
+    It needs no guess. The centre approaches the geometric median by Weiszfeld's steps,
+    for which an example gives only its direction.
     """
 
     LENGTH: Final = 8.0
@@ -105,7 +117,9 @@ class FeatureEstimator(Estimator):
         return terms / self.NORM
 
     def refine(self, estimate: Float64, mean: Float64, noise: float, *, is_first: bool) -> Float64:
-        """See `Estimator`. The step shrinks by the share of noise in the mean direction, as James and Stein's estimator does."""
+        """See `Estimator`. The step shrinks by the share of noise in the mean direction,
+        as James and Stein's estimator does.
+        """
         centres, scales, least = estimate
         direction = mean[CENTRES] * self.NORM
         logarithm = np.clip(mean[SCALES, :1] * self.NORM / self.DISTANCE_WEIGHT, -1, 1) * self._get_range(is_first)

@@ -1,4 +1,7 @@
-"""Let a run's strategy work in standardised units, and refine those in the first rounds. CloseRound and `verify` share this."""
+"""Let a run's strategy work in standardised units, and refine those in the first rounds.
+
+CloseRound and `verify` share this.
+"""
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
@@ -50,7 +53,9 @@ def in_standardised_units(
 
 
 def compute_mean_noise(run: RunRecord, accepted: Sequence[Receipt]) -> float:
-    """Return the standard deviation of the noise in the mean of the clients' noisy means, for terms with a norm of at most 1."""
+    """Return the standard deviation of the noise in the mean of the clients' noisy means,
+    for terms with a norm of at most 1.
+    """
     privacy = run.client.example_privacy
     steps = run.client.steps
     assert privacy is not None, "only DP-SGD scales"  # noqa: S101

@@ -1,7 +1,7 @@
 """Convert examples and weights between a model's own units and the standardised ones in which a private run trains it.
 
-The conversion is affine, so it folds into the model's first and last layers. Every global model is stored in the model's own units,
-and is measured, published and served as any other.
+The conversion is affine, so it folds into the model's first and last layers.
+Every global model is stored in the model's own units, and is measured, published and served as any other.
 """
 
 from collections.abc import Iterator, Mapping
@@ -23,7 +23,9 @@ LABEL_SHARE: Final = 0.2
 
 
 class Scaler:
-    """A task's inputs and labels with the centres and scales of one round. Weights get the same bits on every processor."""
+    """A task's inputs and labels with the centres and scales of one round.
+    Weights get the same bits on every processor.
+    """
 
     def __init__(self, spec: TaskSpec, scaling: Scaling, estimate: Array) -> None:
         """`estimate` is the auxiliary tensor of a global model, which is zero until a round has measured it.
@@ -54,7 +56,10 @@ class Scaler:
         return (self._label.deviation / (self._spec.label_scale or LabelScale()).deviation) ** 2
 
     def scale_examples(self, x: Array, y: Array) -> tuple[Float32, Array]:
-        """Return the inputs and labels for which a program with `unfold`'s weights gets standardised ones. No example affects another."""
+        """Return the inputs and labels for which a program with `unfold`'s weights gets standardised ones.
+
+        No example affects another.
+        """
         layout = self._layout
         scaled = x.reshape(len(x), -1).astype(np.float32)
         # A gap gets the centre. Silence keeps its zeros, by which the model recognises it.
@@ -66,7 +71,10 @@ class Scaler:
         return scaled.reshape(x.shape), y
 
     def compute_terms(self, x: Array, y: Array) -> Float64:
-        """Return what each example adds to the estimate, as [examples, the size of the estimate]. No row's norm exceeds 1."""
+        """Return what each example adds to the estimate, as [examples, the size of the estimate].
+
+        No row's norm exceeds 1.
+        """
         z = self._standardise_inputs(x.reshape(len(x), -1))
         if self._layout.labels:
             z = np.hstack([z, self._standardise_labels(y)])
@@ -76,7 +84,9 @@ class Scaler:
         return terms.reshape(len(x), -1)
 
     def refine(self, mean: Array, noise: float) -> Float32:
-        """Return the next estimate from the `mean` of all examples' terms, in which each number has this much `noise`."""
+        """Return the next estimate from the `mean` of all examples' terms,
+        in which each number has this much `noise`.
+        """
         refined = self._estimate.copy()
         for estimator, part, weight in self._list_parts():
             own = mean[:2, part].astype(np.float64) / weight
@@ -133,7 +143,9 @@ class Scaler:
         return np.asarray((rough - self._label_centres) / self._label_scales)
 
     def _list_parts(self) -> Iterator[tuple[Estimator, slice, float]]:
-        """Yield the estimators of the inputs and of the labels, each with its part of the estimate and the weight of its terms."""
+        """Yield the estimators of the inputs and of the labels,
+        each with its part of the estimate and the weight of its terms.
+        """
         layout = self._layout
         label_share = 0.0
         if layout.labels:

@@ -1,4 +1,7 @@
-"""Strategies, which compute the next model from a round's sums. Each file has one strategy, with its paper and equation at the top."""
+"""Strategies, which compute the next model from a round's sums.
+
+Each file has one strategy, with its paper and equation at the top.
+"""
 
 from typing import Any, Final
 

@@ -1,17 +1,19 @@
 """The common part of FedAdagrad, FedAdam and FedYogi.
 
-Reddi, Charles, Zaheer, Garrett, Rush, Konečný, Kumar, McMahan: "Adaptive Federated Optimization" (ICLR 2021), algorithm 2.
+Reddi, Charles, Zaheer, Garrett, Rush, Konečný, Kumar, McMahan:
+"Adaptive Federated Optimization" (ICLR 2021), algorithm 2.
 With the mean delta D_t = sum_k (n_k / M) (w_k - g_t), M = sum_k n_k, and all operations element by element:
 
     m_t = beta_1 m_(t-1) + (1 - beta_1) D_t,   m_0 = 0
     v_t = defined by the optimiser,             v_0 = tau^2
     g_(t+1) = g_t + eta m_t / (sqrt(v_t) + tau)
 
-The paper requires v_0 >= tau^2; this is the minimum. Like the algorithm, it has no bias correction. The paper's experiments use
-beta_1 = 0.9, beta_2 = 0.99 (FedAdagrad: beta_1 = 0) and tau = 0.001, and tune eta for each task. These are our defaults, with
-eta = 0.1 for FedAdagrad and 0.01 for the others.
+The paper requires v_0 >= tau^2; this is the minimum. Like the algorithm, it has no bias correction.
+The paper's experiments use beta_1 = 0.9, beta_2 = 0.99 (FedAdagrad: beta_1 = 0) and tau = 0.001,
+and tune eta for each task. These are our defaults, with eta = 0.1 for FedAdagrad and 0.01 for the others.
 
-It uses only +, -, *, / and square roots in float64, which IEEE 754 rounds identically everywhere: equal sums give equal bits.
+It uses only +, -, *, / and square roots in float64, which IEEE 754 rounds identically everywhere:
+equal sums give equal bits.
 """
 
 from abc import ABC, abstractmethod

@@ -23,13 +23,15 @@ class Sums:
     """The weighted sum of a round's updates for a part of one tensor, as a strategy gets it.
 
     Attributes:
-        total: S = sum_k rint(n_k d_k 2^f), as int64, or as float64 if it exceeds that range (`edgetrain.federated.sums.large_numbers`).
+        total: S = sum_k rint(n_k d_k 2^f), as int64,
+            or as float64 if it exceeds that range (`edgetrain.federated.sums.large_numbers`).
         weight: M = sum_k n_k.
         fraction_bits: f.
         tensor: the tensor's name.
         round: the round's number, from 1.
         share: the weight of the round's clients as a fraction of all clients' weight, if known.
-        mean_of: returns the mean of what the clients have sent in a group of auxiliary tensors that was declared with a shape.
+        mean_of: returns the mean of what the clients have sent in a group of auxiliary tensors that was
+            declared with a shape.
         shape: the tensor's shape, for a strategy that takes whole tensors.
     """
 
@@ -63,10 +65,14 @@ class Strategy(Protocol):
 
 @runtime_checkable
 class WithAuxiliary(Protocol):
-    """A strategy that decides about the next values of its auxiliary tensors. Otherwise they move by the mean of what was sent."""
+    """A strategy that decides about the next values of its auxiliary tensors.
+    Otherwise they move by the mean of what was sent.
+    """
 
     def apply_further(self, values: npt.NDArray[np.float32], sums: Sums) -> npt.NDArray[np.float32]:
-        """Return the next values of a part of an auxiliary tensor, from the sums of the changes that the clients have sent."""
+        """Return the next values of a part of an auxiliary tensor,
+        from the sums of the changes that the clients have sent.
+        """
         ...
 
 

@@ -1,12 +1,15 @@
 """Bulyan.
 
 El Mhamdi, Guerraoui, Rouault: "The Hidden Vulnerability of Distributed Learning in Byzantium" (ICML 2018), section 4.
-Of n deltas with f false ones, Krum (`krum.py`) chooses one, then one of the others, and so on until there are t = n - 2 f.
-Then, separately for each number of the model, with B the b = t - 2 f of the chosen values that are closest to their median:
+Of n deltas with f false ones, Krum (`krum.py`) chooses one, then one of the others,
+and so on until there are t = n - 2 f.
+Then, separately for each number of the model, with B the b = t - 2 f of the chosen values that are closest
+to their median:
 
     D = 1 / b sum_(i in B) d_i
 
-It needs n >= 4 f + 3. A false update that is close to the others as a whole, but far off in one number, has no influence on that number.
+It needs n >= 4 f + 3. A false update that is close to the others as a whole, but far off in one number,
+has no influence on that number.
 """
 
 import numpy as np

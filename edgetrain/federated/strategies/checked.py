@@ -1,4 +1,7 @@
-"""Wrap a strategy's class: supply the methods that it lacks, and check what the others return. Errors name the line of its file."""
+"""Wrap a strategy's class: supply the methods that it lacks, and check what the others return.
+
+Errors name the line of its file.
+"""
 
 import inspect
 from collections.abc import Callable, Mapping
@@ -20,7 +23,9 @@ Result = TypeVar("Result")
 
 @dataclass(frozen=True)
 class CheckedStrategy:
-    """Wraps an object with any of a strategy's methods, and checks their results. Missing server methods default to FedAvg's."""
+    """Wraps an object with any of a strategy's methods, and checks their results.
+    Missing server methods default to FedAvg's.
+    """
 
     strategy: Any
     file: str
@@ -31,7 +36,9 @@ class CheckedStrategy:
 
     @property
     def rule(self) -> Literal["combine", "weigh"] | None:
-        """Return `weigh` for a rule that compares updates, `combine` for another rule, and None for a strategy of the mean."""
+        """Return `weigh` for a rule that compares updates, `combine` for another rule,
+        and None for a strategy of the mean.
+        """
         if self.has("weigh") and type(self.strategy).weigh is not Rule.weigh:
             return "weigh"
         return "combine" if self.has("combine") else None
@@ -67,7 +74,9 @@ class CheckedStrategy:
         return next_params, next_state
 
     def apply_further(self, values: Float32, sums: Sums) -> Float32:
-        """Return the next values of an auxiliary tensor. By default, they move by the mean of what the clients have sent.
+        """Return the next values of an auxiliary tensor.
+
+        By default, they move by the mean of what the clients have sent.
 
         Raises:
             StrategyInvalid: the strategy's method fails, or returns another dtype or shape.
@@ -87,7 +96,8 @@ class CheckedStrategy:
         """Return `following`, the result of `method`, after checking that it is float32 with the shape of `params`."""
         if not isinstance(following, np.ndarray) or (following.dtype, following.shape) != (np.float32, params.shape):
             raise StrategyInvalid(
-                f"{self.file}: {method} returns {describe_array(following)} as the next {what}: expected {describe_array(params)}"
+                f"{self.file}: {method} returns {describe_array(following)} as the next {what}: "
+                f"expected {describe_array(params)}"
             )
         return following
 
@@ -98,13 +108,16 @@ class CheckedStrategy:
         for name, array in state.items():
             if np.shape(array) != params.shape:
                 raise StrategyInvalid(
-                    f"{self.file}: {name!r} of the state is {describe_array(array)}: expected the parameters' shape {list(params.shape)}"
+                    f"{self.file}: {name!r} of the state is {describe_array(array)}: "
+                    f"expected the parameters' shape {list(params.shape)}"
                 )
 
 
 @dataclass(frozen=True)
 class CheckedRule(Rule):
-    """A user's rule in one round. Its methods get `round`, and `combine` also `tensor`, if they have such a parameter."""
+    """A user's rule in one round. Its methods get `round`, and `combine` also `tensor`,
+    if they have such a parameter.
+    """
 
     own: CheckedStrategy
     round: int = 1
@@ -120,7 +133,9 @@ class CheckedRule(Rule):
         return replace(self, tensor=tensor)
 
     def weigh(self, distances: Float64) -> Float64:
-        """Return the user's weight for each update, after checking that none is negative and at least one is positive."""
+        """Return the user's weight for each update,
+        after checking that none is negative and at least one is positive.
+        """
         shares = self._call_and_check("weigh", len(distances), distances)
         if shares.min() < 0 or not shares.any():
             raise StrategyInvalid(
@@ -129,7 +144,9 @@ class CheckedRule(Rule):
         return shares
 
     def combine(self, deltas: Float32, weights: Int64, fraction_bits: int) -> Float64:
-        """Return the user's combination of `deltas` [updates, numbers], or their weighted mean if the rule has no `combine`."""
+        """Return the user's combination of `deltas` [updates, numbers],
+        or their weighted mean if the rule has no `combine`.
+        """
         if not self.own.has("combine"):
             return super().combine(deltas, weights, fraction_bits)
         return self._call_and_check("combine", deltas.shape[1], deltas, weights, fraction_bits)
@@ -148,7 +165,10 @@ class CheckedRule(Rule):
 
 
 def call_user_code(file: str, function: Callable[..., Result], *arguments: Any) -> Result:
-    """Call a user's function, and convert its errors to `StrategyInvalid` with the line in `file`. Other Edgetrain errors pass through."""
+    """Call a user's function, and convert its errors to `StrategyInvalid` with the line in `file`.
+
+    Other Edgetrain errors pass through.
+    """
     try:
         return function(*arguments)
     except StrategyInvalid as error:
@@ -161,7 +181,9 @@ def call_user_code(file: str, function: Callable[..., Result], *arguments: Any) 
 
 
 def describe_array(value: Any) -> str:
-    """Describe a value for an error message: the dtype and shape of an array or a number, otherwise the name of its type."""
+    """Describe a value for an error message: the dtype and shape of an array or a number,
+    otherwise the name of its type.
+    """
     if isinstance(value, np.ndarray | np.generic | int | float):
         return f"{np.asarray(value).dtype} {list(np.shape(value))}"
     return type(value).__name__

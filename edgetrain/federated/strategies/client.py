@@ -1,4 +1,6 @@
-"""The client side of strategies: one function, which gets a client's `Work` and returns its update (docs/strategies.md)."""
+"""The client side of strategies:
+one function, which gets a client's `Work` and returns its update (docs/strategies.md).
+"""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
@@ -19,7 +21,9 @@ ClientState = dict[str, npt.NDArray[Any]]
 
 @dataclass(frozen=True)
 class Trained:
-    """The result of one local training from the weights `start`. `moments` are Adam's afterwards, if `train` was given moments."""
+    """The result of one local training from the weights `start`.
+    `moments` are Adam's afterwards, if `train` was given moments.
+    """
 
     start: Tensors
     weights: Tensors
@@ -34,7 +38,9 @@ class Trained:
 
     @cached_property
     def effective_steps(self) -> float:
-        """How far SGD has followed a constant gradient, in plain steps. Momentum makes steps longer, and FedProx's term shorter.
+        """How far SGD has followed a constant gradient, in plain steps.
+
+        Momentum makes steps longer, and FedProx's term shorter.
 
         Raises:
             StrategyInvalid: the optimizer is not SGD.
@@ -66,8 +72,8 @@ class Train(Protocol):
     ) -> Trained:
         """Train from `start`, by default the global weights g. Each gradient gets `correction + pull (w - g)` added.
 
-        `correction` may lack names. `pull` replaces the run's `proximal_mu`. With `moments`, Adam continues from these roots of its second
-        moments, as if the client had trained in every round.
+        `correction` may lack names. `pull` replaces the run's `proximal_mu`. With `moments`,
+        Adam continues from these roots of its second moments, as if the client had trained in every round.
         """
         ...
 
@@ -76,8 +82,9 @@ class Train(Protocol):
 class Work:
     """One client's work in a round, as a strategy's `client` method gets it.
 
-    `weights` is the global model, and `learned` names its trainable weights. `received` has each group of auxiliary tensors, either by the
-    names of the weights or as one array. `state` is empty in the client's first round. Changes to it are kept if the update counts.
+    `weights` is the global model, and `learned` names its trainable weights.
+    `received` has each group of auxiliary tensors, either by the names of the weights or as one array.
+    `state` is empty in the client's first round. Changes to it are kept if the update counts.
     """
 
     round: int
@@ -93,14 +100,19 @@ class Work:
     sent: dict[str, Any] = field(default_factory=dict)
 
     def send(self, group: str, change: Mapping[str, npt.ArrayLike] | npt.ArrayLike) -> None:
-        """Add a group of auxiliary tensors to the update, in the form in which it is received. What is not sent counts as zeros."""
+        """Add a group of auxiliary tensors to the update, in the form in which it is received.
+
+        What is not sent counts as zeros.
+        """
         parts = change if isinstance(change, Mapping) else {ONLY: change}
         self.sent |= {group + AUXILIARY + name: values for name, values in parts.items()}
 
 
 @dataclass(frozen=True)
 class ClientSide:
-    """A strategy's client side: `client` returns the update, and `own_model` a client's own weights from the global ones and its state."""
+    """A strategy's client side: `client` returns the update,
+    and `own_model` a client's own weights from the global ones and its state.
+    """
 
     client: Callable[[Work], Mapping[str, Any]]
     own_model: Callable[[Tensors, ClientState], Mapping[str, Any]] | None

@@ -30,7 +30,9 @@ MAX_LISTED_LAYERS: Final = 40
 
 
 def describe_client_side(name: str, strategy: CheckedStrategy, code: str | None) -> ClientHalf | None:
-    """Return the description of a strategy's client side, or None if it has none. `code` is the SHA-256 of a user's strategy file.
+    """Return the description of a strategy's client side, or None if it has none.
+
+    `code` is the SHA-256 of a user's strategy file.
 
     Raises:
         StrategyInvalid: its class declares something invalid, or something that only a client side can use.
@@ -61,7 +63,8 @@ def describe_client_side(name: str, strategy: CheckedStrategy, code: str | None)
             )
         if shape != "weights" and (size := prod(shape)) > limits.AUXILIARY_NUMBERS:
             raise StrategyInvalid(
-                f"{strategy.file}: further {group!r} has {size:,} numbers: expected at most {limits.AUXILIARY_NUMBERS:,}"
+                f"{strategy.file}: further {group!r} has {size:,} numbers: "
+                f"expected at most {limits.AUXILIARY_NUMBERS:,}"
             )
     if client_side.is_personal and not client_side.has_state:
         raise StrategyInvalid(
@@ -71,7 +74,9 @@ def describe_client_side(name: str, strategy: CheckedStrategy, code: str | None)
 
 
 def describe_local_layers(layers: tuple[str, ...], spec: TaskSpec) -> ClientHalf:
-    """Describe a client side that keeps these layers on the clients. A layer is any part of a weight's path, and may have wildcards.
+    """Describe a client side that keeps these layers on the clients.
+
+    A layer is any part of a weight's path, and may have wildcards.
 
     Raises:
         InvalidRunInput: a layer does not exist, or nothing is left to share.

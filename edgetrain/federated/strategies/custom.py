@@ -1,6 +1,7 @@
 """Users' own strategies: a Python file with one class. If it is a dataclass, its fields are the settings.
 
-Lambda functions get only this file, so it may import only NumPy, Python's standard library, and the interfaces of strategies.
+Lambda functions get only this file, so it may import only NumPy, Python's standard library,
+and the interfaces of strategies.
 """
 
 import ast
@@ -25,7 +26,9 @@ MODULE: Final = "own_strategy"
 
 
 def load_custom_strategy(code: bytes, settings: Mapping[str, float], file: str = "the strategy") -> CheckedStrategy:
-    """Run the source `code`, and create the strategy that it defines. Omitted settings keep their defaults. `file` names it in errors.
+    """Run the source `code`, and create the strategy that it defines.
+
+    Omitted settings keep their defaults. `file` names it in errors.
 
     Raises:
         StrategyInvalid: the code fails, does not define exactly one strategy, or has other settings.

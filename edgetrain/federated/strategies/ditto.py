@@ -1,7 +1,8 @@
 """Ditto: each client has a model of its own, which is drawn to the global one.
 
-T. Li, Hu, Beirami, Smith: "Ditto: Fair and Robust Federated Learning Through Personalization" (ICML 2021), algorithm 2. The global model g
-is FedAvg's. In each of its rounds, a client also trains its own model v_k, which begins as the first global model that it gets:
+T. Li, Hu, Beirami, Smith: "Ditto: Fair and Robust Federated Learning Through Personalization" (ICML 2021), algorithm 2.
+The global model g is FedAvg's. In each of its rounds, a client also trains its own model v_k,
+which begins as the first global model that it gets:
 
     v_k <- v_k - lr (grad F_k(v_k) + pull (v_k - g))
 

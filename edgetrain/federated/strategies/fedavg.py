@@ -1,7 +1,7 @@
 """Federated averaging.
 
-McMahan, Moore, Ramage, Hampson, Agüera y Arcas: "Communication-Efficient Learning of Deep Networks from Decentralized Data"
-(AISTATS 2017), algorithm 1, written with deltas and a server learning rate eta (1 in the paper):
+McMahan, Moore, Ramage, Hampson, Agüera y Arcas: "Communication-Efficient Learning of Deep Networks from Decentralized
+Data" (AISTATS 2017), algorithm 1, written with deltas and a server learning rate eta (1 in the paper):
 
     g <- g + eta * sum_k (n_k / M) (w_k - g),   M = sum_k n_k
 """

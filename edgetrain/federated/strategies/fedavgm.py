@@ -1,8 +1,8 @@
 """FedAvg with server momentum.
 
-Hsu, Qi, Brown: "Measuring the Effects of Non-Identical Data Distribution for Federated Visual Classification" (2019), section 4,
-with a server learning rate eta as in Reddi et al.: "Adaptive Federated Optimization" (ICLR 2021), algorithm 1 with SGD with
-momentum as its server optimiser. With the mean delta D_t = sum_k (n_k / M) (w_k - g_t), M = sum_k n_k:
+Hsu, Qi, Brown: "Measuring the Effects of Non-Identical Data Distribution for Federated Visual Classification" (2019),
+section 4, with a server learning rate eta as in Reddi et al.: "Adaptive Federated Optimization" (ICLR 2021), algorithm
+1 with SGD with momentum as its server optimiser. With the mean delta D_t = sum_k (n_k / M) (w_k - g_t), M = sum_k n_k:
 
     m_t = beta m_(t-1) + D_t,   m_0 = 0
     g_(t+1) = g_t + eta m_t

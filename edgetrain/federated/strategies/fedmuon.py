@@ -1,10 +1,12 @@
-"""FedMuon: the optimiser Muon on the server, in the scheme of Reddi et al.: "Adaptive Federated Optimization" (ICLR 2021), algorithm 1.
+"""FedMuon: the optimiser Muon on the server, in the scheme of Reddi et al.:
+"Adaptive Federated Optimization" (ICLR 2021), algorithm 1.
 
 With m_t as in FedAdam, and O from `edgetrain.federated.orthogonal`, a weight matrix or kernel becomes
 
     g_(t+1) = g_t + eta O(beta_1 m_t + (1 - beta_1) D_t)
 
-All other weights follow FedAdam. The size of a step does not depend on that of the clients' updates, so eta needs a schedule.
+All other weights follow FedAdam. The size of a step does not depend on that of the clients' updates,
+so eta needs a schedule.
 """
 
 from dataclasses import dataclass

@@ -1,7 +1,7 @@
 """FedNova: averaging that does not favour the clients that take more steps.
 
-Wang, Liu, Liang, Joshi, Poor: "Tackling the Objective Inconsistency Problem in Heterogeneous Federated Optimization" (NeurIPS 2020),
-section 5. With a_k the effective number of client k's steps, and p_k its weight:
+Wang, Liu, Liang, Joshi, Poor: "Tackling the Objective Inconsistency Problem in Heterogeneous Federated Optimization"
+(NeurIPS 2020), section 5. With a_k the effective number of client k's steps, and p_k its weight:
 
     g <- g + eta (sum_k p_k a_k) sum_k p_k (w_k - g) / a_k
 

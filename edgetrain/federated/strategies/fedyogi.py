@@ -17,11 +17,16 @@ from edgetrain.federated.strategies.adaptive import Adaptive
 
 @dataclass(frozen=True)
 class FedYogi(Adaptive):
-    """Adaptive steps whose second moment changes by at most a fraction of the newest square, so that it remembers rare large deltas."""
+    """Adaptive steps whose second moment changes by at most a fraction of the newest square,
+    so that it remembers rare large deltas.
+    """
 
     beta_2: float
 
     def second_moment(self, v: Float64, square: Float64) -> Float64:
-        """Move the moment up if the square is larger, otherwise down. It never becomes negative, because it falls by less than v."""
+        """Move the moment up if the square is larger, otherwise down.
+
+        It never becomes negative, because it falls by less than v.
+        """
         moved: Float64 = v - (1 - self.beta_2) * square * np.sign(v - square)
         return moved

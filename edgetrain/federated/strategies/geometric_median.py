@@ -1,15 +1,19 @@
 """The geometric median.
 
-Pillutla, Kakade, Harchaoui: "Robust Aggregation for Federated Learning" (IEEE Transactions on Signal Processing 70, 2022), algorithm 2:
-the point with the smallest sum of distances to all deltas, found by the smoothed Weiszfeld algorithm. With v = 1e-6, starting at the mean:
+Pillutla, Kakade, Harchaoui: "Robust Aggregation for Federated Learning" (IEEE Transactions on Signal Processing 70,
+2022), algorithm 2:
+the point with the smallest sum of distances to all deltas, found by the smoothed Weiszfeld algorithm.
+With v = 1e-6, starting at the mean:
 
     b_i = 1 / max(v, |z - d_i|),   z <- sum_i b_i d_i / sum_i b_i
 
-z is always a mean of the deltas with some weights w (of sum 1), so that it suffices to know the distances D_ij = |d_i - d_j|^2:
+z is always a mean of the deltas with some weights w (of sum 1),
+so that it suffices to know the distances D_ij = |d_i - d_j|^2:
 
     |z - d_i|^2 = sum_j w_j D_ij - 1/2 sum_jk w_j w_k D_jk
 
-The updates themselves are read once, for the mean with the final weights. A minority of the clients cannot move it arbitrarily far.
+The updates themselves are read once, for the mean with the final weights.
+A minority of the clients cannot move it arbitrarily far.
 """
 
 from typing import ClassVar, Final
@@ -19,7 +23,8 @@ import numpy as np
 from edgetrain.federated.strategies.rule import Float64, Rule, in_order
 
 SMOOTHING: Final = 1e-6
-#: The iteration ends when no weight changes by more than this fraction of the largest one, or after the maximum number of steps.
+#: The iteration ends when no weight changes by more than this fraction of the largest one,
+#: or after the maximum number of steps.
 PRECISION: Final = 1e-7
 MAX_STEPS: Final = 1000
 

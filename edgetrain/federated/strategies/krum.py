@@ -1,12 +1,14 @@
 """Krum.
 
-Blanchard, El Mhamdi, Guerraoui, Stainer: "Machine Learning with Adversaries: Byzantine Tolerant Gradient Descent" (NIPS 2017), section 4.
+Blanchard, El Mhamdi, Guerraoui, Stainer: "Machine Learning with Adversaries:
+Byzantine Tolerant Gradient Descent" (NIPS 2017), section 4.
 Among n deltas with f false ones, with N(i) the n - f - 2 others that are closest to d_i:
 
     s(i) = sum_(j in N(i)) |d_i - d_j|^2
     D = d_k,   k = argmin_i s(i)
 
-It needs n >= 2 f + 3. If scores are equal, as is common for two neighbours, the client whose name comes first is chosen.
+It needs n >= 2 f + 3. If scores are equal, as is common for two neighbours,
+the client whose name comes first is chosen.
 """
 
 from dataclasses import dataclass

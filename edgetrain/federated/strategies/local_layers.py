@@ -1,8 +1,9 @@
 """Local layers: some weights stay with each client.
 
-The last layers in FedPer (Arivazhagan, Aggarwal, Singh, Choudhary: "Federated Learning with Personalization Layers", 2019, algorithms 1
-and 2), and those of batch normalisation in FedBN (X. Li, Jiang, Zhang, Kamp, Dou: "FedBN: Federated Learning on Non-IID Features via Local
-Batch Normalization", ICLR 2021, algorithm 1). With the shared weights g and a client's local weights l_k:
+The last layers in FedPer (Arivazhagan, Aggarwal, Singh, Choudhary: "Federated Learning with Personalization Layers",
+2019, algorithms 1 and 2), and those of batch normalisation in FedBN (X. Li, Jiang, Zhang, Kamp, Dou:
+"FedBN: Federated Learning on Non-IID Features via Local Batch Normalization", ICLR 2021, algorithm 1).
+With the shared weights g and a client's local weights l_k:
 
     (w_k, l_k) <- train(g, l_k),   and the update has w_k - g, and zeros in place of l_k
 

@@ -1,12 +1,13 @@
 """Multi-Krum.
 
-Blanchard, El Mhamdi, Guerraoui, Stainer: "Machine Learning with Adversaries: Byzantine Tolerant Gradient Descent" (NIPS 2017), section 5.
+Blanchard, El Mhamdi, Guerraoui, Stainer: "Machine Learning with Adversaries:
+Byzantine Tolerant Gradient Descent" (NIPS 2017), section 5.
 With Krum's scores s (`krum.py`) and M the m updates with the smallest ones:
 
     D = 1 / m sum_(i in M) d_i
 
-m = n - f - 2, the most for which Damaskinos et al.: "AggregaThor: Byzantine Machine Learning via Robust Gradient Aggregation" (MLSys
-2019) prove that it withstands f Byzantine clients.
+m = n - f - 2, the most for which Damaskinos et al.: "AggregaThor:
+Byzantine Machine Learning via Robust Gradient Aggregation" (MLSys 2019) prove that it withstands f Byzantine clients.
 """
 
 import numpy as np

@@ -1,7 +1,8 @@
 """The interface of robust rules, which replace the mean so that a few false updates cannot move the result far.
 
-A rule gets the updates themselves, for a range of the model's numbers, and counts each client once. Deltas are converted to integers
-q = rint(d 2^f) as in every sum of a round (docs/adr/0003), so that neither the order of the clients nor the ranges affect the result.
+A rule gets the updates themselves, for a range of the model's numbers, and counts each client once.
+Deltas are converted to integers q = rint(d 2^f) as in every sum of a round (docs/adr/0003),
+so that neither the order of the clients nor the ranges affect the result.
 """
 
 from typing import ClassVar
@@ -27,7 +28,10 @@ class Rule:
         return self
 
     def weigh(self, distances: Float64) -> Float64:
-        """Return the weight of each update; 0 excludes it. `distances`: squared Euclidean distances, [updates, updates]."""
+        """Return the weight of each update; 0 excludes it.
+
+        `distances`: squared Euclidean distances, [updates, updates].
+        """
         return np.ones(len(distances))
 
     def combine(self, deltas: Float32, weights: Int64, fraction_bits: int) -> Float64:
@@ -49,7 +53,9 @@ def steps(deltas: Float32, fraction_bits: int) -> Int64:
 
 
 def mean_of(deltas: Float32, weights: Int64, fraction_bits: int) -> Float64:
-    """Return the weighted mean of the rows of `deltas`, from their exact sum in fixed point, so that it is rounded once."""
+    """Return the weighted mean of the rows of `deltas`, from their exact sum in fixed point,
+    so that it is rounded once.
+    """
     total = np.zeros(deltas.shape[1], np.int64)
     for row, weight in zip(deltas, weights.tolist(), strict=True):
         total += weight * steps(row, fraction_bits)

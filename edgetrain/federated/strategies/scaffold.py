@@ -1,13 +1,15 @@
 """SCAFFOLD: control variates against the drift of clients.
 
-Karimireddy, Kale, Mohri, Reddi, Stich, Suresh: "SCAFFOLD: Stochastic Controlled Averaging for Federated Learning" (ICML 2020), algorithm 1
-with option II. c_k estimates client k's gradient, and c that of all clients. After K steps from g, at the learning rate lr:
+Karimireddy, Kale, Mohri, Reddi, Stich, Suresh:
+"SCAFFOLD: Stochastic Controlled Averaging for Federated Learning" (ICML 2020), algorithm 1 with option II.
+c_k estimates client k's gradient, and c that of all clients. After K steps from g, at the learning rate lr:
 
     w <- w - lr (grad F_k(w) - c_k + c)
     c_k <- c_k - c + (g - w) / (K lr)
     c <- c + |S| / N mean(change of c_k)
 
-With momentum, K is the effective number of steps. If clients are weighted by examples, so are the mean and the share |S| / N.
+With momentum, K is the effective number of steps.
+If clients are weighted by examples, so are the mean and the share |S| / N.
 """
 
 from dataclasses import dataclass

@@ -1,7 +1,7 @@
 """Adam's second moments as auxiliary tensors of the global model and of updates (`ClientSettings.shared_moments`).
 
-Each learned weight has one: the root of its bias-corrected second moment. A root has the magnitude of a gradient, for which the
-fixed-point sums have enough digits; its square would not have that. A round averages the roots.
+Each learned weight has one: the root of its bias-corrected second moment. A root has the magnitude of a gradient,
+for which the fixed-point sums have enough digits; its square would not have that. A round averages the roots.
 """
 
 from edgetrain.contracts import ADAM

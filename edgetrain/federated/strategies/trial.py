@@ -20,7 +20,8 @@ FRACTION_BITS: Final = 4
 
 
 def try_strategy(strategy: CheckedStrategy, client_side: ClientHalf | None = None, tensor: str = "") -> None:
-    """Run two rounds with a few parameters of a `tensor`, as a whole and in two pieces, because large models are processed in pieces.
+    """Run two rounds with a few parameters of a `tensor`, as a whole and in two pieces,
+    because large models are processed in pieces.
 
     Raises:
         StrategyInvalid: it fails, or the pieces differ from the whole.
@@ -55,6 +56,6 @@ def _check_pieces(strategy: CheckedStrategy, method: str, compute: Callable[[sli
     whole, *pieces = map(compute, (slice(SIZE), slice(CUT), slice(CUT, SIZE)))
     if not np.array_equal(whole, np.concatenate(pieces), equal_nan=True):
         raise StrategyInvalid(
-            f"{strategy.file}: {method} returns different numbers for a part of a model than for the whole model: expected a rule that "
-            "handles each number separately, because large models are processed in parts"
+            f"{strategy.file}: {method} returns different numbers for a part of a model than for the whole model: "
+            "expected a rule that handles each number separately, because large models are processed in parts"
         )

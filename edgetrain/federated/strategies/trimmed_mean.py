@@ -1,6 +1,7 @@
 """The coordinate-wise trimmed mean.
 
-Yin, Chen, Kannan, Bartlett: "Byzantine-Robust Distributed Learning: Towards Optimal Statistical Rates" (ICML 2018), definition 2.
+Yin, Chen, Kannan, Bartlett: "Byzantine-Robust Distributed Learning:
+Towards Optimal Statistical Rates" (ICML 2018), definition 2.
 With the deltas sorted, d_(1) <= ... <= d_(n), separately for each number of the model, and c = floor(trim n):
 
     D = 1 / (n - 2 c) sum_(i = c + 1 .. n - c) d_(i)
@@ -14,7 +15,9 @@ from edgetrain.federated.tolerance import convert_share_to_count
 
 @dataclass(frozen=True)
 class TrimmedMean(Rule):
-    """The mean without the fraction `trim` of the values at each end. It tolerates that fraction of Byzantine clients."""
+    """The mean without the fraction `trim` of the values at each end.
+    It tolerates that fraction of Byzantine clients.
+    """
 
     trim: float
 

@@ -1,8 +1,9 @@
 """The exact sum of a tile's updates (docs/adr/0003). `edgetrain.federated.next_model` continues with it.
 
 A client contributes q = rint_half_even(n d 2^f) to every parameter, added in int64 modulo 2^64. Working memory is a few
-chunks, independent of the model's size and the number of updates: the outer loop goes over chunks of the parameters, the inner one over
-the updates, each read by ranges, some of them ahead. Parameters are numbered across all tensors in the global model's order.
+chunks, independent of the model's size and the number of updates: the outer loop goes over chunks of the parameters,
+the inner one over the updates, each read by ranges, some of them ahead.
+Parameters are numbered across all tensors in the global model's order.
 """
 
 from collections import deque
@@ -39,7 +40,8 @@ from edgetrain.federated.weights import CHUNK, ParameterReader, split_into_chunk
 #: 1.5 * 2^52. Added to a float64 of magnitude below 2^51 it rounds half to even and leaves the integer in the low bits.
 MAGIC: Final = np.float64(1.5 * 2.0**52)
 MAGIC_BITS: Final = int(MAGIC.view(np.int64))
-#: Parameters summed at once if reading does not wait, and small reads are therefore cheap: their sums stay in the processor's cache.
+#: Parameters summed at once if reading does not wait, and small reads are therefore cheap:
+#: their sums stay in the processor's cache.
 CACHED_CHUNK: Final = 1 << 17
 
 Weighting = Literal["examples", "uniform"]
@@ -108,8 +110,8 @@ def open_float32(update: Update, header: Header, rules: "UpdateRules") -> Reader
 class UpdateRules:
     """Everything that an update is checked against, and how it is read.
 
-    `statistics` names the tensors that have their own bound, such as the moving means and variances of normalisation layers. `kept` names
-    those that clients keep to themselves, for which an update has zeros.
+    `statistics` names the tensors that have their own bound, such as the moving means and variances of normalisation
+    layers. `kept` names those that clients keep to themselves, for which an update has zeros.
     """
 
     specs: Sequence[TensorSpec]
@@ -144,17 +146,22 @@ def sum_updates(
     ahead: int = 0,
     add: AddScaled = add_scaled,
 ) -> TileSum:
-    """Write the weighted fixed-point sum of the valid updates to `sink`. Return its weight, its examples, and who was accepted or refused.
+    """Write the weighted fixed-point sum of the valid updates to `sink`.
 
-    The sum is raw little-endian int64, in the model's order. Normalisation statistics (moving means and variances) can be too large for
-    that, so they are split (`large_numbers`): their remainders are in their places, and their quotients follow at the end.
+    Return its weight, its examples, and who was accepted or refused.
 
-    If an update turns out invalid during the sum, all updates are checked in one pass, and summed again without the invalid ones:
-    an update is read three times at most. With a limit of the norm that pass comes first, because a norm is only known at the end of an
-    update: two reads. The same applies if there are normalisation statistics. Which updates are refused depends only on their bytes.
+    The sum is raw little-endian int64, in the model's order.
+    Normalisation statistics (moving means and variances) can be too large for that,
+    so they are split (`large_numbers`): their remainders are in their places, and their quotients follow at the end.
 
-    `ahead` chunks and as many headers are read while another chunk is summed: 0 if reading does not wait, as with files. `add` may be a
-    faster function that computes the same bits.
+    If an update turns out invalid during the sum, all updates are checked in one pass,
+    and summed again without the invalid ones:
+    an update is read three times at most.
+    With a limit of the norm that pass comes first, because a norm is only known at the end of an update: two reads.
+    The same applies if there are normalisation statistics. Which updates are refused depends only on their bytes.
+
+    `ahead` chunks and as many headers are read while another chunk is summed: 0 if reading does not wait,
+    as with files. `add` may be a faster function that computes the same bits.
     """
     opened, refused = _admit_updates(updates, rules, weighting, max(1, ahead))
     norms: list[float] = []
@@ -187,7 +194,10 @@ def check_update(update: Update, rules: UpdateRules) -> None:
 def open_valid_updates(
     updates: Sequence[Update], rules: UpdateRules, ahead: int = 0
 ) -> tuple[dict[str, Reader], list[UpdateRefused]]:
-    """Read all updates once. Returns the valid ones by client, to be read again, and refuses those that `sum_updates` would refuse."""
+    """Read all updates once.
+
+    Returns the valid ones by client, to be read again, and refuses those that `sum_updates` would refuse.
+    """
     opened, refused = _admit_updates(updates, rules, "uniform", max(1, ahead))
     good, _ = _select_valid(opened, refused, rules, ahead)
     return {entry.update.client: entry.reader for entry in good}, refused
@@ -223,7 +233,10 @@ class _OpenedUpdate:
 
 
 def _group_chunks(specs: Sequence[TensorSpec]) -> list[list[tuple[str, int, int]]]:
-    """Divide each tensor into chunks, and group neighbours that fit into one read. A chunk is a name, a first parameter, and an end."""
+    """Divide each tensor into chunks, and group neighbours that fit into one read.
+
+    A chunk is a name, a first parameter, and an end.
+    """
     batches: list[list[tuple[str, int, int]]] = []
     first = 0
     for spec in specs:
@@ -238,7 +251,10 @@ def _group_chunks(specs: Sequence[TensorSpec]) -> list[list[tuple[str, int, int]
 def _admit_updates(
     updates: Sequence[Update], rules: UpdateRules, weighting: Weighting, at_once: int
 ) -> tuple[list[_OpenedUpdate], list[UpdateRefused]]:
-    """Check the updates' headers, `at_once` at a time. Return the admitted updates, each with its weight and reader, and the refusals."""
+    """Check the updates' headers, `at_once` at a time.
+
+    Return the admitted updates, each with its weight and reader, and the refusals.
+    """
 
     def look(update: Update) -> _OpenedUpdate:
         header = read_header(update.source, client=update.client)
@@ -253,13 +269,17 @@ def _admit_updates(
 def open_updates(
     updates: Sequence[Update], number_format: NumberFormat, look: Callable[[Update], Opened], at_once: int
 ) -> tuple[list[Opened], list[UpdateRefused]]:
-    """Open each update with `look`, which raises `UpdateRefused` for an invalid header. Returns the valid ones, and the others' errors."""
+    """Open each update with `look`, which raises `UpdateRefused` for an invalid header.
+
+    Returns the valid ones, and the others' errors.
+    """
 
     def judge(update: Update) -> Opened | UpdateRefused:
         try:
             if not 1 <= update.num_examples <= number_format.max_examples:
                 raise UpdateOutOfBounds(
-                    f"num_examples is {update.num_examples}: expected 1 to {number_format.max_examples}, the run's max_examples",
+                    f"num_examples is {update.num_examples}: expected 1 to {number_format.max_examples}, "
+                    "the run's max_examples",
                     client=update.client,
                 )
             return look(update)
@@ -276,7 +296,10 @@ def open_updates(
 def _select_valid(
     opened: Sequence[_OpenedUpdate], refused: list[UpdateRefused], rules: UpdateRules, ahead: int
 ) -> tuple[list[_OpenedUpdate], list[float]]:
-    """Read each update completely. Returns the valid ones with their norms, and adds the others' errors to `refused`."""
+    """Read each update completely.
+
+    Returns the valid ones with their norms, and adds the others' errors to `refused`.
+    """
     good = []
     norms = []
     for entry in opened:
@@ -330,7 +353,8 @@ def _write_sum(opened: Sequence[_OpenedUpdate], rules: UpdateRules, sink: Sink, 
 def read_ahead(reads: Iterable[Read], largest: int, ahead: int) -> Generator[Float32]:
     """Yield the pieces in order, of at most `largest` elements each, while `ahead` further pieces are being read.
 
-    A piece is valid until the next is requested, because its memory is reused. A read's error is raised when its turn comes.
+    A piece is valid until the next is requested, because its memory is reused.
+    A read's error is raised when its turn comes.
     """
     free = deque(np.empty(largest, np.float32) for _ in range(ahead + 1))
     if not ahead:

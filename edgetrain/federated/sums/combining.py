@@ -1,7 +1,8 @@
 """Combine updates with a robust rule, for a range of the parameters, in bounded memory.
 
-Every range uses all updates, after each was read completely to find the invalid ones, so that all ranges count the same clients. If the
-rule compares updates, they are read once more. `ConcatenatedSource` joins the ranges' results for `make_next_model`.
+Every range uses all updates, after each was read completely to find the invalid ones,
+so that all ranges count the same clients. If the rule compares updates, they are read once more.
+`ConcatenatedSource` joins the ranges' results for `make_next_model`.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -32,11 +33,12 @@ WEIGHT_BITS: Final = 20
 def combine_updates(
     updates: Sequence[Update], rules: UpdateRules, rule: Rule, parameters: range, sink: Sink, *, ahead: int = 0
 ) -> tuple[set[str], list[UpdateRefused]]:
-    """Write a robust rule's result for the valid updates and a range of `parameters` to `sink`, as raw little-endian float64.
+    """Write a robust rule's result for the valid updates and a range of `parameters` to `sink`,
+    as raw little-endian float64.
 
-    Moving means and variances have the magnitude of the data. So every rule combines them by the median of all valid updates, and ignores
-    them in distances between updates. If no update is valid, the result is all zeros, and the round misses its quorum. `ahead` is the
-    number of chunks to read in advance while updates are checked.
+    Moving means and variances have the magnitude of the data. So every rule combines them by the median
+    of all valid updates, and ignores them in distances between updates. If no update is valid, the result is all zeros,
+    and the round misses its quorum. `ahead` is the number of chunks to read in advance while updates are checked.
 
     Returns:
         The clients whose updates are valid, and the errors of the others.
@@ -115,7 +117,10 @@ def _weigh_updates(
 
 
 def _read_ranges(readers: Sequence[Reader], parameters: range) -> Iterator[tuple[int, Float32]]:
-    """Yield each range's first index, and all updates' values in it, [updates, numbers]. The array is reused for the next range."""
+    """Yield each range's first index, and all updates' values in it, [updates, numbers].
+
+    The array is reused for the next range.
+    """
     size = max(1, min(MAX_NUMBERS, NUMBERS_AT_ONCE // len(readers), len(parameters)))
     held = np.empty((len(readers), size), np.float32)
     with ThreadPoolExecutor(READS_AT_ONCE, thread_name_prefix="reading") as pool:
@@ -131,7 +136,10 @@ def _read(reader: Reader, first: int, into: Float32) -> None:
 
 
 def _compute_median(deltas: Float32) -> Float64:
-    """Return the median of each column. A median of 0 is never negative, whichever of the two zeros is in the middle."""
+    """Return the median of each column.
+
+    A median of 0 is never negative, whichever of the two zeros is in the middle.
+    """
     middle = np.sort(deltas, axis=0).astype(np.float64)
     median: Float64 = (middle[(len(middle) - 1) // 2] + middle[len(middle) // 2]) / 2 + 0.0
     return median

@@ -1,7 +1,8 @@
 """Exact distances between updates: neither order nor ranges nor a processor's order of addition changes a bit.
 
-A delta counts as the integer q = rint(d 2^f), which is split into digits of 20 bits. Matrix products of digits are integers
-below 2^53, which float64 holds without rounding, in whatever order a BLAS adds. The sums over all ranges are Python integers.
+A delta counts as the integer q = rint(d 2^f), which is split into digits of 20 bits.
+Matrix products of digits are integers below 2^53, which float64 holds without rounding, in whatever order a BLAS adds.
+The sums over all ranges are Python integers.
 """
 
 from collections.abc import Iterable, Iterator
@@ -23,7 +24,10 @@ MAX_DIGITS: Final = 3
 
 
 def compute_squared_distances(ranges: Iterable[Float32], updates: int, fraction_bits: int) -> Float64:
-    """Return |d_i - d_j|^2, [updates, updates], each rounded once. `ranges` yields all updates, [updates, numbers], range by range."""
+    """Return |d_i - d_j|^2, [updates, updates], each rounded once.
+
+    `ranges` yields all updates, [updates, numbers], range by range.
+    """
     products = np.zeros((updates, updates), object)
     for deltas in ranges:
         products += compute_inner_products(deltas, fraction_bits)
@@ -34,7 +38,10 @@ def compute_squared_distances(ranges: Iterable[Float32], updates: int, fraction_
 
 
 def compute_inner_products(deltas: Float32, fraction_bits: int) -> npt.NDArray[Any]:
-    """Return the exact inner products of updates in fixed point, as Python integers. `deltas`: [updates, at most `MAX_NUMBERS`]."""
+    """Return the exact inner products of updates in fixed point, as Python integers.
+
+    `deltas`: [updates, at most `MAX_NUMBERS`].
+    """
     sums = np.zeros((2 * MAX_DIGITS - 1, len(deltas), len(deltas)), np.int64)
     for start, stop in split_into_chunks(deltas.shape[1], COLUMNS):
         digits = list(_split_into_digits(np.rint(deltas[:, start:stop].astype(np.float64) * 2.0**fraction_bits)))

@@ -30,7 +30,10 @@ def check_sums(sums: Array, examples: int, max_term: int, *, client: str) -> Non
 def add_integers(
     updates: Sequence[Update], rules: UpdateRules, max_term: int, sink: Sink | None, ahead: int
 ) -> TileSum:
-    """Write the total of the valid updates to `sink`, as raw little-endian int64. Without one, they are only checked."""
+    """Write the total of the valid updates to `sink`, as raw little-endian int64.
+
+    Without one, they are only checked.
+    """
     opened, refused = open_updates(updates, rules.number_format, partial(_open, rules), max(1, ahead))
     total = np.zeros(rules.specs[0].size, "<i8")
     accepted = []

@@ -1,7 +1,9 @@
-"""Exact sums of normalisation layers' moving means and variances, whose magnitude is that of the data and exceeds the weights' range.
+"""Exact sums of normalisation layers' moving means and variances,
+whose magnitude is that of the data and exceeds the weights' range.
 
-Such a number is divided by the *split unit*, a power of two. The rounded quotient is its *whole*, and the remainder its *rest*, which is in
-the range of weights. Both are summed in int64, and together give the same integer as the number itself, S = sum_k rint(n_k d_k 2^f).
+Such a number is divided by the *split unit*, a power of two.
+The rounded quotient is its *whole*, and the remainder its *rest*, which is in the range of weights.
+Both are summed in int64, and together give the same integer as the number itself, S = sum_k rint(n_k d_k 2^f).
 Partial sums have the wholes after the rests.
 """
 
@@ -20,9 +22,11 @@ MAX_WHOLE: Final = 2.0**49
 
 
 def compute_split_unit(number_format: NumberFormat) -> float:
-    """Return the divisor that splits a large moving mean or variance into a quotient (its whole) and a remainder (its rest).
+    """Return the divisor that splits a large moving mean or variance into a quotient (its whole) and a
+    remainder (its rest).
 
-    It is twice the bound of a weight, so that rests are within that bound, and it is an even number of fixed-point steps.
+    It is twice the bound of a weight, so that rests are within that bound,
+    and it is an even number of fixed-point steps.
     """
     return 2 * max(number_format.max_abs_delta, 2.0**-number_format.fraction_bits)
 
@@ -36,7 +40,10 @@ def count_steps_per_unit(number_format: NumberFormat) -> int:
 
 
 def split_off_wholes(part: Float32, unit: float) -> Int64:
-    """Return the rounded quotients `part / unit`, and leave the remainders in `part`. Both are exact, because `unit` is a power of two."""
+    """Return the rounded quotients `part / unit`, and leave the remainders in `part`.
+
+    Both are exact, because `unit` is a power of two.
+    """
     wholes: Float32 = np.rint(part / np.float32(unit))
     part -= wholes * np.float32(unit)
     return wholes.astype(np.int64)
@@ -74,7 +81,9 @@ def locate_wanted_tensors(
 
 
 def locate_tensors(specs: Sequence[TensorSpec], start: int, stop: int) -> Iterator[tuple[str, slice]]:
-    """Yield the name of each tensor that overlaps the model's parameters `start` to `stop`, and the overlap relative to `start`."""
+    """Yield the name of each tensor that overlaps the model's parameters `start` to `stop`,
+    and the overlap relative to `start`.
+    """
     for spec, end in zip(specs, accumulate(spec.size for spec in specs), strict=True):
         low = max(end - spec.size, start)
         high = min(end, stop)

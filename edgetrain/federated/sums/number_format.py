@@ -2,10 +2,10 @@
 
     f = min(28, 62 - ceil(log2(N W B)), 50 - ceil(log2(W B)))
 
-N: size of the cohort; W: bound on a client's number of examples; B: bound on the magnitude of a delta's elements. The second
-term keeps the sum of N contributions inside int64, the third keeps one contribution |n d 2^f| <= 2^50, which float64 holds
-exactly and which the aggregator's rounding needs. W and B are powers of two, so `n d 2^f` is exact before it is rounded: 24 bits of d, at
-most 27 of n.
+N: size of the cohort; W: bound on a client's number of examples; B: bound on the magnitude of a delta's elements.
+The second term keeps the sum of N contributions inside int64, the third keeps one contribution |n d 2^f| <= 2^50,
+which float64 holds exactly and which the aggregator's rounding needs.
+W and B are powers of two, so `n d 2^f` is exact before it is rounded: 24 bits of d, at most 27 of n.
 """
 
 from math import frexp
@@ -27,8 +27,8 @@ def choose_number_format(cohort_size: int, max_abs_delta: float, max_examples: i
     bits = min(MAX_FRACTION_BITS, 62 - cohort - weight - bound, 50 - weight - bound)
     if bits < 1:
         raise ValueError(
-            f"max_abs_delta is {max_abs_delta!r} and max_examples {max_examples}: with {cohort_size} clients, they leave no "
-            "fraction bits: expected smaller values"
+            f"max_abs_delta is {max_abs_delta!r} and max_examples {max_examples}: with {cohort_size} clients, "
+            "they leave no fraction bits: expected smaller values"
         )
     return NumberFormat(
         cohort_size=cohort_size, max_abs_delta=max_abs_delta, max_examples=max_examples, fraction_bits=bits

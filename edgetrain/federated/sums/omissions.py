@@ -1,4 +1,7 @@
-"""The numbers with which an owner tells what it has left out. They follow its tally, under the same mask, and add over owners."""
+"""The numbers with which an owner tells what it has left out.
+
+They follow its tally, under the same mask, and add over owners.
+"""
 
 from collections.abc import Mapping
 from typing import Final
@@ -10,7 +13,8 @@ from edgetrain.common.array_types import Int64
 from edgetrain.contracts.omissions import Omissions, OmissionUnit
 from edgetrain.federated.small_groups import hide_small_count
 
-#: The first numbers, by their names in `Omissions`. Each further one is 1 if the owner has one more class that the task lacks.
+#: The first numbers, by their names in `Omissions`.
+#: Each further one is 1 if the owner has one more class that the task lacks.
 #: So their sum shows the most such classes at one owner.
 COUNTS: Final = ("used", "other_classes", "unlabelled", "unreadable", "unknown_categories", "beyond_cap", "wrong")
 REASONS: Final = COUNTS[1:-1]
@@ -20,7 +24,9 @@ MAX_COUNT: Final = 2**40
 
 
 def hide_small_omissions(omissions: Omissions, min_group: int) -> Omissions:
-    """Return the counts without those that rest on fewer than `min_group` examples, and without what follows from these."""
+    """Return the counts without those that rest on fewer than `min_group` examples,
+    and without what follows from these.
+    """
     kept = {name: hide_small_count(getattr(omissions, name), min_group) for name in REASONS}
     if not kept["other_classes"]:
         kept |= {"wrong": 0, "lacking_classes": 0}

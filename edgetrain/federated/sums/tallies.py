@@ -1,4 +1,7 @@
-"""Encode and add tallies, with or without secure aggregation. A tally is a vector of counts or sums from one site or device."""
+"""Encode and add tallies, with or without secure aggregation.
+
+A tally is a vector of counts or sums from one site or device.
+"""
 
 import base64
 import binascii
@@ -28,7 +31,10 @@ def pack_tally(
     context: str | None = None,
     omissions: Int64 | Uint64 | None = None,
 ) -> Tally:
-    """Return a tally with `numbers` in base64. A masked one has the `seed` for the mask keeper, or the `context` of its peers' masks."""
+    """Return a tally with `numbers` in base64.
+
+    A masked one has the `seed` for the mask keeper, or the `context` of its peers' masks.
+    """
     further = None if omissions is None else _pack_numbers(omissions)
     return Tally(numbers=_pack_numbers(numbers), seed=seed, context=context, omissions=further)
 
@@ -39,7 +45,9 @@ def _pack_numbers(numbers: Int64 | Uint64) -> str:
 
 @dataclass(frozen=True)
 class TallySum:
-    """The `total` of the tallies of `clients`, or `why` there is none. `left_out` has the reason for each client whose tally is invalid."""
+    """The `total` of the tallies of `clients`, or `why` there is none.
+    `left_out` has the reason for each client whose tally is invalid.
+    """
 
     total: Int64 | None
     clients: tuple[str, ...]
@@ -64,7 +72,8 @@ def sum_tallies(
         size: the number of integers that each tally must have.
         terms: what the clients were asked for, including how to mask it.
         keeper: the deployment's mask keeper, if it has one.
-        contradiction_in: returns why some numbers are impossible, or None. It is applied to each unmasked tally, and to the sum.
+        contradiction_in: returns why some numbers are impossible, or None.
+            It is applied to each unmasked tally, and to the sum.
 
     Raises:
         MasksRefused: the keeper has already answered for other clients.
@@ -111,7 +120,10 @@ def sum_tallies(
 
 
 def _decode_omissions(tally: Tally, *, is_masked: bool) -> Uint64 | None:
-    """Return the numbers that follow a tally. If they are missing or invalid, they are unknown, and the tally still counts."""
+    """Return the numbers that follow a tally.
+
+    If they are missing or invalid, they are unknown, and the tally still counts.
+    """
     try:
         body = base64.b64decode(tally.omissions or "", validate=True)
     except binascii.Error:
@@ -125,14 +137,20 @@ def _decode_omissions(tally: Tally, *, is_masked: bool) -> Uint64 | None:
 def _explain_uncancelled_masks(tallies: Mapping[str, Tally], terms: SiteTerms) -> str | None:
     """Return why the masks of peers do not cancel in the sum of these tallies, or None if they do."""
     if missing := [site for site in terms.sites if site not in tallies]:
-        return f"the sites mask against each other, so a sum needs all their tallies, and there is none of {', '.join(missing)}"
+        return (
+            "the sites mask against each other, so a sum needs all their tallies, "
+            f"and there is none of {', '.join(missing)}"
+        )
     return find_context_mismatch({site: tally.context for site, tally in tallies.items()})
 
 
 def _fetch_mask_sum(
     keeper: MaskKeeper, terms: SiteTerms | Measuring, seeds: dict[str, str], size: int
 ) -> Uint64 | None:
-    """Ask the mask keeper for the sum of the masks with these seeds. Return None if there are no masks, or too few seeds."""
+    """Ask the mask keeper for the sum of the masks with these seeds.
+
+    Return None if there are no masks, or too few seeds.
+    """
     if terms.masks is None or len(seeds) < terms.masks.fewest:
         return None
     return np.frombuffer(

@@ -9,8 +9,8 @@ import numpy.typing as npt
 
 from edgetrain import limits
 
-#: A number is WIDTH digits of BITS bits, the lowest first, in units of 2^-FRACTION. The last digit has the sign. The sum of 2,047
-#: digits fits into int64.
+#: A number is WIDTH digits of BITS bits, the lowest first, in units of 2^-FRACTION. The last digit has the sign.
+#: The sum of 2,047 digits fits into int64.
 WIDTH: Final = limits.SUM_DIGITS
 BITS: Final = 52
 FRACTION: Final = 156
@@ -49,7 +49,9 @@ def compute_sum(values: npt.NDArray[np.float64]) -> Fraction:
 
 
 def compute_sum_of_products(one: npt.NDArray[np.float64], other: npt.NDArray[np.float64]) -> Fraction:
-    """Return the dot product of two arrays of finite numbers, precisely enough to derive a small variance around a large mean."""
+    """Return the dot product of two arrays of finite numbers,
+    precisely enough to derive a small variance around a large mean.
+    """
     means = _compute_mean(one), _compute_mean(other)
     return len(one) * means[0] * means[1] + Fraction(float((one - float(means[0])) @ (other - float(means[1]))))
 

@@ -21,7 +21,9 @@ Encoder = InputEncoder
 
 
 def ensure_batch_axis(interface: ModelInterface, array: Array) -> Array | Table:
-    """Return an array as [examples, ...], adding the first axis if it is a single example; as a table if its task was made of arrays."""
+    """Return an array as [examples, ...], adding the first axis if it is a single example;
+    as a table if its task was made of arrays.
+    """
     if array.ndim in (1, 2) and array.dtype.kind in "fiub" and are_positions(one.name for one in interface.columns):
         rows = np.atleast_2d(array).astype(np.float64)
         return Table("the array", "the array", tuple(name_by_position(rows.T)), [*rows.T], np.arange(len(rows)))
@@ -30,7 +32,10 @@ def ensure_batch_axis(interface: ModelInterface, array: Array) -> Array | Table:
 
 
 def load_array(file: IO[bytes], where: str) -> Array:
-    """Load an `.npy` file, or from an `.npz` file its only array or the one named x. `where` names the file in messages."""
+    """Load an `.npy` file, or from an `.npz` file its only array or the one named x.
+
+    `where` names the file in messages.
+    """
     is_npy = file.read(len(MAGIC)) == MAGIC
     file.seek(0)
     try:
@@ -48,7 +53,10 @@ def load_array(file: IO[bytes], where: str) -> Array:
 
 
 def parse_numbers(interface: ModelInterface, instance: Any, row: str) -> Array:
-    """Convert a nested or flat list into a float32 example, checking its shape and range. `row` names it in messages."""
+    """Convert a nested or flat list into a float32 example, checking its shape and range.
+
+    `row` names it in messages.
+    """
     shape = interface.shape
     wanted = (
         Arrays().describe_instance(interface) if isinstance(instance, list) else describe_expected_instance(interface)

@@ -24,7 +24,9 @@ FOR_STEPS: Final = (
 
 
 def read_arrays(path: Path, names: Collection[str]) -> dict[str, Array]:
-    """Read those of the named arrays that an `.npz` file has, at least `x` and `y`. `X` is used as `x` unless both exist.
+    """Read those of the named arrays that an `.npz` file has, at least `x` and `y`.
+
+    `X` is used as `x` unless both exist.
 
     Raises:
         DataFileInvalid: it is not such a file, contains Python objects, or lacks one of the two.
@@ -60,14 +62,17 @@ def checked_examples(
     kind: Kind = "classification",
     steps: tuple[int, ...] = (),
 ) -> tuple[FloatArray, Array]:
-    """Convert examples into a program's format, `x` [n, *shape] and `y` [n]. Without `labels`, any whole number from 0 is a class.
+    """Convert examples into a program's format, `x` [n, *shape] and `y` [n].
 
-    `x` may have flat rows of numbers, or additional axes of length 1; `y` may have names, be a column, or have a column for each class. If
-    several labels or numbers are learned, `y` is [n, labels]; if each step of an example has a class, it is [n, *steps], and
-    if it has numbers, [n, *steps, labels].
+    Without `labels`, any whole number from 0 is a class.
+
+    `x` may have flat rows of numbers, or additional axes of length 1; `y` may have names,
+    be a column, or have a column for each class. If several labels or numbers are learned, `y` is [n, labels];
+    if each step of an example has a class, it is [n, *steps], and if it has numbers, [n, *steps, labels].
 
     Raises:
-        DataFileInvalid: the message names both shapes, or the first wrong sample, counted from 0, and what was expected.
+        DataFileInvalid: the message names both shapes, or the first wrong sample, counted from 0,
+            and what was expected.
     """
     check_form(where, x, y)
     values = checked_inputs(where, x, shape, x_range)
@@ -116,7 +121,9 @@ def check_form(where: str, x: Array, y: Array) -> None:
 
 
 def first_outside(values: FloatArray, x_range: tuple[float, float] | None) -> tuple[int, int] | None:
-    """Return the first number that is not finite or is out of range: its sample, and its position among the sample's numbers."""
+    """Return the first number that is not finite or is out of range:
+    its sample, and its position among the sample's numbers.
+    """
     low, high = x_range or (-np.inf, np.inf)
     with np.errstate(invalid="ignore"):
         good = np.isfinite(values) & (values >= low) & (values <= high)
@@ -152,7 +159,8 @@ def _shaped(where: str, x: Array, shape: tuple[int, ...]) -> FloatArray:
             rounded = np.argwhere(values.astype(x.dtype) != x)
         if len(rounded):
             raise DataFileInvalid(
-                f"{where}, sample {rounded[0][0]} has {x[tuple(rounded[0])]}, which float32 would round: expected whole numbers up to "
+                f"{where}, sample {rounded[0][0]} has {x[tuple(rounded[0])]}, which float32 would round: "
+                "expected whole numbers up to "
                 f'{EXACT:,}. Number ids from 0, or convert x with astype("float32") if the last digits do not matter'
             )
     return values.reshape(len(x), *shape)
@@ -182,7 +190,8 @@ def _classes(where: str, y: Array, labels: Sequence[str]) -> IntArray:
 
 
 def name_labels(y: Array, labels: Sequence[str]) -> Array:
-    """Return each sample's label as text, for `Classes.find_new`; nothing if `y` does not clearly have one class for each.
+    """Return each sample's label as text, for `Classes.find_new`;
+    nothing if `y` does not clearly have one class for each.
 
     A number beyond the classes is its own name, if 0 occurs, so that the numbers cannot count from 1.
     """
@@ -202,7 +211,8 @@ def _from_one_hot(where: str, y: Array, labels: Sequence[str]) -> IntArray:
     """Return the classes in an array with a column for each: 1 in the sample's own, 0 in all others."""
     if labels and y.shape[1] != len(labels):
         raise DataFileInvalid(
-            f"{where}: y has the shape {list(y.shape)}: expected one class for each sample, or {len(labels)} columns{FOR_STEPS}"
+            f"{where}: y has the shape {list(y.shape)}: expected one class for each sample, "
+            f"or {len(labels)} columns{FOR_STEPS}"
         )
     ones = (y == 1) if y.dtype.kind != "b" else y
     wrong = np.flatnonzero((ones.sum(axis=1) != 1) | (ones != (y != 0)).any(axis=1))

@@ -1,7 +1,7 @@
 """Read NumPy's `.npy` and `.npz` files.
 
-`numpy.load` reserves the memory that a header declares, and evaluates the header as Python, which can fail in many ways. Here the header
-is matched with patterns, and memory grows only with the bytes that are really there.
+`numpy.load` reserves the memory that a header declares, and evaluates the header as Python, which can fail in many
+ways. Here the header is matched with patterns, and memory grows only with the bytes that are really there.
 """
 
 import math

@@ -16,7 +16,9 @@ from edgetrain.errors import DataFileInvalid
 def convert_given_labels(
     where: str, y: Any, heads: Sequence[Head], count: int, convert: Callable[[str, Any], Array]
 ) -> Array:
-    """Return the labels of `count` examples as one array. Those in a dict, a list or a DataFrame with an entry for each head are joined.
+    """Return the labels of `count` examples as one array.
+
+    Those in a dict, a list or a DataFrame with an entry for each head are joined.
 
     `convert` makes an array of one head's labels, or of all if they are not given by head.
 
@@ -30,7 +32,8 @@ def convert_given_labels(
         return convert(where, y)
     if not heads:
         raise DataFileInvalid(
-            f"{where}: y has labels by output: expected one array, or a model with several outputs that is compiled with their losses"
+            f"{where}: y has labels by output: "
+            "expected one array, or a model with several outputs that is compiled with their losses"
         )
     named = _name_parts(where, given, heads)
     return _join_parts(
@@ -39,7 +42,9 @@ def convert_given_labels(
 
 
 def list_head_labels(y: Any, count: int) -> dict[Any, Any] | None:
-    """Return the labels of `count` examples by the name or the position of their head; None if they are one array or a list of rows."""
+    """Return the labels of `count` examples by the name or the position of their head;
+    None if they are one array or a list of rows.
+    """
     if isinstance(y, Mapping):
         return dict(y)
     if not isinstance(y, list | tuple) or len(y) < 2:

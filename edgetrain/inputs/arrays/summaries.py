@@ -14,7 +14,10 @@ MAX_SINGLE_NUMBERS: Final = 64
 
 
 def summarize(settings: InputSettings, x: Array) -> dict[str, Array]:
-    """Return each number of small examples. Larger ones give their mean and deviation, unless they have the shape of an image."""
+    """Return each number of small examples.
+
+    Larger ones give their mean and deviation, unless they have the shape of an image.
+    """
     flat = x.reshape(len(x), math.prod(x.shape[1:]))
     if flat.shape[1] <= MAX_SINGLE_NUMBERS:
         return {name_input(at): values for at, values in enumerate(flat.T)}

@@ -19,7 +19,9 @@ PIECE_BYTES: Final = 2**16
 
 
 def is_chained_ogg(file: BinaryIO) -> bool:
-    """Return whether a further stream begins after the first pages of an Ogg file, also within a page that is cut off."""
+    """Return whether a further stream begins after the first pages of an Ogg file,
+    also within a page that is cut off.
+    """
     file.seek(0)
     while (header := file.read(PAGE_HEADER_BYTES)).startswith(FIRST_PAGE):
         file.seek(sum(file.read(header[-1])), os.SEEK_CUR)
@@ -32,7 +34,9 @@ def is_chained_ogg(file: BinaryIO) -> bool:
 
 
 def exceeds_wav_header(file: BinaryIO) -> bool:
-    """Return whether a WAV file states a length, and goes on after it with something other than chunks, tags or zeros."""
+    """Return whether a WAV file states a length, and goes on after it with something other than chunks,
+    tags or zeros.
+    """
     end = file.seek(0, os.SEEK_END)
     position = file.seek(RIFF.size)
     bytes_per_second = stated_bytes = 0

@@ -14,7 +14,10 @@ STEP: Final = 160
 
 
 def fit_clip(samples: Float32, length: int) -> Float32:
-    """Return a short clip between zeros, or the loudest `length` samples of a longer one. The middle of a window counts most."""
+    """Return a short clip between zeros, or the loudest `length` samples of a longer one.
+
+    The middle of a window counts most.
+    """
     if (lack := length - len(samples)) >= 0:
         return np.pad(samples, (lack // 2, lack - lack // 2))
     energies = samples[: len(samples) // STEP * STEP].reshape(-1, STEP).var(1, dtype=np.float64)

@@ -39,7 +39,9 @@ WAV_24: Final = re.compile(rb"RIFF....WAVEfmt ....\x01\x00(.)\x00.{8}(.)\x00\x18
 
 class _SequentialFile(soundfile.SoundFile):  # type: ignore[misc]
     def seekable(self) -> bool:
-        """Keep soundfile from seeking after each block, which makes an MP3 click, and fails in a FLAC file without a length."""
+        """Keep soundfile from seeking after each block, which makes an MP3 click,
+        and fails in a FLAC file without a length.
+        """
         return False
 
 
@@ -67,7 +69,8 @@ def _read_blocks(file: BinaryIO, where: str) -> Iterator[Block]:
             raise InputInvalid(f"{where} is {name}: expected {FORMATS}; {CONVERT}", code="input_type")
     if (found := WAV_24.match(start)) and ord(found[2]) == 4 * ord(found[1]):  # libsndfile would guess, often wrongly
         raise InputInvalid(
-            f"{where} pads 24 bits to 32 without saying how, as `arecord -f S24_LE` does: record with S16_LE, S24_3LE or S32_LE",
+            f"{where} pads 24 bits to 32 without saying how, as `arecord -f S24_LE` does: "
+            "record with S16_LE, S24_3LE or S32_LE",
             code="input_type",
         )
     _refuse_hidden_sound(file, start, where)
@@ -90,7 +93,8 @@ def _read_blocks(file: BinaryIO, where: str) -> Iterator[Block]:
         raise InputInvalid(f"{where} cannot be decoded ({cause}): copy it again, or {CONVERT}") from error
     if decoded < expected - MAX_PADDING:
         raise InputInvalid(
-            f"{where} is damaged, and only {100 * decoded // expected} % of it can be decoded: copy it again, or {CONVERT}"
+            f"{where} is damaged, and only {100 * decoded // expected} % of it can be decoded: "
+            f"copy it again, or {CONVERT}"
         )
     if not has_length and WAV_START.match(start):  # its recorder was stopped before it wrote the length
         file.seek(0)
@@ -111,7 +115,10 @@ def _refuse_hidden_sound(file: BinaryIO, start: bytes, where: str) -> None:
 
 
 def _measure_sound(file: BinaryIO, where: str) -> tuple[BinaryIO, int]:
-    """Return the file to decode, and the samples that it has to give, or 0. An MP3 file that states too few is replaced."""
+    """Return the file to decode, and the samples that it has to give, or 0.
+
+    An MP3 file that states too few is replaced.
+    """
     file.seek(0)
     with _SequentialFile(_Unnamed(file)) as sound:
         container = sound.format
@@ -140,7 +147,9 @@ class _Unnamed:
         self.mode = "r"
 
     def seek(self, offset: int, whence: int) -> None:
-        """Stay in place if a damaged header points outside the file: libsndfile notices that, but would only print an exception."""
+        """Stay in place if a damaged header points outside the file: libsndfile notices that,
+        but would only print an exception.
+        """
         with suppress(OSError, OverflowError, ValueError):
             self._seek(offset, whence)
 

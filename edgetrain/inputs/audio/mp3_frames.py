@@ -1,4 +1,6 @@
-"""Find the frames of an MP3 file. libsndfile stops at the length that the first frame states or suggests, which may be too short."""
+"""Find the frames of an MP3 file. libsndfile stops at the length that the first frame states or suggests,
+which may be too short.
+"""
 
 import io
 import re

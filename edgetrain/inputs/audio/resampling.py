@@ -1,4 +1,7 @@
-"""Change the sample rate with a polyphase filter: a sinc under a Kaiser window. The web app has a port that gives the same numbers."""
+"""Change the sample rate with a polyphase filter: a sinc under a Kaiser window.
+
+The web app has a port that gives the same numbers.
+"""
 
 from functools import lru_cache
 from math import ceil, gcd
@@ -10,7 +13,8 @@ from numpy.lib.stride_tricks import sliding_window_view
 from edgetrain import limits
 from edgetrain.common.array_types import Float32, Float64
 
-#: The filter halves amplitudes at this share of the lower Nyquist frequency, and takes 80 dB from all above that frequency.
+#: The filter halves amplitudes at this share of the lower Nyquist frequency,
+#: and takes 80 dB from all above that frequency.
 CUTOFF: Final = 0.92
 ZERO_CROSSINGS: Final = 32
 KAISER_BETA: Final = 8.0
@@ -29,7 +33,9 @@ def _compute_reach(up: int, down: int) -> int:
 
 @lru_cache(maxsize=limits.MAX_STREAM_RATES)
 def design_filter(up: int, down: int) -> Float64:
-    """Return the weights [phases, taps] of the input samples around an output sample, for a rate that changes by `up / down`."""
+    """Return the weights [phases, taps] of the input samples around an output sample,
+    for a rate that changes by `up / down`.
+    """
     cutoff = _compute_cutoff(up, down)
     phases = min(up, MAX_PHASES)
     reach = _compute_reach(up, down)

@@ -1,4 +1,6 @@
-"""What counts as silence. A microphone never gives zeros, and its noise may be louder than another's speech, but it is steady.
+"""What counts as silence.
+
+A microphone never gives zeros, and its noise may be louder than another's speech, but it is steady.
 
 The functions take `numpy` or `keras.ops` as `ops`, so that a survey of clips decides as the model does.
 """
@@ -11,13 +13,15 @@ from edgetrain.common.text.names import plain
 
 #: Loudness is measured in frames of 50 ms.
 FRAME: Final = 800
-#: Differences between the means of so many samples give bands around 8,000, 1,500 and 600 Hz. They hardly hear hum and rumble.
+#: Differences between the means of so many samples give bands around 8,000, 1,500 and 600 Hz.
+#: They hardly hear hum and rumble.
 BLOCKS: Final = (1, 4, 10)
-#: A sound is steady if in no band a frame is so much louder than the average one. A trimmed vowel is nearly steady, so a short
-#: sound gets less room.
+#: A sound is steady if in no band a frame is so much louder than the average one.
+#: A trimmed vowel is nearly steady, so a short sound gets less room.
 STEADY_DB = 4.0
 STEADY_DB_PER_FRAME = 0.3
-#: Levels relative to full scale: below the first any sound is silence, and below the second a frame is a clip's padding.
+#: Levels relative to full scale: below the first any sound is silence,
+#: and below the second a frame is a clip's padding.
 INAUDIBLE_DB = -85.0
 PADDING_DB = -130.0
 #: Steady sound below this level is silence, if no clips suggest another.

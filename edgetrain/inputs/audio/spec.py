@@ -27,7 +27,10 @@ def explain_lengths(window: int, hop: int) -> str | None:
         ("hop", hop, window // limits.MAX_SOUND_OVERLAP, window),
     ):
         if not least <= samples <= most:
-            return f"{name} is {samples / RATE:g} s, or {samples:,} samples: expected {least / RATE:g} to {most / RATE:g} s"
+            return (
+                f"{name} is {samples / RATE:g} s, or {samples:,} samples: "
+                f"expected {least / RATE:g} to {most / RATE:g} s"
+            )
     return None
 
 
@@ -91,8 +94,8 @@ class Sound(InputSettings):
         if by_owners:
             return "One protected example is a whole recording, not a speaker. A round trains on one window of each."
         return (
-            f"One protected example is a clip of up to {CLIP_WINDOWS * self.window / RATE:g} s, not a speaker. A longer recording is "
-            f"protected less, because it gives an example every {self.hop / RATE:g} s."
+            f"One protected example is a clip of up to {CLIP_WINDOWS * self.window / RATE:g} s, not a speaker. "
+            f"A longer recording is protected less, because it gives an example every {self.hop / RATE:g} s."
         )
 
     def make_example(self) -> dict[str, Any]:

@@ -8,12 +8,15 @@ from edgetrain.common.array_types import Array
 from edgetrain.contracts.drift import LOUDNESS
 from edgetrain.inputs.audio.spec import Sound
 
-#: Anything quieter counts as this loud, 60 dB below full scale: pauses are usual in a stream, but rare in training data.
+#: Anything quieter counts as this loud, 60 dB below full scale: pauses are usual in a stream,
+#: but rare in training data.
 MIN_LOUDNESS: Final = 1e-3
 
 
 def summarize(_settings: Sound, x: Array) -> dict[str, Array]:
-    """Return each window's loudness, and the share of its samples at which the sign changes, which rises with the pitch."""
+    """Return each window's loudness, and the share of its samples at which the sign changes,
+    which rises with the pitch.
+    """
     samples = x.reshape(len(x), -1)
     return {
         LOUDNESS: np.log(np.maximum(samples.std(1, dtype=float), MIN_LOUDNESS)),

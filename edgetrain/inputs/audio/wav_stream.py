@@ -1,4 +1,6 @@
-"""Follow WAV on a pipe, where a recorder cannot go back to write its length, and libsndfile would stop at the one that it made up."""
+"""Follow WAV on a pipe, where a recorder cannot go back to write its length,
+and libsndfile would stop at the one that it made up.
+"""
 
 import io
 import re
@@ -36,7 +38,8 @@ EXTENSIBLE: Final = 0xFFFE
 UNKNOWN_LENGTH: Final = 0x7F000000
 #: Floats may exceed 1, and some programs scale them as 32-bit integers.
 MAX_SAMPLE: Final = 2.0**31
-#: A header costs as much time as thousands of samples. After the first `FREE_HEADERS`, each needs this many bytes on average.
+#: A header costs as much time as thousands of samples.
+#: After the first `FREE_HEADERS`, each needs this many bytes on average.
 MIN_BYTES_PER_HEADER: Final = 2_000
 FREE_HEADERS: Final = 1_000
 EXPECTED: Final = (
@@ -55,20 +58,25 @@ def check_format(rate: int, channels: int, where: str) -> None:
     """Raise `InputInvalid` if a sound's rate or its number of channels is outside the limits."""
     if not limits.MIN_SOUND_RATE <= rate <= limits.MAX_SOUND_RATE or not 1 <= channels <= limits.MAX_SOUND_CHANNELS:
         raise InputInvalid(
-            f"{where} has a rate of {rate:,} Hz and a channel count of {channels:,}: expected {limits.MIN_SOUND_RATE:,} to "
-            f"{limits.MAX_SOUND_RATE:,} Hz and at most {limits.MAX_SOUND_CHANNELS} channels; convert it"
+            f"{where} has a rate of {rate:,} Hz and a channel count of {channels:,}: "
+            f"expected {limits.MIN_SOUND_RATE:,} to {limits.MAX_SOUND_RATE:,} Hz and at most "
+            f"{limits.MAX_SOUND_CHANNELS} channels; convert it"
         )
 
 
 def mix_channels(frames: Float32, where: str) -> Float32:
-    """Return the mean of the channels of `frames` [n, channels], or raise `InputInvalid` if a sample is no usable number."""
+    """Return the mean of the channels of `frames` [n, channels],
+    or raise `InputInvalid` if a sample is no usable number.
+    """
     if not (np.abs(frames) <= MAX_SAMPLE).all():
         raise InputInvalid(f"{where} has samples that are huge or not numbers: expected -1 to 1; export it again")
     return np.asarray(frames.mean(1))
 
 
 class WavStream:
-    """Decodes WAV that arrives in pieces. It goes on past the stated length, and a further header may come at any byte."""
+    """Decodes WAV that arrives in pieces.
+    It goes on past the stated length, and a further header may come at any byte.
+    """
 
     def __init__(self, where: str) -> None:
         self._where = where
@@ -150,7 +158,9 @@ class WavStream:
         self._encoding = ENCODINGS[tag, width]
 
     def _count_header(self) -> None:
-        """Raise `InputInvalid` if the stream has too many different rates, or far more headers than its samples explain."""
+        """Raise `InputInvalid` if the stream has too many different rates,
+        or far more headers than its samples explain.
+        """
         self._rates.add(self._rate)
         self._headers += 1
         if len(self._rates) > limits.MAX_STREAM_RATES:

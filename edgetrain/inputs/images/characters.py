@@ -1,4 +1,7 @@
-"""Turn an image of one character into an example of a handwriting model. `web/src/prediction/characters.ts` is its port."""
+"""Turn an image of one character into an example of a handwriting model.
+
+`web/src/prediction/characters.ts` is its port.
+"""
 
 from collections.abc import Sequence
 from typing import Final
@@ -9,7 +12,8 @@ import numpy.typing as npt
 from edgetrain.common.array_types import Float64
 from edgetrain.errors import PictureInvalid
 
-#: A pixel is ink if it differs from the paper by this share of the largest difference, which has to be this many of 255 levels.
+#: A pixel is ink if it differs from the paper by this share of the largest difference,
+#: which has to be this many of 255 levels.
 INK_SHARE = 0.4
 MIN_CONTRAST = 32
 #: A cell is fully inked from this share of the best-covered cell's ink, so that thin strokes do not fade.
@@ -43,7 +47,9 @@ def draw_character(rgb: npt.NDArray[np.uint8], shape: Sequence[int], background:
 
 
 def _compute_overlaps(pixels: int, begin: float, side: float, cells: int) -> Float64:
-    """Return how much of each pixel lies in each of the cells that divide `side` pixels from `begin` on, [cells, pixels]."""
+    """Return how much of each pixel lies in each of the cells that divide `side` pixels from `begin` on,
+    [cells, pixels].
+    """
     edges = begin + side * np.arange(cells + 1) / cells
     places = np.arange(pixels)
     return np.asarray((np.minimum(edges[1:, None], places + 1) - np.maximum(edges[:-1, None], places)).clip(0))

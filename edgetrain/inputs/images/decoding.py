@@ -1,4 +1,7 @@
-"""Decode images, alike for every entrance. Untrusted senders have JPEG and PNG. Nothing is decoded before its size is known."""
+"""Decode images, alike for every entrance.
+
+Untrusted senders have JPEG and PNG. Nothing is decoded before its size is known.
+"""
 
 import io
 import math
@@ -76,9 +79,11 @@ UPPER_BITS: Final = (
 )
 #: Formats that Pillow only recognises, or reads with another program.
 NO_IMAGES: Final = frozenset({"BUFR", "EPS", "GRIB", "HDF5", "MPEG", "WMF"})
-#: Pillow skips what it does not know byte by byte, which takes minutes in a large file of zeros. A header needs a few hundred reads.
+#: Pillow skips what it does not know byte by byte, which takes minutes in a large file of zeros.
+#: A header needs a few hundred reads.
 MAX_HEADER_READS: Final = 1_000_000
-#: An entry of `warnings.filters`. Pillow warns about damaged metadata, which we do not use, and about sizes, which we check.
+#: An entry of `warnings.filters`. Pillow warns about damaged metadata, which we do not use, and about sizes,
+#: which we check.
 IGNORE_PILLOW: Final = ("ignore", None, Warning, re.compile(r"PIL\."), 0)
 
 
@@ -111,7 +116,9 @@ class Shrunk:
 
 @dataclass(frozen=True)
 class OwnImage:
-    """The bytes of an image whose owner reads it: like a trusted file, it may be larger than the API allows, or have another format."""
+    """The bytes of an image whose owner reads it: like a trusted file, it may be larger than the API allows,
+    or have another format.
+    """
 
     body: bytes
 
@@ -143,9 +150,11 @@ def read_rgb(file: ImageFile, size: tuple[int, int] | None = None) -> Rgb:
 
 
 def read_pixels(file: ImageFile, size: tuple[int, int] | None = None) -> Rgb | Levels:
-    """Do the same as `read_rgb`, but return a grey image with more than 8 bits as `Levels`, without rounding or clipping.
+    """Do the same as `read_rgb`, but return a grey image with more than 8 bits as `Levels`,
+    without rounding or clipping.
 
-    Whole numbers are divided by 256, and floats stay. The scale never depends on the pixels, so it is the same for all clients.
+    Whole numbers are divided by 256, and floats stay.
+    The scale never depends on the pixels, so it is the same for all clients.
 
     Raises:
         PictureInvalid: see `read_rgb`, or a pixel is not finite.
@@ -166,7 +175,10 @@ def read_pixels(file: ImageFile, size: tuple[int, int] | None = None) -> Rgb | L
 
 
 def read_thumbnail(file: ImageFile, side: int) -> Rgb | Levels:
-    """Return about the same as `read_pixels` does for a square. It is faster, because a JPEG is decoded at a fraction of its size."""
+    """Return about the same as `read_pixels` does for a square.
+
+    It is faster, because a JPEG is decoded at a fraction of its size.
+    """
     with _open_file(file) as image:
         if drafted := image.draft(None, (side, side)):
             small = _rgb(_loaded(image)).resize((side, side), Image.Resampling.BILINEAR, drafted[1])
@@ -188,7 +200,10 @@ def own_essence(body: bytes) -> Essence:
 
 
 def _decode(image: Image.Image) -> Image.Image:
-    """Decode an image and turn it upright. A JPEG that is larger than the API allows is decoded at a fraction of its size."""
+    """Decode an image and turn it upright.
+
+    A JPEG that is larger than the API allows is decoded at a fraction of its size.
+    """
     if max(image.size) > limits.IMAGE_SIDE:
         image.draft(None, fitting(image.size, limits.DETECTION_SIDE))
     return _upright(_loaded(image), orientation_of(image))
@@ -201,7 +216,10 @@ def is_deep(start: bytes) -> bool:
 
 @contextmanager
 def _open_file(file: ImageFile) -> Iterator[Image.Image]:
-    """Open an image within the limits for its sender. The bytes of a JPEG or PNG reach the decoder without their metadata."""
+    """Open an image within the limits for its sender.
+
+    The bytes of a JPEG or PNG reach the decoder without their metadata.
+    """
     if isinstance(file, Path) and file.is_fifo():  # Pillow would read it to its end, however far that is
         file = OwnImage(_read_pipe(file))
     if isinstance(file, bytes) or (isinstance(file, OwnImage) and media_type(file.body)):
@@ -248,7 +266,10 @@ def _read_pipe(pipe: Path) -> bytes:
 
 @contextmanager
 def _ignore_pillow_warnings() -> Iterator[None]:
-    """Ignore Pillow's warnings in a block. `warnings.catch_warnings` would undo the filters of other threads that decode."""
+    """Ignore Pillow's warnings in a block.
+
+    `warnings.catch_warnings` would undo the filters of other threads that decode.
+    """
     filters = cast("list[Any]", warnings.filters)
     filters.insert(0, IGNORE_PILLOW)
     try:
@@ -275,7 +296,8 @@ def own_formats() -> dict[str, str]:
 def shrink(body: bytes, side: int = limits.DETECTION_SIDE) -> Shrunk:
     """Return the image, upright, as a JPEG of at most `side` pixels in width and height, with its proportions kept.
 
-    A JPEG that is already small and upright is not compressed again. The only metadata that may remain is EXIF without orientation.
+    A JPEG that is already small and upright is not compressed again.
+    The only metadata that may remain is EXIF without orientation.
 
     Raises:
         PictureInvalid: see `read_image`.
@@ -311,9 +333,12 @@ def fitting(size: tuple[int, int], side: int) -> tuple[int, int]:
 
 
 def resize(rgb: Rgb, height: int, width: int) -> Rgb:
-    """Stretch `rgb` [h, w, 3] to [height, width, 3]. All detectors use this method; the result in a browser is the same to the last bit.
+    """Stretch `rgb` [h, w, 3] to [height, width, 3].
 
-    Pillow's BILINEAR, along x first, then along y, each pass of one channel from `size` to `out` pixels being, for output i:
+    All detectors use this method; the result in a browser is the same to the last bit.
+
+    Pillow's BILINEAR, along x first, then along y, each pass of one channel from `size` to `out` pixels
+    being, for output i:
 
         scale = size / out, reach = max(scale, 1), centre = (i + 0.5) * scale
         first = max(trunc(centre - reach + 0.5), 0), last = min(trunc(centre + reach + 0.5), size)   (last is excluded)
@@ -324,7 +349,9 @@ def resize(rgb: Rgb, height: int, width: int) -> Rgb:
 
 
 def _stretch(image: Image.Image, size: tuple[int, int] | None) -> Image.Image:
-    """Stretch an image to (height, width) one pass at a time, because Pillow's order of the passes depends on its version and the sizes."""
+    """Stretch an image to (height, width) one pass at a time,
+    because Pillow's order of the passes depends on its version and the sizes.
+    """
     if size is None:
         return image
     height, width = size
@@ -381,7 +408,9 @@ def _undecodable(error: Exception) -> PictureInvalid:
 
 
 def orientation_of(image: Image.Image) -> int:
-    """Return EXIF's orientation, 1 to 8; 1 if there is none, or it cannot be read. (XMP's orientation is ignored, as browsers do.)"""
+    """Return EXIF's orientation, 1 to 8; 1 if there is none, or it cannot be read.
+    (XMP's orientation is ignored, as browsers do.)
+    """
     raw = image.info.get("exif")
     if not raw:
         return 1

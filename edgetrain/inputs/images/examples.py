@@ -34,7 +34,9 @@ def image_to_example(interface: ModelInterface, image: "bytes | Path | OwnImage 
 
 
 class TrustedImage:
-    """The bytes of an image file that its owner trusts. The decoded example is cached, so another thread can prepare it in advance."""
+    """The bytes of an image file that its owner trusts.
+    The decoded example is cached, so another thread can prepare it in advance.
+    """
 
     def __init__(self, body: bytes) -> None:
         self.body = body

@@ -24,7 +24,8 @@ from edgetrain.inputs.images.structure import END_OF_IMAGE, JPEG, damaged
 class Header:
     """An image's header: `width` and `height` are in pixels as stored, before EXIF's `orientation` is applied.
 
-    `is_large`: the API and the training jobs do not accept such a file, so it has to be scaled. `is_deep`: it has 16 bits per channel.
+    `is_large`: the API and the training jobs do not accept such a file, so it has to be scaled.
+    `is_deep`: it has 16 bits per channel.
     """
 
     width: int
@@ -48,7 +49,8 @@ def read_header(body: bytes) -> Header:
 
 
 def scale(body: bytes) -> bytes:
-    """Convert an image of any size and format into an upright JPEG of at most `limits.DETECTION_SIDE` pixels in width and height.
+    """Convert an image of any size and format into an upright JPEG of at most `limits.DETECTION_SIDE` pixels in
+    width and height.
 
     Raises:
         PictureInvalid: see `read_header`, or a pixel cannot be decoded.

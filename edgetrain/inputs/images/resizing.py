@@ -15,7 +15,8 @@ COLOURED: Final = 3
 
 
 def example_of(image: ImageFile | Rgb, shape: Sequence[int]) -> tuple[npt.NDArray[Any], bool]:
-    """Return an image stretched to [height, width, colours] with pixels from 0 to 255, and whether it has more than 8 bits.
+    """Return an image stretched to [height, width, colours] with pixels from 0 to 255,
+    and whether it has more than 8 bits.
 
     Raises:
         PictureInvalid: see `read_pixels`.
@@ -30,7 +31,9 @@ def example_of(image: ImageFile | Rgb, shape: Sequence[int]) -> tuple[npt.NDArra
 
 
 def fit_image(rgb: Rgb, shape: Sequence[int], fit: ImageFit) -> Rgb:
-    """Return an image as [height, width, colours], with the pixels that torchvision's `Resize` and `CenterCrop` give for a Pillow image."""
+    """Return an image as [height, width, colours], with the pixels that torchvision's `Resize` and `CenterCrop` give
+    for a Pillow image.
+    """
     height, width, colours = shape
     image = Image.fromarray(rgb).convert("RGB" if colours == COLOURED else "L")
     method = Image.Resampling.BICUBIC if fit.interpolation == "bicubic" else Image.Resampling.BILINEAR

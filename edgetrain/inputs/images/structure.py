@@ -1,7 +1,7 @@
 """Parse the structure of a JPEG or PNG file before anything is decoded.
 
-Only the parts that determine the pixels and their orientation are passed to a decoder: colour profiles, comments, previews and further
-images may be decompression bombs, and nothing here uses them.
+Only the parts that determine the pixels and their orientation are passed to a decoder: colour profiles, comments,
+previews and further images may be decompression bombs, and nothing here uses them.
 """
 
 import re
@@ -19,7 +19,8 @@ SIGNATURES: Final = {JPEG: b"\xff\xd8\xff", PNG: b"\x89PNG\r\n\x1a\n"}
 #: Some cameras write a few bytes between two segments of a header, which decoders skip.
 STRAY_BYTES: Final = 16
 MARKER: Final = re.compile(rb"(?:[^\xff]|\xff\x00){,%d}\xff++([^\x00\xff])" % STRAY_BYTES)
-#: The next marker in a scan's data, in which 0xFF is written as FF 00 and restarts may occur. With `\xff+` it takes 20 times as long.
+#: The next marker in a scan's data, in which 0xFF is written as FF 00 and restarts may occur.
+#: With `\xff+` it takes 20 times as long.
 MARKER_IN_SCAN: Final = re.compile(rb"\xff([\x02-\xcf\xd8-\xfe])")
 START_OF_SCAN: Final = 0xDA
 END_OF_IMAGE: Final = 0xD9

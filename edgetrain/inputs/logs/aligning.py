@@ -9,7 +9,8 @@ from edgetrain.inputs.logs.spec import Windows
 def merge_simultaneous(seconds: Array, values: Array, channels: int) -> tuple[Array, Array]:
     """Merge rows with equal times into as few as their readings need. The times are sorted.
 
-    A channel with fewer readings at a time has them spread evenly over its rows. So have labels, which follow the `channels`.
+    A channel with fewer readings at a time has them spread evenly over its rows.
+    So have labels, which follow the `channels`.
     """
     times, firsts, groups = np.unique(seconds, return_index=True, return_inverse=True)
     if len(times) == len(seconds):
@@ -28,7 +29,9 @@ def merge_simultaneous(seconds: Array, values: Array, channels: int) -> tuple[Ar
 
 
 class SlowReadings:
-    """Repeats the latest reading of each slow channel, for as long as the settings allow. No later reading has a part in that."""
+    """Repeats the latest reading of each slow channel, for as long as the settings allow.
+    No later reading has a part in that.
+    """
 
     def __init__(self, settings: Windows) -> None:
         self._max_ages = {settings.channels.index(name): age for name, age in settings.slow_channels.items()}

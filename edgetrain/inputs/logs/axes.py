@@ -10,7 +10,10 @@ AXIS: Final = re.compile(r"[xyz]|[0-9]+")
 
 
 def group_axes(names: Sequence[str]) -> list[list[int]]:
-    """Return the positions of names that differ only in x, y and z, or in a number. Any other name is a group of its own."""
+    """Return the positions of names that differ only in x, y and z, or in a number.
+
+    Any other name is a group of its own.
+    """
     groups = defaultdict[str, list[int]](list)
     for at, name in enumerate(names):
         groups[AXIS.sub("*", name.lower())].append(at)

@@ -23,7 +23,8 @@ UNIX_START: Final = 946_684_800
 
 
 def read_local_times(table: Table, place: int, settings: Windows, *, alone: bool) -> Array:
-    """Return the seconds since the year 2000 on the clock that each row shows; for Unix times in UTC, and for other numbers NaN.
+    """Return the seconds since the year 2000 on the clock that each row shows;
+    for Unix times in UTC, and for other numbers NaN.
 
     In steps of days or months, a row that is at midnight in one of the task's zones is on that clock.
 
@@ -44,7 +45,10 @@ def read_local_times(table: Table, place: int, settings: Windows, *, alone: bool
 
 
 def _read_unix_times(table: Table, place: int) -> Array:
-    """Return Unix times in any unit as seconds since the year 2000, and other numbers as NaN. Raises if there are only such."""
+    """Return Unix times in any unit as seconds since the year 2000, and other numbers as NaN.
+
+    Raises if there are only such.
+    """
     numbers = table.numbers(place).values
     seconds = np.full(len(numbers), np.nan)
     for unit in UNITS:
@@ -71,8 +75,8 @@ def _refuse_numbers(table: Table, place: int, seconds: Array) -> None:
     """Raise `DataFileInvalid` for the first number of a column that gave no `seconds`."""
     for row in np.flatnonzero(np.isnan(seconds) & ~np.isnan(table.numbers(place).values))[:1]:
         raise DataFileInvalid(
-            f"{table.cell(row, place)}, and the forecast needs its hour and weekday: expected a date such as 2024-12-31 14:30, "
-            "or a Unix time"
+            f"{table.cell(row, place)}, and the forecast needs its hour and weekday: "
+            "expected a date such as 2024-12-31 14:30, or a Unix time"
         )
 
 

@@ -1,4 +1,7 @@
-"""Cut a log into windows while its rows arrive, in constant memory. The windows do not depend on the sizes of the pieces."""
+"""Cut a log into windows while its rows arrive, in constant memory.
+
+The windows do not depend on the sizes of the pieces.
+"""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
@@ -57,7 +60,9 @@ class Cut:
 
 
 class Grid:
-    """Cuts rows that are in order. The first row after each gap starts a window, and further ones follow every `hop` samples."""
+    """Cuts rows that are in order.
+    The first row after each gap starts a window, and further ones follow every `hop` samples.
+    """
 
     def __init__(self, settings: Windows, counts: Counter[str]) -> None:
         self._settings = settings
@@ -169,7 +174,9 @@ class WindowCutter:
         self._grid = Grid(settings, self.counts)
 
     def feed(self, seconds: Array, values: Array) -> Cut:
-        """Add rows: finite `seconds` [n], and `values` [n, channels] with NaN for missing ones. Return the windows that they complete.
+        """Add rows: finite `seconds` [n], and `values` [n, channels] with NaN for missing ones.
+
+        Return the windows that they complete.
 
         Raises:
             DataFileInvalid: the clock stands still.

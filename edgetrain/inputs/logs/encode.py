@@ -33,7 +33,10 @@ WHOLE_FILE_BYTES: Final = limits.PREDICTION_BYTES
 
 
 def encode_file(settings: Windows, file: BinaryIO, origin: InputOrigin) -> Iterator[ExampleBatch]:
-    """Yield the windows of a log's file, or raise `DataFileInvalid`. Memory is bounded, unless its rows are sorted or joined."""
+    """Yield the windows of a log's file, or raise `DataFileInvalid`.
+
+    Memory is bounded, unless its rows are sorted or joined.
+    """
     reading = make_reading(settings, origin.reading or Reading())
     if not (isinstance(name := getattr(file, "name", None), str) and (path := Path(name)).is_file()):
         body = read_piped_text(file, origin.where)
@@ -64,7 +67,10 @@ def encode_files(settings: Windows, files: LogFiles, origin: InputOrigin) -> Ite
 
 
 def encode_table(settings: Windows, table: Table, origin: InputOrigin) -> Iterator[ExampleBatch]:
-    """Yield the windows of a whole log, series by series, and then an empty batch with the notes. Raises as `encode_file` does."""
+    """Yield the windows of a whole log, series by series, and then an empty batch with the notes.
+
+    Raises as `encode_file` does.
+    """
     table = make_reading(settings, origin.reading or Reading()).apply(table)
     options = _read_clock_options(origin)
     counts = Counter[str]()

@@ -44,7 +44,9 @@ class LogFolder:
         return self._heads[path]
 
     def find_logs(self, sensors: Sensors, channels: Collection[str], remarks: Remarks) -> dict[str, LogFiles]:
-        """Return the logs by their paths, and add the other files to the remarks. `channels` are the task's, if it exists.
+        """Return the logs by their paths, and add the other files to the remarks.
+
+        `channels` are the task's, if it exists.
 
         Raises:
             DataFileInvalid: a log has two files of one sensor.
@@ -83,7 +85,10 @@ class LogFolder:
         return dict(sorted(logs.items()))
 
     def _find_side_files(self, channels: Collection[str]) -> set[str]:
-        """Return the files that are clearly no logs. One that only lacks a column, or is damaged, is refused when it is read."""
+        """Return the files that are clearly no logs.
+
+        One that only lacks a column, or is damaged, is refused when it is read.
+        """
         if len(self.files) == 1:
             return set()
         heads = {name: head for name, path in self.files.items() if (head := self.read_head(path)) is not None}
@@ -112,7 +117,8 @@ def read_log(files: LogFiles, reading: Reading, sensors: Sensors) -> Table:
 def split_sensor(name: str, sensors: Iterable[str]) -> tuple[str, str] | None:
     """Return the sensor that a file's path names, and the path of its log.
 
-    That of `anna_gyro.csv` and of `gyro/anna.csv` is `anna.csv`. That of `anna/gyro.csv` is named after its folder: `anna/anna.csv`.
+    That of `anna_gyro.csv` and of `gyro/anna.csv` is `anna.csv`. That of `anna/gyro.csv` is named after its folder:
+    `anna/anna.csv`.
     """
     path = PurePosixPath(name)
     for sensor in sorted(sensors, key=len, reverse=True):

@@ -40,7 +40,8 @@ LOSSES: Final = (GAPS, RESTARTS, STRAYS, LONE, DIPS, WITHOUT_TIME, EMPTY)
 HEAD_BYTES: Final = 1 << 14
 #: The rows that may come late, and still be put in order while a log grows.
 MAX_LATE_ROWS: Final = 10
-#: The jumps back of its clock with which a forecast's log still counts as growing. One with the newest day first has more.
+#: The jumps back of its clock with which a forecast's log still counts as growing.
+#: One with the newest day first has more.
 MAX_RESTARTS: Final = 2
 #: The most series of one stream whose latest rows are kept.
 MAX_SERIES: Final = 10_000
@@ -69,7 +70,10 @@ class LogStream:
         batches = []
         for series, log in split_series(table, self._readers.settings.series_columns):
             if series not in self._readers and len(self._readers) >= MAX_SERIES:
-                fault = f"{self._where} has more than {MAX_SERIES:,} series, so {series} is skipped: divide it into several inputs"
+                fault = (
+                    f"{self._where} has more than {MAX_SERIES:,} series, so {series} is skipped: "
+                    "divide it into several inputs"
+                )
                 batches.append(ExampleBatch(np.empty((0, *self._readers.settings.shape), np.float32), faults=(fault,)))
                 continue
             reader = self._readers.open(series)
@@ -94,7 +98,10 @@ class LogStream:
         return self._join_batches(batches)
 
     def _make_batch(self, series: str | None, outcomes: list[Cut | str], new: Counter[str], place: str) -> ExampleBatch:
-        """Return the windows with their times. Every loss is counted, and other irregularities are named when they first occur."""
+        """Return the windows with their times.
+
+        Every loss is counted, and other irregularities are named when they first occur.
+        """
         cut = Cut.join([one for one in outcomes if isinstance(one, Cut)])
         previewed = self._previewed.pop(series, None)
         if len(cut) and cut.ends[0] == previewed:
@@ -180,7 +187,10 @@ class LogFollower(Follower):
         return self.settings.is_forecast and bool((steps < 0).sum() <= MAX_RESTARTS)
 
     def write_example(self, x: Array, label: tuple[str, str]) -> bytes:
-        """Return a window as CSV at the task's rate. Its times count from 0, so that a spreadsheet does not round them."""
+        """Return a window as CSV at the task's rate.
+
+        Its times count from 0, so that a spreadsheet does not round them.
+        """
         settings = self.settings
         label_column, label_value = label
         columns: dict[str, list[Any]] = {}
@@ -208,7 +218,10 @@ class LogFollower(Follower):
 
 
 def _list_losses(settings: Windows) -> set[str]:
-    """Return the irregularities that cost windows. A row without a forecast's series may be that of a faster channel."""
+    """Return the irregularities that cost windows.
+
+    A row without a forecast's series may be that of a faster channel.
+    """
     losses = {*LOSSES, *map(INCOMPLETE.format, settings.channels)}
     if len(settings.channels) == 1:
         losses.add(WITHOUT_READING.format(*settings.channels))

@@ -1,4 +1,7 @@
-"""Cut the window that ends at each reading of a series, as soon as that arrives. No later row has a part in it (ADR 81)."""
+"""Cut the window that ends at each reading of a series, as soon as that arrives.
+
+No later row has a part in it (ADR 81).
+"""
 
 import math
 from collections import Counter
@@ -15,7 +18,8 @@ from edgetrain.inputs.logs.ordering import MAX_DELAY, RESTARTS
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.timetable import MAX_HOLIDAYS, NEAR
 
-#: A window has an outlier if its range is so many times that without this share of its lowest and of its highest samples.
+#: A window has an outlier if its range is so many times that without this share of its lowest and of its
+#: highest samples.
 OUTLYING: Final = 100
 TRIMMED: Final = 0.05
 
@@ -67,7 +71,9 @@ def _count_with_outliers(samples: Array) -> int:
 
 
 def _mark_counts(samples: Array) -> Array:
-    """Return which of [windows, length] may be counts that reach 0: whole numbers whose lowest is at most about half the highest."""
+    """Return which of [windows, length] may be counts that reach 0:
+    whole numbers whose lowest is at most about half the highest.
+    """
     lowest = samples.min(1)
     return np.asarray((samples % 1 == 0).all(1) & (lowest >= 0) & (2 * lowest <= samples.max(1) + 1))
 
@@ -191,7 +197,9 @@ class ForecastCutter:
         self.counts[GAPS] += int((np.isfinite(steps) & (steps >= settings.max_gap + NEAR)).sum())
 
     def _count_windows(self, places: Array, ages: Array) -> None:
-        """Count the windows with too few, too many or outlying readings, from the positions and ages of those that they use."""
+        """Count the windows with too few, too many or outlying readings,
+        from the positions and ages of those that they use.
+        """
         settings = self._settings
         length = settings.length
         samples = self._histories[0].values[places]

@@ -26,7 +26,8 @@ UNIX_UNITS: Final[dict[float, TimeUnit]] = dict(zip(UNITS, ("s", "ms", "us", "ns
 def choose_calendar(settings: Windows, notation: Notation | None) -> Calendar | None:
     """Return the calendar for a log in this notation, or None if fixed seconds give the right times.
 
-    A forecast without `steps` is cut in fixed seconds. Its rate may still show that the time that is forecast follows a calendar.
+    A forecast without `steps` is cut in fixed seconds.
+    Its rate may still show that the time that is forecast follows a calendar.
     """
     if settings.steps is not None:
         return settings.calendar
@@ -46,7 +47,9 @@ class ForecastDates:
         self._unix_unit: TimeUnit = "s"
 
     def add(self, settings: Windows, times: Array, local: Array, readings: Array, counts: Counter[str]) -> Array:
-        """Remember rows with `times` in the log's notation, and return the seconds by which they are cut; NaN to skip one."""
+        """Remember rows with `times` in the log's notation, and return the seconds by which they are cut;
+        NaN to skip one.
+        """
         offsets = np.zeros(len(times))
         if self._notation.form != "number":
             offsets = local - times + (parse_zone(self._notation.zone) or 0)

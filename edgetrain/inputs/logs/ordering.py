@@ -1,4 +1,7 @@
-"""Give each row of a log a time of its own, in rising order. The result does not depend on the pieces in which rows arrive."""
+"""Give each row of a log a time of its own, in rising order.
+
+The result does not depend on the pieces in which rows arrive.
+"""
 
 import math
 from collections import Counter
@@ -99,7 +102,9 @@ class Timeline:
         self._values = values[order]
 
     def _release(self, before: float) -> Rows:
-        """Return the rows before a time, except those of the last two times, which show the pace of their neighbours."""
+        """Return the rows before a time, except those of the last two times,
+        which show the pace of their neighbours.
+        """
         are_last = before == math.inf
         if self._settings.joins_sensors:
             self._merge_sensors(before)
@@ -137,7 +142,8 @@ class Timeline:
     def _space(self, times: Array, steps: Array, sizes: Array) -> tuple[Array, Array]:
         """Return the first time and the spacing of each group of rows that share a time.
 
-        A group fills the step to the next time. Beside a gap it is incomplete, so it takes the pace of its neighbour, and joins it.
+        A group fills the step to the next time.
+        Beside a gap it is incomplete, so it takes the pace of its neighbour, and joins it.
         """
         step_before = np.append(self._previous[0], steps[:-1])
         size_before = np.append(self._previous[1], sizes[:-1])

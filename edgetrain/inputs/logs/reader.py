@@ -27,7 +27,10 @@ BATCH_NUMBERS: Final = 2**19
 
 
 def make_reading(settings: Windows, given: Reading) -> Reading:
-    """Return how to read the file of a log that wants predictions. Channels that are called by numbers mean that it has no header."""
+    """Return how to read the file of a log that wants predictions.
+
+    Channels that are called by numbers mean that it has no header.
+    """
     is_numbered = all(name.isdigit() and int(name) for name in settings.channels)
     return replace(
         given,
@@ -65,7 +68,10 @@ class LogReader:
         return self._parser.places
 
     def continue_with(self, settings: Windows) -> None:
-        """Cut further rows with other settings. Their windows begin anew, as after a gap, except for those of forecasts."""
+        """Cut further rows with other settings.
+
+        Their windows begin anew, as after a gap, except for those of forecasts.
+        """
         cutter = make_cutter(settings)
         cutter.counts.update(self._cutter.counts)
         if isinstance(cutter, ForecastCutter) and isinstance(self._cutter, ForecastCutter):
@@ -79,12 +85,16 @@ class LogReader:
         """Return the windows that further rows complete.
 
         Raises:
-            DataFileInvalid: a column is missing, or a cell is invalid. None of the rows was then taken, and the log can go on.
+            DataFileInvalid: a column is missing, or a cell is invalid.
+                None of the rows was then taken, and the log can go on.
         """
         return self._cut(table, *self._strays.feed(*self._parser.parse_piece(table)))
 
     def preview(self) -> Cut:
-        """Return the forecast's window for a row that waits until the next one confirms its time. `feed` then repeats it."""
+        """Return the forecast's window for a row that waits until the next one confirms its time.
+
+        `feed` then repeats it.
+        """
         waiting = self._strays.waiting
         if not self._settings.is_forecast or waiting is None or not len(waiting[0]):
             return Cut.collect(self._settings, ())
@@ -104,7 +114,10 @@ class LogReader:
         return Cut.join([self._cutter.feed(*rows), self._cutter.finish()])
 
     def read(self, table: Table) -> Iterator[Cut]:
-        """Yield the windows of a whole log, in batches of bounded size. Raises as `feed` does, and also if it has no window."""
+        """Yield the windows of a whole log, in batches of bounded size.
+
+        Raises as `feed` does, and also if it has no window.
+        """
         settings = self._settings
         windows = 0
         table = self._parser.spread_sensors(table)
@@ -172,19 +185,21 @@ def explain_no_window(where: str, settings: Windows, seconds: Array, counts: Cou
     if counts[INCOMPLETE.format(channel)]:
         step = settings.slow_channels.get(channel, settings.max_gap / settings.rate)
         return (
-            f"{where} has no whole window, because {channel} has too few readings: expected one at least every {step:.3g} s "
-            "(`slow_channels` in the task's file allows longer)"
+            f"{where} has no whole window, because {channel} has too few readings: "
+            f"expected one at least every {step:.3g} s (`slow_channels` in the task's file allows longer)"
         )
     if settings.steps == "months" or settings.working_days:
         return (
-            f"{where} has no whole window (rows: {len(seconds):,}): expected {settings.describe_samples(settings.length)} "
-            f"in which no readings are more than {settings.describe_samples(settings.max_gap)} apart{further}"
+            f"{where} has no whole window (rows: {len(seconds):,}): "
+            f"expected {settings.describe_samples(settings.length)} in which no readings are more than "
+            f"{settings.describe_samples(settings.max_gap)} apart{further}"
         )
     steps = measure_steps(seconds[:BATCH_NUMBERS])
     pace = f", about {_describe_roughly(float(np.median(steps)))} apart" if len(steps) else ""
     return (
-        f"{where} has no whole window (rows: {len(seconds):,}{pace}): expected {describe_duration(settings.length / settings.rate)} "
-        f"in which no readings are more than {_describe_roughly(settings.max_gap / settings.rate)} apart{further}"
+        f"{where} has no whole window (rows: {len(seconds):,}{pace}): "
+        f"expected {describe_duration(settings.length / settings.rate)} in which no readings are more than "
+        f"{_describe_roughly(settings.max_gap / settings.rate)} apart{further}"
     )
 
 

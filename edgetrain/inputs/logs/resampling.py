@@ -17,7 +17,8 @@ TOLERANCE: Final = 0.1
 def resample(positions: Array, values: Array, length: int) -> Array:
     """Return [length, channels] from `values` [n, channels] at rising `positions`.
 
-    Readings at the samples' own positions stay as they are. Denser ones pass a Lanczos filter, so that fast vibration does not look slow.
+    Readings at the samples' own positions stay as they are.
+    Denser ones pass a Lanczos filter, so that fast vibration does not look slow.
     """
     inside = np.count_nonzero((positions >= 0) & (positions < length))
     factor = math.ceil((inside - 1) / length - TOLERANCE)

@@ -52,7 +52,9 @@ SORTED: Final = "Rows that were sorted by their time"
 
 
 class RowParser:
-    """Parses one log, at once or in pieces. `rate` is for a log without times, and `time_column` replaces that of the task."""
+    """Parses one log, at once or in pieces.
+    `rate` is for a log without times, and `time_column` replaces that of the task.
+    """
 
     def __init__(
         self, settings: Windows, counts: Counter[str], rate: float | None = None, time_column: str | None = None
@@ -75,7 +77,10 @@ class RowParser:
         self.places = Places()
 
     def continue_with(self, settings: Windows, counts: Counter[str]) -> None:
-        """Parse further rows for other settings. The log keeps its clock, or the rate at which its rows were counted."""
+        """Parse further rows for other settings.
+
+        The log keeps its clock, or the rate at which its rows were counted.
+        """
         self._rate = (self._rate or self.settings.rate) if self._rows.total() else None
         if self.settings.steps and not settings.steps:  # the unit was that of the positions
             self._unit = None
@@ -89,13 +94,16 @@ class RowParser:
         return Sensors.from_settings(self.settings, self._time_column)
 
     def spread_sensors(self, table: Table) -> Table:
-        """Return a table with a column for each channel, as `Sensors.spread_rows` does, and count the rows of other sensors."""
+        """Return a table with a column for each channel, as `Sensors.spread_rows` does,
+        and count the rows of other sensors.
+        """
         spread = self.sensors.spread_rows(table)
         self.counts[OTHER_SENSOR] += len(table) - len(spread)
         return spread
 
     def order_whole(self, table: Table) -> tuple[Array, Array]:
-        """Return the seconds of a whole log, and the positions of these rows in the table, which has a column for each channel.
+        """Return the seconds of a whole log, and the positions of these rows in the table,
+        which has a column for each channel.
 
         Raises:
             DataFileInvalid: a column is missing, or a time is invalid.
@@ -135,9 +143,9 @@ class RowParser:
         if len(clashes) > MAX_SIMULTANEOUS * len(rows):
             first, second = table.lines[rows[clashes[0] :][:2]]
             raise DataFileInvalid(
-                f"{table.where} has several values of {self.settings.channels[0]} for the same time, as in {table.unit}s {first} and "
-                f"{second}: expected one series in a file, with exact times, or a column that names each row's "
-                f"series, which {option('client_column')} can choose to train or evaluate"
+                f"{table.where} has several values of {self.settings.channels[0]} for the same time, "
+                f"as in {table.unit}s {first} and {second}: expected one series in a file, with exact times, or a "
+                f"column that names each row's series, which {option('client_column')} can choose to train or evaluate"
             )
 
     def convert_to_utc(self, seconds: Array) -> Array:
@@ -158,7 +166,10 @@ class RowParser:
         return f"{moment}{zone or ''}"
 
     def read_values(self, table: Table, rows: Array) -> Iterator[tuple[slice, Array]]:
-        """Yield the values of these rows in pieces, each after its place among them. Raises `DataFileInvalid` for an invalid cell."""
+        """Yield the values of these rows in pieces, each after its place among them.
+
+        Raises `DataFileInvalid` for an invalid cell.
+        """
         size = PIECE_CELLS // len(self.settings.channels)
         if len(table) <= size:
             yield slice(None), self._read_values(table, alone=False)[rows]
@@ -168,7 +179,10 @@ class RowParser:
             yield place, self._read_values(table.rows(rows[place]), alone=False)
 
     def parse_piece(self, table: Table) -> tuple[Array, Array]:
-        """Return the seconds and the values of further rows. If it raises `DataFileInvalid`, none of the rows was taken."""
+        """Return the seconds and the values of further rows.
+
+        If it raises `DataFileInvalid`, none of the rows was taken.
+        """
         table = self.spread_sensors(table)
         values = self._read_values(table, alone=True)
         times = self.read_times(table, alone=True)
@@ -206,7 +220,10 @@ class RowParser:
         return (self._notation or Notation()).format(seconds, self.unit)
 
     def find_clock_columns(self, table: Table) -> list[int | None]:
-        """Return the positions of the columns with the times; none if the rows are evenly spaced. Raises as `_find_clock` does."""
+        """Return the positions of the columns with the times; none if the rows are evenly spaced.
+
+        Raises as `_find_clock` does.
+        """
         if parts := list_clock_columns(table, self._clock_name):
             return [*map(table.find, parts)]
         place = self._find_clock(table)
@@ -218,7 +235,9 @@ class RowParser:
         return self._time_column or self.settings.time_column
 
     def _prepare_clock(self, table: Table) -> tuple[Table, int | None]:
-        """Return the table with its times in one column and without short dates, and the result of `_find_clock` for it."""
+        """Return the table with its times in one column and without short dates,
+        and the result of `_find_clock` for it.
+        """
         table = join_clock(table, self._clock_name)
         if (place := self._find_clock(table)) is None:
             return table, None
@@ -246,8 +265,8 @@ class RowParser:
                 place = table.place(usual, f"one with the times, or {option('rate')} with the rows in a second")
         if place is not None and self._rate not in (None, self.settings.rate):
             raise DataFileInvalid(
-                f"{table.where} has its times in {table.describe_column(place)}, and is resampled to the task's {self.settings.rate:g} Hz: "
-                f"expected {option('rate')} only for logs without times"
+                f"{table.where} has its times in {table.describe_column(place)}, and is resampled to the task's "
+                f"{self.settings.rate:g} Hz: expected {option('rate')} only for logs without times"
             )
         return place
 
@@ -289,7 +308,10 @@ class RowParser:
     def _follow_calendar(
         self, table: Table, place: int, notation: Notation | None, times: Array, *, alone: bool
     ) -> Array:
-        """Remember a forecast's dates. Return the `times`, or for a task with `steps` their positions, which are in seconds."""
+        """Remember a forecast's dates.
+
+        Return the `times`, or for a task with `steps` their positions, which are in seconds.
+        """
         settings = self.settings
         if notation is None or (calendar := choose_calendar(settings, notation)) is None:
             self.dates = None
@@ -322,7 +344,8 @@ def choose_series_columns(
     time_column: str | None = None,
     ignored: Sequence[str] = (),
 ) -> list[str]:
-    """Return the columns that divide a table into series: the task's, and for a forecast any further ones that are not `ignored`.
+    """Return the columns that divide a table into series:
+    the task's, and for a forecast any further ones that are not `ignored`.
 
     Raises:
         DataFileInvalid: the clock is missing, or a time is invalid.
@@ -340,7 +363,10 @@ def choose_series_columns(
 
 
 def _interleave_sensors(times: Array, by_sensor: Sequence[Array]) -> Array:
-    """Return the rows of all sensors in the order of their times. Those after a sensor's nth restart of the clock stay together."""
+    """Return the rows of all sensors in the order of their times.
+
+    Those after a sensor's nth restart of the clock stay together.
+    """
     restarts = []
     for own in by_sensor:
         steps = np.diff(times[own], prepend=times[own[:1]])
@@ -351,7 +377,10 @@ def _interleave_sensors(times: Array, by_sensor: Sequence[Array]) -> Array:
 
 
 def read_channel(table: Table, place: int, decimal: Mark | None, *, alone: bool) -> Array:
-    """Return a column's numbers, with NaN for missing ones. Unless cells are read `alone`, the others may show the decimal mark."""
+    """Return a column's numbers, with NaN for missing ones.
+
+    Unless cells are read `alone`, the others may show the decimal mark.
+    """
     if not alone and not (numbers := table.numbers(place)).doubt and not numbers.words.any():
         return numbers.values
     rule = MarkRule(table.decimal, table.separator, decimal)
@@ -359,7 +388,9 @@ def read_channel(table: Table, place: int, decimal: Mark | None, *, alone: bool)
 
 
 def read_clock_numbers(table: Table, place: int, decimal: Mark | None, *, alone: bool) -> Array:
-    """Do the same as `read_channel` for a clock, and raise `DataFileInvalid` for a number that is too large for a time."""
+    """Do the same as `read_channel` for a clock, and raise `DataFileInvalid` for a number that is too
+    large for a time.
+    """
     times = read_channel(table, place, decimal, alone=alone)
     for row in np.flatnonzero(np.abs(times) > MAX_TIME)[:1]:
         raise DataFileInvalid(f"{table.cell(row, place)}: expected a time of at most {MAX_TIME:g}{for_gaps()}")
@@ -367,7 +398,10 @@ def read_clock_numbers(table: Table, place: int, decimal: Mark | None, *, alone:
 
 
 def order_rows(times: Array) -> Array:
-    """Return the positions of a whole log's rows that have a time. They are sorted if it begins with the newest, or has no order."""
+    """Return the positions of a whole log's rows that have a time.
+
+    They are sorted if it begins with the newest, or has no order.
+    """
     rows = np.flatnonzero(~np.isnan(times))
     steps = np.diff(times[rows])
     back = np.count_nonzero(steps < 0)

@@ -40,14 +40,19 @@ class Sensors:
         return table.find(self.column) is not None or self._are_channels(table.names)
 
     def join_tables(self, tables: Mapping[str, Table]) -> Table:
-        """Return one table with the rows of each sensor's table. A row is empty in the channels of the other sensors."""
+        """Return one table with the rows of each sensor's table.
+
+        A row is empty in the channels of the other sensors.
+        """
         named = [self._name_channels(sensor, table) for sensor, table in tables.items()]
         joined = stack_tables([_rename_clock(table, named[0]) for table in named])
         others = [name for name in dict.fromkeys(table.name for table in tables.values()) if name != joined.name]
         return replace(joined, where=" + ".join([joined.where, *others]))
 
     def spread_rows(self, table: Table) -> Table:
-        """Return a table whose rows name their sensors with a column for each channel. One that has these stays as it is.
+        """Return a table whose rows name their sensors with a column for each channel.
+
+        One that has these stays as it is.
 
         Raises:
             DataFileInvalid: it has neither form.

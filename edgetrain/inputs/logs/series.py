@@ -25,7 +25,9 @@ def number_values(table: Table, place: int) -> Array:
 
 
 def combine_numbers(columns: Sequence[Array]) -> Array:
-    """Return for each row a number, from 0, that only rows with the same numbers in all of one or more columns share."""
+    """Return for each row a number, from 0, that only rows with the same numbers in all of one or more
+    columns share.
+    """
     keys = columns[0]
     for codes in columns[1:]:
         keys = np.unique(keys * (codes.max() + 1) + codes, return_inverse=True)[1]

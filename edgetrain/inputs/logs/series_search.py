@@ -1,6 +1,8 @@
-"""Find the columns that divide a long table into series: their groups overlap in time, and each has its own pace (ADR 81).
+"""Find the columns that divide a long table into series: their groups overlap in time,
+and each has its own pace (ADR 81).
 
-The groups of a weekday, a state or the weather overlap, too. But these rows keep a pace only together, and share no times.
+The groups of a weekday, a state or the weather overlap, too.
+But these rows keep a pace only together, and share no times.
 """
 
 import math
@@ -36,7 +38,8 @@ MAX_COLUMNS: Final = 3
 MAX_CANDIDATES: Final = 8
 #: The most rows, of the latest times, in which the combinations of columns are tried.
 MAX_TRIED_ROWS: Final = 200_000
-#: A step keeps a pace if it differs from the median by at most this fraction. Rows are regular if this share of steps does.
+#: A step keeps a pace if it differs from the median by at most this fraction.
+#: Rows are regular if this share of steps does.
 PACE_TOLERANCE: Final = 0.15
 REGULAR: Final = 0.7
 #: The share of steps by which series are more regular than their mixture.
@@ -62,8 +65,10 @@ def find_series_columns(
 ) -> tuple[str, ...]:
     """Return the names of the columns that tell a table's series apart; none if it is one series.
 
-    `times` are seconds or other numbers, with NaN for unknown ones. `taken` are the positions of the columns with other roles.
-    Unless the log `has_exact_times`, a counter could tell the rows of one second apart, so numbers need the name of an id.
+    `times` are seconds or other numbers, with NaN for unknown ones.
+    `taken` are the positions of the columns with other roles.
+    Unless the log `has_exact_times`, a counter could tell the rows of one second apart,
+    so numbers need the name of an id.
     """
     rows = np.flatnonzero(~np.isnan(times))
     candidates = _list_candidates(table, rows, taken, has_exact_times=has_exact_times)

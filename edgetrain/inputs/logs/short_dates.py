@@ -22,7 +22,8 @@ MONTH_NAME: Final = r"(?P<name>[a-z]{3,9})\.?"
 QUARTER: Final = r"(?:q|qtr|quarter) ?(?P<quarter>[1-4])"
 #: A date in digits. With a time, it is from 1900 on, because today's Unix times begin with 17 or 18.
 DIGITS: Final = rf"{YEAR}(?P<month>\d\d)(?P<day>\d\d)"
-#: In turn: 2021010114, 20210101, 202101 and 2021, 1949-01 and 1949M01, 01/1949, Jan 1949, 1949 Jan, 1990Q1, Q1 1990, 2020-W05.
+#: In turn: 2021010114, 20210101, 202101 and 2021, 1949-01 and 1949M01, 01/1949, Jan 1949, 1949 Jan, 1990Q1,
+#: Q1 1990, 2020-W05.
 FORMS: Final = tuple(
     re.compile(form, re.IGNORECASE | re.ASCII)
     for form in (
@@ -41,7 +42,10 @@ FORMS: Final = tuple(
 
 
 def expand_short_date(text: str) -> str | None:
-    """Return a short date in ISO 8601, or None for any other text. The result may be impossible, as that of `20210230` is."""
+    """Return a short date in ISO 8601, or None for any other text.
+
+    The result may be impossible, as that of `20210230` is.
+    """
     text = drop_zero_fraction(text)
     match = next(filter(None, (form.fullmatch(text) for form in FORMS)), None)
     if match is None:
@@ -53,18 +57,26 @@ def expand_short_date(text: str) -> str | None:
         return None
     day = f"{parts['year']}-{month:02}-{int(parts.get('day', 1)):02}"
     if "hour" in parts:
-        return f"{day} {parts['hour']}:{parts.get('minute', '00')}:{parts.get('second', '00')}{parts.get('zone', '').upper()}"
+        return (
+            f"{day} "
+            f"{parts['hour']}:{parts.get('minute', '00')}:{parts.get('second', '00')}{parts.get('zone', '').upper()}"
+        )
     return f"{day} {parts.get('time', '00:00:00')}"
 
 
 def drop_zero_fraction(text: str) -> str:
-    """Return `1990` for `1990.0`, as pandas writes the whole numbers of a column with gaps, and any other text as it is."""
+    """Return `1990` for `1990.0`, as pandas writes the whole numbers of a column with gaps,
+    and any other text as it is.
+    """
     whole = text.removesuffix(".0")
     return whole if whole.isdecimal() else text
 
 
 def starts_with_short_date(table: Table, place: int, *, reads_digits: bool) -> bool:
-    """Return whether a column's first value is a short date. A number is one only if the caller `reads_digits` as dates."""
+    """Return whether a column's first value is a short date.
+
+    A number is one only if the caller `reads_digits` as dates.
+    """
     first = next((cell for cell in table.columns[place] if not is_gap(cell, table.missing)), None)
     return (reads_digits or not is_number(first)) and expand_short_date(read_cell_text(first)) is not None
 
@@ -81,7 +93,9 @@ def expand_short_dates(table: Table, place: int, *, reads_digits: bool) -> Table
 
 
 def _expand_if_valid(text: str) -> str:
-    """Return a valid short date in ISO 8601, and any other text as it is, so that a refusal quotes what the file has."""
+    """Return a valid short date in ISO 8601, and any other text as it is,
+    so that a refusal quotes what the file has.
+    """
     expanded = expand_short_date(text) or text
     try:
         date.fromisoformat(expanded[: len("2024-12-31")])

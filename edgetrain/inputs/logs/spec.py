@@ -51,7 +51,8 @@ class Windows(InputSettings):
         rate: samples in a second. A log with another rate is resampled.
         length: the samples of a window.
         hop: the samples from the start of one window to that of the next. A forecast uses it only to train and test.
-        time_column: the name of the clock, or of its columns as in `Date+Time`. With None, the rows count as evenly spaced.
+        time_column: the name of the clock, or of its columns as in `Date+Time`.
+            With None, the rows count as evenly spaced.
         time_unit: the usual unit of times that are numbers.
         max_gap: the longest step between two readings, in samples, that is filled. No window spans a longer one.
         missing: further texts that stand for a missing value.
@@ -59,19 +60,26 @@ class Windows(InputSettings):
         day_first: the order of dates such as `01/02/2024`.
         sensors: the sensors that have a file or rows of their own. Their channels are called `SENSOR.COLUMN`.
         sensor_column: the column that names a row's sensor, if they share a file.
-        slow_channels: the seconds for which a reading stays valid, for each channel that is too slow to be interpolated.
+        slow_channels: the seconds for which a reading stays valid,
+            for each channel that is too slow to be interpolated.
         label_at: which of a window's numbers is its label: their mean, or the one at its end.
-        ahead: for a forecast, the samples from a window's last one to the reading of the first channel that is its label.
-        has_calendar: whether a forecast's windows have a further, last channel with the hours since Monday began, or in steps
-            of months with the month, from 0 for January.
-        version: with 2, which generated forecasts have, the model knows the seasons of a year, and owners measure all naive answers.
-        steps: with "days" or "months", a forecast's step is a whole number of these on the log's own clock. `rate` says how many.
-        working_days: the weekdays, such as "Mon", from one of which a forecast's step leads to the next. By default all.
+        ahead: for a forecast, the samples from a window's last one to the reading of the first channel
+            that is its label.
+        has_calendar: whether a forecast's windows have a further, last channel with the hours since Monday began,
+            or in steps of months with the month, from 0 for January.
+        version: with 2, which generated forecasts have, the model knows the seasons of a year,
+            and owners measure all naive answers.
+        steps: with "days" or "months", a forecast's step is a whole number of these on the log's own clock.
+            `rate` says how many.
+        working_days: the weekdays, such as "Mon", from one of which a forecast's step leads to the next.
+            By default all.
         is_total: whether a forecast's first channel is a running total, which falls only when it is reset.
         series_columns: the columns that name a row's series in a long table. A log without them is one series.
         zones: those in which a forecast has learned its hours, such as "+01:00" or "local". Other times get a note.
-            With `steps`, those in which the days begin: a row at midnight there is read as that day, in whichever zone it is written.
-        has_short_dates: whether the clock has periods such as `1949-01`, or digits such as `20210101`, which otherwise are numbers.
+            With `steps`, those in which the days begin: a row at midnight there is read as that day,
+            in whichever zone it is written.
+        has_short_dates: whether the clock has periods such as `1949-01`, or digits such as `20210101`,
+            which otherwise are numbers.
     """
 
     kind: ClassVar[str] = "logs"
@@ -113,7 +121,8 @@ class Windows(InputSettings):
             raise ValueError("steps are for logs with dates: expected a time_column, too")
         if self.steps and Calendar.from_rate(self.rate) != Calendar(self.rate, self.steps):
             raise ValueError(
-                f"steps are {self.steps}: expected a rate of 1 / ({UNIT_SECONDS[self.steps]:.0f} * n) for a step of n {self.steps}"
+                f"steps are {self.steps}: "
+                f"expected a rate of 1 / ({UNIT_SECONDS[self.steps]:.0f} * n) for a step of n {self.steps}"
             )
         if self.working_days and (self.steps != "days" or self.rate != 1 / DAY):
             raise ValueError(f'working_days are for daily logs: expected steps="days" and rate=1 / {DAY}')
@@ -190,7 +199,9 @@ class Windows(InputSettings):
         return "the weekday" if self.steps else "the hour and the weekday"
 
     def compute_naive_answers(self, x: "Array", /) -> "dict[str, Array]":
-        """Return each channel's last value; for a forecast that of the first, its last change, and its latest in each season."""
+        """Return each channel's last value; for a forecast that of the first, its last change,
+        and its latest in each season.
+        """
         if not self.is_forecast:
             return {f"the column {name}": x[:, -1, at] for at, name in enumerate(self.channels)}
         series = x[..., 0]
@@ -210,7 +221,9 @@ class Windows(InputSettings):
         return [LAST_VALUE, *(f"the same time {one} before" for one in self._list_seasonal_lags(has_year=False))]
 
     def _list_seasonal_lags(self, *, has_year: bool) -> dict[str, int]:
-        """Return how far before a window's end the time that is forecast last recurred, by distances such as "a week"."""
+        """Return how far before a window's end the time that is forecast last recurred,
+        by distances such as "a week".
+        """
         seasons = {"day": self.count_samples(DAY), "week": self.count_samples(WEEK)}
         if has_year:
             seasons["year"] = self.count_year()
@@ -222,7 +235,10 @@ class Windows(InputSettings):
         return lags
 
     def _repeat_change(self, series: "Array", lag: int, samples: int) -> "Array":
-        """Return the last values, continued at the pace of some samples that ended `lag` before them. A reset is no change."""
+        """Return the last values, continued at the pace of some samples that ended `lag` before them.
+
+        A reset is no change.
+        """
         change = series[:, -1 - lag].astype(float) - series[:, -1 - lag - samples]
         if self.is_total:
             change = change.clip(min=0)
@@ -230,7 +246,10 @@ class Windows(InputSettings):
         return repeated
 
     def estimate_times(self, x: "Array", /) -> list[float] | None:
-        """Return the seconds from a forecast's first window to each. Only a calendar shows gaps, and only their part of a week."""
+        """Return the seconds from a forecast's first window to each.
+
+        Only a calendar shows gaps, and only their part of a week.
+        """
         if not self.is_forecast:
             return None
         if not self.has_calendar or self.hop / self.rate >= WEEK or 0 < len(self.working_days) <= self.hop:
@@ -260,7 +279,10 @@ class Windows(InputSettings):
         return (*self.channels, self.sensor_column) if self.sensors else self.channels
 
     def count_repeats(self) -> float:
-        """Return in how many windows a sample is. Each of a forecast's has a label of its own, and only their horizons overlap."""
+        """Return in how many windows a sample is.
+
+        Each of a forecast's has a label of its own, and only their horizons overlap.
+        """
         if self.is_forecast:
             return 1 + math.sqrt(self.ahead / self.hop) / 2
         return max(1, self.length / self.hop)
@@ -289,16 +311,16 @@ class Windows(InputSettings):
         if self.hop >= self.length:
             return None
         return (
-            f"its windows overlap, so a reading is in up to {-(-self.length // self.hop)} of them, and the noise hides only one: "
-            f"set hop={self.length}"
+            f"its windows overlap, so a reading is in up to {-(-self.length // self.hop)} of them, "
+            f"and the noise hides only one: set hop={self.length}"
         )
 
     def describe_protection(self, *, by_owners: bool) -> str:
         """Say that an epsilon per example is that of one window."""
         remedy = " An owner's person_column makes it cover the person." if by_owners else ""
         return (
-            f"One protected example is one window of {self.length / self.rate:g} s, not a person or a recording: for k windows, "
-            f"epsilon is k times as large, and an hour has {3600 * self.rate / self.length:,.0f}.{remedy}"
+            f"One protected example is one window of {self.length / self.rate:g} s, not a person or a recording: for k "
+            f"windows, epsilon is k times as large, and an hour has {3600 * self.rate / self.length:,.0f}.{remedy}"
         )
 
     def describe(self) -> str:
@@ -339,7 +361,10 @@ class Windows(InputSettings):
         return x if stored.channels == self.channels else x[..., chosen]
 
     def list_refusals(self, old: Self, /) -> list[str]:
-        """Return what logs for the old settings may lack now. Another rate is resampled, but a log without times cannot show it."""
+        """Return what logs for the old settings may lack now.
+
+        Another rate is resampled, but a log without times cannot show it.
+        """
         added = self._list_new_channels(old)
         seconds = self.length / self.rate
         lost = [text for text in old.missing if text not in self.missing]

@@ -29,7 +29,10 @@ def list_clock_columns(table: Table, name: str | None) -> list[str]:
 
 
 def join_clock(table: Table, name: str | None) -> Table:
-    """Return the table with a further column for its clock, if that is in several columns. A missing part leaves it empty."""
+    """Return the table with a further column for its clock, if that is in several columns.
+
+    A missing part leaves it empty.
+    """
     if name is None or not (parts := list_clock_columns(table, name)):
         return table
     return join_columns(table, name, [table.place(part, "a part of the clock") for part in parts])
@@ -49,7 +52,8 @@ def join_columns(table: Table, name: str, places: Sequence[int]) -> Table:
 
 
 def _write_time(parts: tuple[str, ...], letter: str) -> str:
-    """Return one text from a year and its period, or from a date or its three parts, which a time or its numbers may follow.
+    """Return one text from a year and its period, or from a date or its three parts,
+    which a time or its numbers may follow.
 
     `letter` says which period a number after a year is.
     """

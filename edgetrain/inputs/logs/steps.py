@@ -20,7 +20,8 @@ EXACT: Final = 1e-9
 
 @dataclass(frozen=True)
 class Calendar:
-    """Steps at a `rate`. With a `unit`, each is a whole number of these on the log's own clock, whatever seconds that takes.
+    """Steps at a `rate`. With a `unit`, each is a whole number of these on the log's own clock,
+    whatever seconds that takes.
 
     With `working_days`, which count from 0 for Monday, a step leads to the next of them.
     """
@@ -31,7 +32,9 @@ class Calendar:
 
     @classmethod
     def from_rate(cls, rate: float) -> "Calendar":
-        """Return the calendar of dates at this rate: that of whole days or months if they fit, or else one without a unit."""
+        """Return the calendar of dates at this rate: that of whole days or months if they fit,
+        or else one without a unit.
+        """
         days = 1 / rate / DAY
         if abs(round(days) / days - 1) < EXACT:
             return cls(1 / (round(days) * DAY), "days")
@@ -51,7 +54,10 @@ class Calendar:
         return self.unit == "months" or self.size >= len(WEEKDAYS)
 
     def count_steps(self, seconds: float) -> int:
-        """Return the steps in a duration. Less than a week counts working days, and a week has only as many as there are."""
+        """Return the steps in a duration.
+
+        Less than a week counts working days, and a week has only as many as there are.
+        """
         steps = seconds * self.rate
         if self.working_days and seconds >= WEEK:
             steps *= len(self.working_days) / len(WEEKDAYS)

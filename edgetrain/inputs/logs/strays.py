@@ -26,7 +26,8 @@ LONE: Final = "First or last rows that give no forecast, because a long gap sepa
 
 @dataclass(frozen=True)
 class Tolerances:
-    """The seconds by which a row may be early or late, and by which the rows on both sides of a stray may be out of order.
+    """The seconds by which a row may be early or late,
+    and by which the rows on both sides of a stray may be out of order.
 
     A forecast's first or last row is of no use if it is more than `reach` away from the others.
     """
@@ -138,7 +139,10 @@ def drop_strays(settings: Windows, seconds: Array, rows: Array) -> Array:
 
 
 def find_lone_rows(seconds: Array, kept: Array, rows: Array) -> Array:
-    """Return the first and the last of the `rows` if they were not `kept`, but are in order. Their times may well be right."""
+    """Return the first and the last of the `rows` if they were not `kept`, but are in order.
+
+    Their times may well be right.
+    """
     lone = []
     if len(kept) < len(rows):
         if rows[0] != kept[0] and seconds[rows[0]] < seconds[rows[1]]:
@@ -149,7 +153,10 @@ def find_lone_rows(seconds: Array, kept: Array, rows: Array) -> Array:
 
 
 def find_misplaced(seconds: Array, kept: Array, rows: Array, step: float) -> Array:
-    """Return the `rows` that were not `kept`, but fill holes between those. Their dates are right, and only their places wrong."""
+    """Return the `rows` that were not `kept`, but fill holes between those.
+
+    Their dates are right, and only their places wrong.
+    """
     if len(kept) == len(rows):
         return rows[:0]
     strays = np.setdiff1d(rows, kept)

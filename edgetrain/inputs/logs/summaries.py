@@ -10,7 +10,8 @@ from edgetrain.inputs.logs.axes import group_axes
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.summaries import take_log
 
-#: The steps with which a forecast's last one is compared. A summary of the whole window would hardly change from row to row.
+#: The steps with which a forecast's last one is compared.
+#: A summary of the whole window would hardly change from row to row.
 RECENT_STEPS: Final = 4
 
 
@@ -38,7 +39,9 @@ def summarize(settings: Windows, x: Array) -> dict[str, Array]:
 
 
 def measure_relative_step(series: Array) -> Array:
-    """Return the last step of each series [n, length] as a share of its recent steps' sizes: from -1 to 1, and 0 if it rests."""
+    """Return the last step of each series [n, length] as a share of its recent steps' sizes:
+    from -1 to 1, and 0 if it rests.
+    """
     steps = np.diff(series[:, -RECENT_STEPS - 1 :].astype(float))
     total = np.abs(steps).sum(1)
     return np.asarray(steps[:, -1] / np.where(total > 0, total, 1))

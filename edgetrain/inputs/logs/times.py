@@ -53,7 +53,9 @@ class Notation:
         return cls("time" if has_only_time(cell) else "date", zone)
 
     def read_seconds(self, table: Table, place: int, day_first: bool | None, *, alone: bool) -> Array:
-        """Return a column that is not one of numbers as seconds, with NaN for empty cells, or raise `DataFileInvalid`."""
+        """Return a column that is not one of numbers as seconds, with NaN for empty cells,
+        or raise `DataFileInvalid`.
+        """
         if self.form == "minutes":
             return np.array([_read_minutes(table, row, place, cell) for row, cell in enumerate(table.columns[place])])
         return read_seconds(table, place, DateRule(day_first, self.zone, needs_day=self.form == "date", alone=alone))

@@ -1,4 +1,5 @@
-"""Place a log's dates on an axis on which the steps of a calendar are equally long, and find the dates that forecasts are for.
+"""Place a log's dates on an axis on which the steps of a calendar are equally long,
+and find the dates that forecasts are for.
 
 Local times are seconds since the year 2000 on the clock that a row shows. Positions are seconds on that even axis.
 """
@@ -63,7 +64,10 @@ def _count_days(calendar: Calendar, day: int) -> int:
 
 
 def skips_holidays(calendar: Calendar, ahead: int) -> bool:
-    """Return whether a forecast for an absent day is for the next row instead. Further ahead, that has a forecast of its own."""
+    """Return whether a forecast for an absent day is for the next row instead.
+
+    Further ahead, that has a forecast of its own.
+    """
     return bool(calendar.working_days) and ahead == 1
 
 
@@ -87,7 +91,8 @@ class Timetable:
 
     def __init__(self, calendar: Calendar) -> None:
         self.calendar = calendar
-        #: For each row, in the order of arrival: the seconds by which it is cut, its local time, and its offset from UTC.
+        #: For each row, in the order of arrival: the seconds by which it is cut, its local time,
+        #: and its offset from UTC.
         self._arrived: Array = np.empty((0, 3))
         self._seconds, self._local, self._offsets = self._arrived.T
         self._positions: Array = np.empty(0)

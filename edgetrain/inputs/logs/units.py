@@ -24,14 +24,19 @@ ROWS: Final = re.compile("(row|sample|step)s?")
 
 
 class Length(NamedTuple):
-    """A stretch of a log, either in `seconds` or in `rows`. The other is 0. `months` are given as mean ones in `seconds`, too."""
+    """A stretch of a log, either in `seconds` or in `rows`. The other is 0.
+    `months` are given as mean ones in `seconds`, too.
+    """
 
     seconds: float = 0
     rows: int = 0
     months: float = 0
 
     def count_samples(self, calendar: Calendar) -> int:
-        """Return its samples in a calendar. In steps below a day, months have whole days, so that the time of day stays."""
+        """Return its samples in a calendar.
+
+        In steps below a day, months have whole days, so that the time of day stays.
+        """
         if self.months and calendar.rate * DAY > 1:
             return calendar.count_steps(round(self.seconds / DAY) * DAY)
         return self.rows or calendar.count_steps(self.seconds)
@@ -57,7 +62,9 @@ def find_named_unit(name: str) -> TimeUnit | None:
 
 
 def parse_rate(given: object) -> float | None:
-    """Return the rows in a second of an option such as `50`, `2kHz` or `1/15min`, if it was given, or raise `UsageError`."""
+    """Return the rows in a second of an option such as `50`, `2kHz` or `1/15min`, if it was given,
+    or raise `UsageError`.
+    """
     if given is None:
         return None
     rows, slash, time = str(given).partition("/")
@@ -69,6 +76,7 @@ def parse_rate(given: object) -> float | None:
         rate = number / seconds if seconds and not word else 0
     if not 0 < rate <= limits.MAX_LOG_RATE:
         raise UsageError(
-            f"{option('rate')} is {given!r}: expected the rows in a second, such as 50, 0.1 or 1/15min, and at most {limits.MAX_LOG_RATE:,}"
+            f"{option('rate')} is {given!r}: expected the rows in a second, such as 50, 0.1 or 1/15min, "
+            f"and at most {limits.MAX_LOG_RATE:,}"
         )
     return rate

@@ -1,4 +1,6 @@
-"""Handle a log in another zone than those from which a forecast has learned: its hours get a note, and its days stay the same."""
+"""Handle a log in another zone than those from which a forecast has learned:
+its hours get a note, and its days stay the same.
+"""
 
 from collections.abc import Sequence
 from typing import Final
@@ -17,7 +19,10 @@ SAMPLED_ROWS: Final = 24
 
 
 def name_zone(notation: Notation) -> str:
-    """Return the zone of a clock with dates: an offset such as `+01:00`, or `local` if it has none. Unix times are in UTC."""
+    """Return the zone of a clock with dates: an offset such as `+01:00`, or `local` if it has none.
+
+    Unix times are in UTC.
+    """
     return UTC if notation.form == "number" else notation.zone or LOCAL
 
 
@@ -29,7 +34,9 @@ def list_zones(log: Table, place: int) -> set[str]:
 
 
 def restore_midnights(local: Array, utc: Array, zones: Sequence[str]) -> Array:
-    """Return local times in which a midnight of one of the `zones` that was converted to another zone is that midnight again."""
+    """Return local times in which a midnight of one of the `zones` that was converted to another zone is that
+    midnight again.
+    """
     offsets = [offset for offset in map(parse_zone, zones) if offset is not None]
     may_be_converted = (local % DAY != 0) & ((local == utc) | ~np.isin(local - utc, offsets))
     for offset in offsets:
@@ -38,7 +45,9 @@ def restore_midnights(local: Array, utc: Array, zones: Sequence[str]) -> Array:
 
 
 def describe_other_zone(zone: str, trained: Sequence[str]) -> str | None:
-    """Return a remark with the remedy for rows in a zone, unless it fits one of those in which a model was `trained`."""
+    """Return a remark with the remedy for rows in a zone,
+    unless it fits one of those in which a model was `trained`.
+    """
     if not trained or any(_show_same_hours(zone, one) for one in trained):
         return None
     known = " or ".join(map(_describe_zone, trained))
@@ -49,7 +58,10 @@ def describe_other_zone(zone: str, trained: Sequence[str]) -> str | None:
 
 
 def _show_same_hours(zone: str, other: str) -> bool:
-    """Return whether two zones can be those of one wall clock. Summer time shifts it by an hour, but logs in UTC ignore that."""
+    """Return whether two zones can be those of one wall clock.
+
+    Summer time shifts it by an hour, but logs in UTC ignore that.
+    """
     if UTC in (zone, other):
         return zone == other
     offset = parse_zone(zone)

@@ -1,4 +1,7 @@
-"""Split regular lines of text into columns with NumPy. The result is that of the module `csv`, which reads all other lines."""
+"""Split regular lines of text into columns with NumPy.
+
+The result is that of the module `csv`, which reads all other lines.
+"""
 
 import csv
 from collections.abc import Sequence
@@ -65,7 +68,10 @@ def encode_cells(texts: Sequence[str]) -> Array:
 
 
 def split_text(text: str, separator: str, first_line: int) -> Block | None:
-    """Return whole lines as a block, without the empty ones. None: they differ in width, or have quotes other than around cells."""
+    """Return whole lines as a block, without the empty ones.
+
+    None: they differ in width, or have quotes other than around cells.
+    """
     if "\0" in text or not separator.isascii() or separator == '"':
         return None
     if "\r" in text:

@@ -37,7 +37,9 @@ MAX_INDEXED: Final = 2**16
 
 @dataclass(frozen=True)
 class Numbers:
-    """A column's `values`, NaN where a cell has no number, and which cells are `gaps`. `doubt` says why the values may be wrong."""
+    """A column's `values`, NaN where a cell has no number, and which cells are `gaps`.
+    `doubt` says why the values may be wrong.
+    """
 
     values: npt.NDArray[np.float64]
     gaps: npt.NDArray[np.bool_]
@@ -52,7 +54,10 @@ class Numbers:
 
 
 def read_cell_text(cell: Cell) -> str:
-    """Return a cell's text without surrounding spaces. Parquet may store text as bytes, and a workbook stores 7 as 7.0."""
+    """Return a cell's text without surrounding spaces.
+
+    Parquet may store text as bytes, and a workbook stores 7 as 7.0.
+    """
     if isinstance(cell, bytes):
         return cell.decode(errors="replace").strip()
     if isinstance(cell, float):
@@ -88,12 +93,18 @@ def is_number(cell: Cell) -> bool:
 
 
 def clip_to_float32(values: Array) -> Array:
-    """Return numbers whose differences and squares cannot overflow. Examples refuse larger ones, but an unused column may have them."""
+    """Return numbers whose differences and squares cannot overflow.
+
+    Examples refuse larger ones, but an unused column may have them.
+    """
     return np.asarray(np.clip(values, -MAX_NUMBER, MAX_NUMBER))
 
 
 def find_too_large(values: Array) -> Array:
-    """Return which numbers would be infinite in float32. `3.4028235e38`, as its largest one is written, still rounds to that."""
+    """Return which numbers would be infinite in float32.
+
+    `3.4028235e38`, as its largest one is written, still rounds to that.
+    """
     with np.errstate(over="ignore"):
         return np.asarray(np.isinf(values.astype(np.float32)))
 
@@ -160,7 +171,9 @@ def proofs(cells: Iterable[Cell]) -> dict[Mark, str]:
 
 
 def plain_numbers(cells: Cells, missing: Collection[str], mark: Mark | None = ".") -> Numbers | None:
-    """Return a column whose cells are all empty or plain numbers with this decimal mark, if that is quick; otherwise None."""
+    """Return a column whose cells are all empty or plain numbers with this decimal mark, if that is quick;
+    otherwise None.
+    """
     if isinstance(cells, PackedColumn):
         if cells.content is None or cells.content not in ("unmarked", mark):
             return None

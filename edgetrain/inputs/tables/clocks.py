@@ -12,8 +12,10 @@ from edgetrain.inputs.tables.cells import FIRST_ROWS, clip_to_float32
 IS_CLOCK: Final = "it is a clock, and later rows will have other times"
 #: Names of clocks, perhaps with a unit. Durations such as `reaction_time` are measurements.
 NAME: Final = re.compile(
-    r"((unix|epoch|utc|gps|sys(tem)?|device|sensor|sample|log|event|arrival|creation|boot|rel(ative)?|elapsed|seconds)[ ._-]*)?"
-    r"(t|ts|time|.*time[ _]?stamp|date([ _]?time)?|uptime|elapsed|clock|epoch|ticks?|millis|micros|nanos|zeit(stempel)?|temps|tiempo)"
+    r"((unix|epoch|utc|gps|sys(tem)?|device|sensor|sample|log|event|arrival|creation|boot|rel(ative)?|elapsed|seconds)"
+    r"[ ._-]*)?"
+    r"(t|ts|time|.*time[ _]?stamp|date([ _]?time)?|uptime|"
+    r"elapsed|clock|epoch|ticks?|millis|micros|nanos|zeit(stempel)?|temps|tiempo)"
     r"([ ._(\[/-]*([mnuμ]?s(ecs?)?|(milli|micro|nano)?(s|seconds)|min(utes)?|h(ours)?|d(ays)?|utc|unix)[)\]]?)?"
 )
 #: Seconds since 1970 in the years 1990 to 2040, and the parts of a second in which they are counted.
@@ -31,8 +33,8 @@ JITTER: Final = 0.35
 def is_clock(name: str, values: Array, clients: Array | None = None, *, is_strict: bool = False) -> bool:
     """Return whether a column is a clock. `clients` has a number for each row, if the table is that of several.
 
-    A table may be sorted by a measurement, so it takes two signs of three: the order, the name, and the size of Unix times. Without
-    `is_strict`, rising at an even pace is enough, too.
+    A table may be sorted by a measurement, so it takes two signs of three:
+    the order, the name, and the size of Unix times. Without `is_strict`, rising at an even pace is enough, too.
     """
     signs = bool(NAME.fullmatch(plain(name))) + are_unix_times(values)
     if signs:

@@ -36,8 +36,8 @@ class Number:
     """A column of numbers, which are inputs as they are. `unit` is text around each, such as `$` or `kg`.
 
     A gap becomes the `mean`; without one it is refused. With `gaps`, a further input is 1 for a gap. Yes and no are 1
-    and 0, unless the mean is outside this range. `decimal` and `thousands` are the marks of the training data, `.` or `,`,
-    which decide whether `1.250` is 1.25 or 1250.
+    and 0, unless the mean is outside this range. `decimal` and `thousands` are the marks of the training data,
+    `.` or `,`, which decide whether `1.250` is 1.25 or 1250.
     """
 
     name: str
@@ -51,7 +51,8 @@ class Number:
     def __post_init__(self) -> None:
         if not {self.decimal, self.thousands} <= {None, ".", ","} or self.decimal == self.thousands is not None:
             raise ValueError(
-                f"{self.name} has decimal={self.decimal!r} and thousands={self.thousands!r}: expected '.' for one and ',' for the other"
+                f"{self.name} has decimal={self.decimal!r} and thousands={self.thousands!r}: "
+                "expected '.' for one and ',' for the other"
             )
 
     @property
@@ -60,7 +61,10 @@ class Number:
         return [(self.mean or 0.0, self.deviation)]
 
     def encoded(self, table: Table, place: int, *, alone: bool = False) -> tuple[Array, Array]:
-        """Return the inputs [rows, n], and which rows are gaps. With `alone`, no row is read in the light of another."""
+        """Return the inputs [rows, n], and which rows are gaps.
+
+        With `alone`, no row is read in the light of another.
+        """
         bare = without_unit(table, place, self.unit)
         remedy = "" if self.mean is None else for_gaps()
         rule = MarkRule(table.decimal, table.separator, self.decimal, self.thousands, self.mean, self.deviation)
@@ -71,15 +75,17 @@ class Number:
             numbers = (bare.flags(place) if takes_flags else None) or bare.require_numbers(place, remedy)
         if self.mean is None and numbers.gaps.any():
             raise DataFileInvalid(
-                f"{table.cell(int(numbers.gaps.argmax()), place)}: expected a number, or a task that fills gaps: a new task name "
-                "generates one, whose `columns` you can copy (docs/data.md#tables)"
+                f"{table.cell(int(numbers.gaps.argmax()), place)}: expected a number, or a task that fills gaps: "
+                "a new task name generates one, whose `columns` you can copy (docs/data.md#tables)"
             )
         return np.where(numbers.gaps, self.mean or 0.0, numbers.values)[:, None], numbers.gaps
 
 
 @dataclass(frozen=True)
 class Category:
-    """A column of words: each of `values` has an input that is 1 for it. Any other word sets none. For `gaps` see `Number`."""
+    """A column of words: each of `values` has an input that is 1 for it. Any other word sets none.
+    For `gaps` see `Number`.
+    """
 
     name: str
     values: Sequence[str]
@@ -100,9 +106,9 @@ class Category:
 class Date:
     """A column of dates or times, of which these `parts` are inputs: `hour`, `weekday`, `season`, `year`.
 
-    `mean` and `deviation` are those of the year, counted from 2000. `day_first` is the order of `01/02/2024`, if it is known. Times of
-    other zones are converted to the `zone` of the training data, such as `+09:00`; it is `local` if they named none. For `gaps` see
-    `Number`.
+    `mean` and `deviation` are those of the year, counted from 2000. `day_first` is the order of `01/02/2024`,
+    if it is known. Times of other zones are converted to the `zone` of the training data, such as `+09:00`;
+    it is `local` if they named none. For `gaps` see `Number`.
     """
 
     name: str
@@ -147,7 +153,9 @@ class Date:
 
 @dataclass(frozen=True)
 class Text:
-    """A column of free text. Each word sets one of `buckets` inputs, chosen by its hash. A gap sets none; for `gaps` see `Number`."""
+    """A column of free text. Each word sets one of `buckets` inputs, chosen by its hash.
+    A gap sets none; for `gaps` see `Number`.
+    """
 
     name: str
     buckets: int = BUCKETS
@@ -176,9 +184,9 @@ KINDS: Final[Mapping[str, type[Column]]] = {"number": Number, "category": Catego
 class Columns:
     """The columns that a model gets, in this order. `missing` are further texts that stand for a gap, such as `-999`.
 
-    `added` names what the task got after its first version: columns, and categories as `COLUMN=VALUE`. They have no part in choosing
-    test rows, and tables with labels may lack such a column. `ignored` names columns that are left out on purpose, and
-    so get no note in a prediction.
+    `added` names what the task got after its first version: columns, and categories as `COLUMN=VALUE`.
+    They have no part in choosing test rows, and tables with labels may lack such a column.
+    `ignored` names columns that are left out on purpose, and so get no note in a prediction.
     """
 
     added: tuple[str, ...] = ()  # for columns that an earlier version has cached
@@ -236,7 +244,9 @@ class Columns:
         return numbers
 
     def drop_added(self, x: Array) -> Array:
-        """Return examples as the task's first version encoded them; `x` itself if no input, or every input, was added."""
+        """Return examples as the task's first version encoded them;
+        `x` itself if no input, or every input, was added.
+        """
         added = {*self.added}
         kept = list[bool]()
         for column in self.columns if added else ():
@@ -269,7 +279,8 @@ class Columns:
     ) -> npt.NDArray[np.float32]:
         """Return the examples [rows, width]. The columns are found by their names, unless `places` has their positions.
 
-        A DataFrame is read as for a prediction: each row as it would be without the others. `alone` does this for an import's table.
+        A DataFrame is read as for a prediction: each row as it would be without the others.
+        `alone` does this for an import's table.
         `edgetrain.encode` takes a model's folder instead of its columns, and also files and dicts.
 
         Raises:
@@ -280,8 +291,9 @@ class Columns:
         places = places or [table.place(name, "all of the task's columns") for name in self.names]
         if len(table) * self.text_inputs > MAX_TEXT_INPUTS:
             raise DataFileInvalid(
-                f"{table.where} has {len(table):,} rows, each with {self.text_inputs:,} inputs for its text: expected at most "
-                f"{MAX_TEXT_INPUTS // self.text_inputs:,} rows; divide the table, or train a task whose Text has fewer `buckets`"
+                f"{table.where} has {len(table):,} rows, each with {self.text_inputs:,} inputs for its text: "
+                f"expected at most {MAX_TEXT_INPUTS // self.text_inputs:,} rows; "
+                "divide the table, or train a task whose Text has fewer `buckets`"
             )
         x = np.empty((len(table), self.width), np.float32)
         begin = 0

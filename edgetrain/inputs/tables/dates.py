@@ -15,7 +15,10 @@ HOUR: Final = 3_600
 DAY: Final = 86_400
 YEAR: Final = 365.2425 * DAY
 MONTH: Final = r"(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*\.?"
-DAYS: Final = rf"\d{{4}}([-/.])\d\d?\2\d\d?|\d\d?[-/.]\d\d?[-/.]\d\d(\d\d)?|\d\d?[ -]{MONTH}[ -]\d\d(\d\d)?|{MONTH} \d\d?,? \d{{4}}"
+DAYS: Final = (
+    rf"\d{{4}}([-/.])\d\d?\2\d\d?|\d\d?[-/.]\d\d?[-/.]\d\d(\d\d)?|"
+    rf"\d\d?[ -]{MONTH}[ -]\d\d(\d\d)?|{MONTH} \d\d?,? \d{{4}}"
+)
 CLOCK: Final = r"\d\d?:\d\d(:\d\d([.,]\d+)?)? ?([ap]m)? ?(z|utc|[-+]([01]\d|2[0-3])(:?[0-5]\d)?)?"
 WRITTEN: Final = re.compile(rf"({DAYS})(,?[ t]{CLOCK})?|{CLOCK}", re.IGNORECASE)
 ONLY_CLOCK: Final = re.compile(CLOCK, re.IGNORECASE)
@@ -66,7 +69,9 @@ def may_have_zone(cell: Cell) -> bool:
 
 
 def count_seconds(moment: datetime, zone: float | None) -> float:
-    """Return the seconds since the year 2000 on the clocks of a `zone`, given as seconds east of UTC, or else on the moment's own."""
+    """Return the seconds since the year 2000 on the clocks of a `zone`, given as seconds east of UTC,
+    or else on the moment's own.
+    """
     seconds = (moment.replace(tzinfo=None) - START).total_seconds()
     own = moment.utcoffset()
     return seconds if zone is None or own is None else seconds + zone - own.total_seconds()
@@ -79,7 +84,8 @@ def parse_zone(zone: str | None) -> float | None:
 
 
 def choose_zone(offsets: Iterable[float]) -> str | None:
-    """Return the zone of times with these seconds east of UTC: the standard time if they differ only as summer time does.
+    """Return the zone of times with these seconds east of UTC:
+    the standard time if they differ only as summer time does.
 
     Times from further apart have no common zone, because their local hour is what a model can learn from.
     """
@@ -91,7 +97,9 @@ def choose_zone(offsets: Iterable[float]) -> str | None:
 
 
 def day_orders(cells: Iterable[Cell]) -> dict[bool | None, str]:
-    """Return what dates show, each with an example: True that the day is first, False that the month is, None that either may be."""
+    """Return what dates show, each with an example: True that the day is first, False that the month is,
+    None that either may be.
+    """
     orders: dict[bool | None, str] = {}
     for text in map(read_cell_text, cells):
         if match := UNORDERED.match(text):

@@ -46,7 +46,10 @@ def _decode_cell(column: Column, inputs: Array) -> str:
 
 
 def _decode_date(column: Date, inputs: Array) -> str:
-    """Return the day and time, or those parts of them that the model gets. Without its year, a season may be off by a day."""
+    """Return the day and time, or those parts of them that the model gets.
+
+    Without its year, a season may be off by a day.
+    """
     values = iter(inputs.tolist())
     seconds = dict[str, float]()
     for part in column.parts:

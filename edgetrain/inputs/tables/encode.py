@@ -135,7 +135,10 @@ class Encoder(InputEncoder):
 def build_table(
     interface: ModelInterface, names: tuple[str, ...], instances: Sequence[Any], where: str, first: int
 ) -> Table:
-    """Return JSON objects as a table with these columns, matching names as in a file. Messages count the rows from `first`."""
+    """Return JSON objects as a table with these columns, matching names as in a file.
+
+    Messages count the rows from `first`.
+    """
     cells = np.empty((len(names), len(instances)), object)
     wanted = {*names}
     others = dict[str, None]()
@@ -173,7 +176,10 @@ def _match_column_keys(instance: Mapping[Any, Any], names: Sequence[str], row: s
 
 
 def _convert_cell(value: Any, row: str, name: str) -> Any:
-    """Return a value as a plain Python scalar, or as text if it is an integer beyond int64. Refuse lists and objects."""
+    """Return a value as a plain Python scalar, or as text if it is an integer beyond int64.
+
+    Refuse lists and objects.
+    """
     if isinstance(value, list | tuple | Mapping):
         raise InputInvalid(f"{row}: {name} is a list or an object: expected a number, a text or null")
     if isinstance(value, np.generic):

@@ -24,7 +24,9 @@ SKIPPED_COLUMN: Final = "Skipped the column"
 
 @dataclass(frozen=True)
 class Form:
-    """What a task expects of a table: the columns that are `learned`, and the `columns` of its inputs, if it describes them."""
+    """What a task expects of a table: the columns that are `learned`, and the `columns` of its inputs,
+    if it describes them.
+    """
 
     kind: Kind
     labels: tuple[str, ...]
@@ -56,14 +58,18 @@ class Form:
         """
         if TABLE_COLUMNS not in spec.preprocessing:
             raise UsageError(
-                f"task {spec.task} has no columns: expected a model that was trained on tables, imported with this version"
+                f"task {spec.task} has no columns: expected a model that was trained on tables, "
+                "imported with this version"
             )
         columns = Columns.of_json(spec.preprocessing[TABLE_COLUMNS])
         label = spec.preprocessing.get(LABEL_COLUMN) or ("label" if spec.kind == "classification" else None)
         return replace(cls.create(spec.task, spec.kind, spec.labels, label, columns), heads=spec.heads), columns
 
     def adapt_reading(self, given: Reading) -> Reading:
-        """Return how to read a file for this form. Columns that are called by their numbers mean that there is no header."""
+        """Return how to read a file for this form.
+
+        Columns that are called by their numbers mean that there is no header.
+        """
         names = (*self.learned, *(self.columns.names if self.columns else ()))
         is_numbered = self.columns is not None and all(name.isdigit() and int(name) for name in names)
         columns = self.columns.columns if self.columns else ()
@@ -85,7 +91,8 @@ class Form:
         )
 
     def extract_labels(self, table: Table) -> tuple[Table, Array, Array | None, list[int]]:
-        """Return the rows with labels, these labels, the rows' weights if a column has them, and the positions of all these columns.
+        """Return the rows with labels, these labels, the rows' weights if a column has them,
+        and the positions of all these columns.
 
         Raises:
             DataFileInvalid: a column is missing, or a label or a weight is invalid.
@@ -106,7 +113,10 @@ class Form:
         return table, y, weights, [*places, place]
 
     def align_new_rows(self, table: Table) -> Table:
-        """Return a table of new rows. If it has no header and lacks the labels, its columns get the numbers that they have with them."""
+        """Return a table of new rows.
+
+        If it has no header and lacks the labels, its columns get the numbers that they have with them.
+        """
         if (
             table.has_header
             or self.columns is None

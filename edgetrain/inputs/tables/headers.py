@@ -140,14 +140,19 @@ def recurs(cell: Cell, rows: Sequence[Sequence[Cell]], place: int) -> bool:
 
 
 def _names_a_series(cells: Sequence[Cell], below: Sequence[Cell]) -> bool:
-    """Return whether a row has one name after an empty cell, above an index that is no number, as pandas writes a Series."""
+    """Return whether a row has one name after an empty cell, above an index that is no number,
+    as pandas writes a Series.
+    """
     if not len(cells) == len(below) == len(("index", "values")):
         return False
     return not read_cell_text(cells[0]) and not is_number(below[0]) and not (is_gap(cells[1]) or is_number(cells[1]))
 
 
 def _top_if_readable(sheet: Sheet, sheets: Sequence[Sheet]) -> list[Row]:
-    """Return the first rows. With a wrong separator, a quote may seem open: the first separator reports that, unless tabs fit."""
+    """Return the first rows.
+
+    With a wrong separator, a quote may seem open: the first separator reports that, unless tabs fit.
+    """
     try:
         return read_top_rows(sheet)
     except DataFileInvalid:
@@ -200,7 +205,10 @@ def _ask_for_header(where: str, cells: Sequence[Cell]) -> DataFileInvalid:
 
 
 def _find_row_of_names(top: Sequence[Row], known: Collection[str]) -> int | None:
-    """Return the row with the most known names and cells, or None. A number is a name only if the row counts from 0, as pandas does."""
+    """Return the row with the most known names and cells, or None.
+
+    A number is a name only if the row counts from 0, as pandas does.
+    """
     wanted = {plain(name) for name in known}
     needs_letters = all(map(LETTER.search, wanted))
     ranks = []

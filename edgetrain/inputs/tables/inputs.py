@@ -29,7 +29,10 @@ EXACT: Final = 2**24
 
 
 def not_measured(table: Table, place: int, *, is_strict: bool = False) -> str | None:
-    """Return why a column of numbers is not an input, or None. With `is_strict`, a name or a rising order is not reason enough."""
+    """Return why a column of numbers is not an input, or None.
+
+    With `is_strict`, a name or a rising order is not reason enough.
+    """
     values = table.numbers(place).values
     name = table.names[place]
     values = clip_to_float32(values[~np.isnan(values)])
@@ -57,7 +60,9 @@ def not_measured(table: Table, place: int, *, is_strict: bool = False) -> str | 
 
 
 def plain_inputs(table: Table, places: Sequence[int], count: int, task: str, kept: Collection[int]) -> list[int]:
-    """Choose `count` columns of numbers among `places`. Surplus ones have to be empty, words or not measured, and not `kept`.
+    """Choose `count` columns of numbers among `places`.
+
+    Surplus ones have to be empty, words or not measured, and not `kept`.
 
     Raises:
         DataFileInvalid: there are too few or too many, or one of them is an index.
@@ -76,15 +81,17 @@ def plain_inputs(table: Table, places: Sequence[int], count: int, task: str, kep
         words = [table.describe_column(place) for place in places if place not in numbers]
         ignore = f"{option('ignore_column')} leaves one out"
         raise DataFileInvalid(
-            f"{table.where}: {len(numbers)} input columns with numbers ({listed([*map(table.describe_column, numbers)]) or 'none'}"
-            f"{f'; there are none in {listed(words)}' if words else ''}): expected {count}, as examples of task {task} have this many "
-            f"numbers. {ignore if len(numbers) > count else 'A new task name generates a task for these columns'}"
+            f"{table.where}: "
+            f"{len(numbers)} input columns with numbers ({listed([*map(table.describe_column, numbers)]) or 'none'}"
+            f"{f'; there are none in {listed(words)}' if words else ''}): "
+            f"expected {count}, as examples of task {task} have this many numbers. "
+            f"{ignore if len(numbers) > count else 'A new task name generates a task for these columns'}"
         )
     for place in chosen:
         if place not in certain and place in numbers:
             raise DataFileInvalid(
-                f"{table.where}: {table.describe_column(place)} would be an input, but {not_measured(table, place, is_strict=True)}: "
-                f"expected {count} columns besides it, "
+                f"{table.where}: {table.describe_column(place)} would be an input, "
+                f"but {not_measured(table, place, is_strict=True)}: expected {count} columns besides it, "
                 f"or {f'--keep-column {shlex.quote(table.names[place])}' if table.names[place] else 'a name for it'}"
             )
     return chosen

@@ -30,7 +30,8 @@ MIN_CELLS: Final = 8
 def read_iso_seconds(column: Cells, zone: str | None) -> Array | None:
     """Return the seconds since the year 2000, and NaN for empty cells.
 
-    None: a cell has another form, names another zone, or is impossible. The caller then reads cell by cell, and names its row.
+    None: a cell has another form, names another zone, or is impossible.
+    The caller then reads cell by cell, and names its row.
     """
     if len(column) < MIN_CELLS:
         return None
@@ -64,7 +65,8 @@ def _read_part(cells: Array, zone: str | None) -> Array | None:
 def _compute_seconds(cells: Array) -> Array | None:
     """Return the seconds of cells in `FORM` from their digits. None: a date or a time does not exist.
 
-    NumPy's own cast to `datetime64` is not used: for such a cell among more than 500, it ends the process instead of raising an error.
+    NumPy's own cast to `datetime64` is not used: for such a cell among more than 500,
+    it ends the process instead of raising an error.
     """
     characters = view_bytes(cells.astype(f"S{max(cells.itemsize, FIELDS['microsecond'].stop)}"))
     is_filled = characters[:, 0] > 0

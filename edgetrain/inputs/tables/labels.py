@@ -57,7 +57,10 @@ def number_classes(table: Table, place: int, classes: Classes) -> tuple[Array, A
 
 
 def skip_new_classes(table: Table, place: int, classes: Classes) -> tuple[Table, Counter[str]]:
-    """Return the table without the rows of further classes, and their counts. It stays whole if a label is a mistake instead."""
+    """Return the table without the rows of further classes, and their counts.
+
+    It stays whole if a label is a mistake instead.
+    """
     numbers, unknown = number_classes(replace(table, notes=[]), place, classes)
     counts = count_words(table, place, unknown)
     known = [classes.names[number] for number in np.unique(numbers[numbers >= 0])]
@@ -102,13 +105,17 @@ def find_usual_column(names: Sequence[str], places: Sequence[int]) -> int | None
 
 
 def choose_label(where: str, names: Sequence[str], has_words: Callable[[int], bool]) -> tuple[int, str]:
-    """Do the same as `label_column` for the names of columns. `has_words` says whether the one at a position has repeated words."""
+    """Do the same as `label_column` for the names of columns.
+
+    `has_words` says whether the one at a position has repeated words.
+    """
     if len(names) < 2:  # input, label
         raise DataFileInvalid(f"{where}: expected at least two columns, one of them with labels")
     if (usual := find_usual_column(names, range(len(names)))) is not None:
         return usual, "by its name"
     if (words := next((name for at, name in enumerate(names[:-1]) if has_words(at)), None)) is not None:
         raise DataFileInvalid(
-            f"{where}: the labels may be in the last column, {names[-1]}, or in one with words, such as {words}: expected --label-column"
+            f"{where}: the labels may be in the last column, {names[-1]}, or in one with words, such as {words}: "
+            "expected --label-column"
         )
     return len(names) - 1, "the last column"

@@ -51,7 +51,10 @@ def find_input_columns(spec: TaskSpec) -> Columns | None:
 
 
 def list_inputs(columns: Columns) -> list[ColumnInput]:
-    """Return an input for each column, under its name. An empty name, or that of a column which is used twice, gets an underscore."""
+    """Return an input for each column, under its name.
+
+    An empty name, or that of a column which is used twice, gets an underscore.
+    """
     inputs = list[ColumnInput]()
     taken = {"", *columns.names}
     seen = {""}
@@ -67,7 +70,9 @@ def list_inputs(columns: Columns) -> list[ColumnInput]:
 
 
 def split_by_column(columns: Columns, x: Array) -> dict[str, Array]:
-    """Return the graph's inputs that stand for the encoded examples `x`: numbers, the known spellings of categories, and the rest."""
+    """Return the graph's inputs that stand for the encoded examples `x`:
+    numbers, the known spellings of categories, and the rest.
+    """
     inputs = {}
     for one in list_inputs(columns):
         column = one.column

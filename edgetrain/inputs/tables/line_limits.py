@@ -72,7 +72,9 @@ def read_parts(file: BinaryIO) -> Iterator[bytes]:
 
 
 def read_piped_text(file: BinaryIO, where: str) -> bytes:
-    """Return all of a text that can be read only once, or raise `DataFileInvalid` as soon as it or a line is too long."""
+    """Return all of a text that can be read only once,
+    or raise `DataFileInvalid` as soon as it or a line is too long.
+    """
     kept = io.BytesIO()
 
     def keep(part: bytes) -> bytes:

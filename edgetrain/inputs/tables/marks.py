@@ -1,4 +1,7 @@
-"""Read a number from one cell, whatever the other rows have. Only a cell such as `1.250` has two readings, which are 1.25 and 1250."""
+"""Read a number from one cell, whatever the other rows have.
+
+Only a cell such as `1.250` has two readings, which are 1.25 and 1250.
+"""
 
 import math
 from dataclasses import dataclass, field
@@ -8,8 +11,8 @@ from edgetrain.common.text.numbers import OTHER, Cell, Mark
 from edgetrain.inputs.tables.cells import get_content, number_with_mark
 from edgetrain.inputs.tables.table import Table
 
-#: How many times as far from the mean the other reading has to be, so that the smaller or the larger one is certain. Large outliers are
-#: far more usual than small ones.
+#: How many times as far from the mean the other reading has to be, so that the smaller or the larger one is certain.
+#: Large outliers are far more usual than small ones.
 FOR_SMALLER: Final = 100
 FOR_LARGER: Final = 3
 
@@ -18,7 +21,8 @@ FOR_LARGER: Final = 3
 class MarkRule:
     """What is known about the marks of a column.
 
-    `given` is the decimal mark that the user has named, and `separator` that of the file. The rest is known from the training data.
+    `given` is the decimal mark that the user has named, and `separator` that of the file.
+    The rest is known from the training data.
     """
 
     given: Mark | None = None
@@ -96,7 +100,10 @@ class WrittenMarks:
 
     @property
     def common(self) -> tuple[Mark | None, Mark | None]:
-        """Return the decimal mark and that of thousands, if all tables agree. A decimal point goes without saying, except beside `;`."""
+        """Return the decimal mark and that of thousands, if all tables agree.
+
+        A decimal point goes without saying, except beside `;`.
+        """
         if len(self.decimal) > 1 or len(self.thousands) > 1 or self.decimal & self.thousands:
             return None, None
         decimal = next(iter(self.decimal), None)

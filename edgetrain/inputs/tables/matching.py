@@ -1,6 +1,7 @@
 """Match the classes and the inputs of two versions of a task by name.
 
-Stored examples are not standardised: a model does that itself. So a column's mean matters here only as the value that fills its gaps.
+Stored examples are not standardised: a model does that itself.
+So a column's mean matters here only as the value that fills its gaps.
 """
 
 from collections import Counter
@@ -59,7 +60,9 @@ class OldInput:
 
 @dataclass(frozen=True)
 class Inexact:
-    """Why an old input may be wrong in the examples whose new inputs have the values in `where`; without any, in all examples."""
+    """Why an old input may be wrong in the examples whose new inputs have the values in `where`;
+    without any, in all examples.
+    """
 
     reason: str
     where: Mapping[int, float] = field(default_factory=dict)
@@ -92,12 +95,18 @@ class InputMatch:
 
     @property
     def keeps_test_rows(self) -> bool:
-        """Return whether owners draw their test rows by the same inputs. Those that a task has `added` have no part in that."""
+        """Return whether owners draw their test rows by the same inputs.
+
+        Those that a task has `added` have no part in that.
+        """
         old, new = (one.drop_added(np.arange(one.width)[None])[0].tolist() for one in (self.old, self.new))
         return [next(iter(self.inputs[at].factors), None) for at in old] == [*new]
 
     def encode_for_old(self, x: Array) -> npt.NDArray[np.float32]:
-        """Convert examples of the new model to those of the old one, [rows, inputs]. They are exact except as `inexact` says."""
+        """Convert examples of the new model to those of the old one, [rows, inputs].
+
+        They are exact except as `inexact` says.
+        """
         flat = x.reshape(len(x), self.new.width)
         old = np.empty((len(x), self.old.width), np.float32)
         for at, one in enumerate(self.inputs):
@@ -106,7 +115,10 @@ class InputMatch:
 
 
 def match_names(old: Sequence[str], new: Sequence[str], *, are_values: bool = True) -> NameMatch:
-    """Match names that are equal, or else differ only in spelling. If they `are_values`, `1.0` is also `1`, and `yes` is `true`."""
+    """Match names that are equal, or else differ only in spelling.
+
+    If they `are_values`, `1.0` is also `1`, and `yes` is `true`.
+    """
     spellings: list[Callable[[Sequence[str]], Sequence[Hashable]]] = [list, lambda names: [*map(plain, names)]]
     if are_values:
         spellings += [lambda names: [*map(number_of, names)], _read_answers]
@@ -139,7 +151,10 @@ def match_inputs(old: TaskSpec, new: TaskSpec) -> InputMatch | None:
 
 
 def match_columns(old: Columns, new: Columns) -> InputMatch:
-    """Match two encodings of a table. A column of another kind, unit or number of buckets counts as removed and added."""
+    """Match two encodings of a table.
+
+    A column of another kind, unit or number of buckets counts as removed and added.
+    """
     names = match_names(old.names, new.names, are_values=False)
     begins = [0, *accumulate(len(column.scales) + column.gaps for column in new.columns)]
     inputs = list[OldInput]()
@@ -208,7 +223,10 @@ def _describe_parts(column: Column, names: Sequence[str], *, has_mark: bool = Fa
 
 
 def _derive_inputs(old: Column, new: Column, parts: NameMatch, begin: int) -> Iterator[OldInput]:
-    """Yield the old inputs of a column whose new inputs start at `begin`. The mark of a gap turns the new filling into the old one."""
+    """Yield the old inputs of a column whose new inputs start at `begin`.
+
+    The mark of a gap turns the new filling into the old one.
+    """
     scales = new.scales
     mark = begin + len(scales)
     for (mean, _), place in zip(old.scales, parts.places, strict=True):

@@ -1,4 +1,7 @@
-"""A column of a large table. It answers as an array of its cells does, but keeps them as bytes, in pieces that may be on the disk."""
+"""A column of a large table.
+
+It answers as an array of its cells does, but keeps them as bytes, in pieces that may be on the disk.
+"""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -12,7 +15,8 @@ from edgetrain.common.spool import SpooledArray, locate_rows
 from edgetrain.common.text.numbers import Cell
 from edgetrain.inputs.tables.blocks import decode_cells
 
-#: The content of all cells besides gaps: numbers with this decimal mark or with none; or words with digits, such as times and ids.
+#: The content of all cells besides gaps: numbers with this decimal mark or with none;
+#: or words with digits, such as times and ids.
 Content = Literal[".", ",", "unmarked", "codes"]
 #: The cells that an iteration decodes at once. Most end after a few.
 DECODED_AT_ONCE: Final = 1024

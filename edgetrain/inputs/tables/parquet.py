@@ -41,7 +41,10 @@ def read_parquet_rows(path: Path) -> Iterator[Row]:
 
 
 def read_parquet_pieces(path: Path, begin: int, *, min_rows: int, piece_bytes: int) -> Iterator[Rows]:
-    """Yield the rows after the one with this number. A file of at least `min_rows` gives blocks of about `piece_bytes`."""
+    """Yield the rows after the one with this number.
+
+    A file of at least `min_rows` gives blocks of about `piece_bytes`.
+    """
     from pyarrow import ArrowException
 
     file = _open(path)

@@ -32,7 +32,9 @@ def keep_parsed_files() -> Iterator[None]:
 
 
 def recall(path: Path, question: Hashable, parse: Callable[[Spool], Result]) -> Result:
-    """Return the earlier answer to a question about a file, unless the file has changed; otherwise the result of `parse`."""
+    """Return the earlier answer to a question about a file, unless the file has changed;
+    otherwise the result of `parse`.
+    """
     if (parsed := _PARSED.get()) is None:
         return parse(Spool())
     status = path.stat()

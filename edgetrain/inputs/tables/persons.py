@@ -22,7 +22,9 @@ PARTS: Final = re.compile(r"(\d+)|[^\W\d_]+")
 
 
 def person_id(text: str) -> str:
-    """Return what the spellings of an id have in common: `P-007` is `p 7`, and `7.0` is `7`. It is empty without letters and digits.
+    """Return what the spellings of an id have in common: `P-007` is `p 7`, and `7.0` is `7`.
+
+    It is empty without letters and digits.
 
     In doubt two spellings are one person, which protects both of them more.
     """
@@ -53,7 +55,10 @@ def person_keys(table: Table, column: str) -> Persons:
 
 
 def number_persons(tables: Sequence[Table], column: str | None) -> Persons:
-    """Return the person of each row of these tables, in their order, as numbers from 0. Without a column each row is a person."""
+    """Return the person of each row of these tables, in their order, as numbers from 0.
+
+    Without a column each row is a person.
+    """
     if column is None or not tables:
         return np.arange(sum(map(len, tables)))
     return np.unique(np.concatenate([person_keys(table, column) for table in tables]), return_inverse=True)[1]

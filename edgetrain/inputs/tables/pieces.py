@@ -30,10 +30,13 @@ def read_pieces(path: Path, reading: Reading) -> Iterator[Table]:
 
 
 class PieceNotes:
-    """Joins the notes of a table's pieces in constant memory. A remark lists the rows of its first piece, and counts later ones."""
+    """Joins the notes of a table's pieces in constant memory.
+    A remark lists the rows of its first piece, and counts later ones.
+    """
 
     def __init__(self) -> None:
-        #: By the remark without its examples in brackets: the notes of the first piece that has it, and the rows of the others.
+        #: By the remark without its examples in brackets: the notes of the first piece that has it,
+        #: and the rows of the others.
         self._first: dict[str, list[tuple[str, str]]] = {}
         self._later = Counter[str]()
         self._unit = ""

@@ -1,4 +1,7 @@
-"""Name an array's columns by their positions. A task that was generated from arrays then reads arrays as tables, with NaN for gaps."""
+"""Name an array's columns by their positions.
+
+A task that was generated from arrays then reads arrays as tables, with NaN for gaps.
+"""
 
 import re
 from collections.abc import Iterable

@@ -1,4 +1,6 @@
-"""Split lines of text into rows, so that no quote hides the rows below it. web/src/tables/quotes.ts has the same rules."""
+"""Split lines of text into rows, so that no quote hides the rows below it.
+web/src/tables/quotes.ts has the same rules.
+"""
 
 import csv
 from collections.abc import Iterable, Iterator, Sequence
@@ -74,7 +76,10 @@ def split_rows(lines: Iterable[str], separator: str, last_line: int | None = Non
 
 
 def _mark_if_doubtful(lines: Sequence[str], cells: list[str], separator: str, *, has_ended: bool) -> list[str]:
-    """Return a row's cells, as `JoinedCells` if its lines may be several rows. `has_ended`: the text ends within its quote."""
+    """Return a row's cells, as `JoinedCells` if its lines may be several rows.
+
+    `has_ended`: the text ends within its quote.
+    """
     if not any(line.strip() for line in lines[1:]):
         return cells
     hides_rows = _hides_rows(lines, cells, separator)

@@ -1,7 +1,7 @@
 """Read a table from any supported file: text with separators, a workbook, or Parquet.
 
-A row is left out only if the file's structure shows that it is not an example, and then the table's notes name it. Parquet and
-typed CSV have a program's rows, among which no titles, units, remarks or totals are searched.
+A row is left out only if the file's structure shows that it is not an example, and then the table's notes name it.
+Parquet and typed CSV have a program's rows, among which no titles, units, remarks or totals are searched.
 """
 
 import re
@@ -54,7 +54,9 @@ Skipped = dict[str, list[int]]
 
 @dataclass(frozen=True)
 class Reading:
-    """What a user says about a file. `names` are expected names of columns, and `words` other text in it, which shows its code page."""
+    """What a user says about a file. `names` are expected names of columns, and `words` other text in it,
+    which shows its code page.
+    """
 
     names: Collection[str] = ()
     words: Collection[str] = ()
@@ -67,7 +69,8 @@ class Reading:
     #: See `edgetrain.inputs.tables.renaming`.
     rename_columns: Mapping[str, str] = field(default_factory=dict)
     rename_values: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
-    #: Set for predictions, to the names of the task's columns of numbers. No row is then left out because of the other rows.
+    #: Set for predictions, to the names of the task's columns of numbers.
+    #: No row is then left out because of the other rows.
     measured: Collection[str] | None = None
     #: The names of the task's columns of free text.
     texts: Collection[str] = ()
@@ -89,7 +92,8 @@ class Reading:
 
 @dataclass(frozen=True)
 class Layout:
-    """The `sheet` that has a file's table, and its `header`. The rows follow line `begin`; `notes` name what is before them.
+    """The `sheet` that has a file's table, and its `header`. The rows follow line `begin`;
+    `notes` name what is before them.
 
     If the file `is_typed`, each row with the header's width is an example.
     """
@@ -166,7 +170,10 @@ def find_layout(path: Path, reading: Reading, body: bytes | None = None, *, max_
 
 
 def _find_typed_csv_layout(path: Path, typed: TypedCsv, known: Collection[str]) -> Layout:
-    """Return the layout of a typed CSV file. Options for the encoding and the header describe only the folder's other files."""
+    """Return the layout of a typed CSV file.
+
+    Options for the encoding and the header describe only the folder's other files.
+    """
     separators = typed.separators or (",",)
     sheets = [sheet for sheet in read_sheets(path, None, known, is_typed=True) if sheet.separator in separators]
     sheet = sheets[0] if len(sheets) == 1 else choose_sheet(str(path), sheets, known)[0]
@@ -377,7 +384,9 @@ def _descriptions(rows: Sequence[Row]) -> list[Row]:
 
 
 def _units(rows: Sequence[Row], header: Header, reading: Reading) -> list[Row]:
-    """Return the first rows if the task's columns of numbers have no digit in them, and at least two have a word that is no answer."""
+    """Return the first rows if the task's columns of numbers have no digit in them,
+    and at least two have a word that is no answer.
+    """
     measured = {*map(plain, reading.measured or ())}
     places = [at for at, name in enumerate(header.names) if plain(name) in measured]
 
@@ -390,7 +399,9 @@ def _units(rows: Sequence[Row], header: Header, reading: Reading) -> list[Row]:
 
 
 def _may_be_asked(text: str, reading: Reading, *, is_whole: bool) -> bool:
-    """Return whether a row with only this text wants a prediction: it has the table's width, or a word that the task knows."""
+    """Return whether a row with only this text wants a prediction: it has the table's width,
+    or a word that the task knows.
+    """
     is_comment = text.startswith("#") and not reading.texts
     return reading.measured is not None and (text in reading.words or (is_whole and not is_comment))
 

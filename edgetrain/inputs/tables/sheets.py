@@ -1,4 +1,7 @@
-"""Read rows of cells from text with separators, workbooks and Parquet files. The first bytes decide, not the file's name."""
+"""Read rows of cells from text with separators, workbooks and Parquet files.
+
+The first bytes decide, not the file's name.
+"""
 
 import csv
 import io
@@ -78,7 +81,8 @@ def read_sheets(
 ) -> list[Sheet]:
     """Return a file's sheets. Text gives one sheet for each possible separator.
 
-    `known` are words that the text must contain; they identify its code page. With `body`, which has to be text, `path` is only a name.
+    `known` are words that the text must contain; they identify its code page.
+    With `body`, which has to be text, `path` is only a name.
     A file that `is_typed` is known to be text, whichever characters its cells have.
 
     Raises:

@@ -1,4 +1,5 @@
-"""List what `read_categories` makes of words and numbers, for readers that are not Edgetrain: ONNX graphs, and users' own code.
+"""List what `read_categories` makes of words and numbers, for readers that are not Edgetrain:
+ONNX graphs, and users' own code.
 
 A category's *code* is 0 for an unknown text, 1 for the first category, and the number of categories + 1 for a gap.
 """
@@ -19,7 +20,10 @@ UNKNOWN: Final = 0
 
 
 def find_codes(texts: Sequence[str], values: Sequence[str], missing: Collection[str]) -> list[int]:
-    """Return the code that a prediction gives to each text, in a column with these `values`. `missing` are the task's texts for gaps."""
+    """Return the code that a prediction gives to each text, in a column with these `values`.
+
+    `missing` are the task's texts for gaps.
+    """
     gaps = {text.strip().lower() for text in missing}
     table = Table("the task", "", ("a column",), [np.array(texts, object)], np.arange(len(texts)), missing=gaps)
     places, is_gap = read_categories(table, 0, values, alone=True)
@@ -27,7 +31,9 @@ def find_codes(texts: Sequence[str], values: Sequence[str], missing: Collection[
 
 
 def list_known_words(values: Sequence[str], missing: Collection[str]) -> dict[str, int]:
-    """Return the codes of the categories, of the task's gaps, and of the words for yes, no and nothing that mean something here."""
+    """Return the codes of the categories, of the task's gaps, and of the words for yes,
+    no and nothing that mean something here.
+    """
     twins = _find_twins(values)
     others = [word for word in (*missing, *EVERY, *NO_NUMBER) if twins.isdisjoint(find_readings(word))]
     words = [*dict.fromkeys([*values, *others])]

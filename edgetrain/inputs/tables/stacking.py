@@ -24,7 +24,10 @@ def set_column(table: Table, name: str, text: str) -> Table:
 
 
 def stack_tables(tables: Sequence[Table]) -> Table:
-    """Return all rows, with their own line numbers. Columns are matched by name, and are empty where a table lacks them."""
+    """Return all rows, with their own line numbers.
+
+    Columns are matched by name, and are empty where a table lacks them.
+    """
     names: dict[str, str] = {}
     for table in tables:
         for name in filter(None, table.names):

@@ -96,7 +96,10 @@ def explain_left_out(name: str, reason: str) -> str:
 
 
 def choose_buckets(cells: int) -> int:
-    """Return the buckets for each column of text, if they have this many cells together. The table can then still double."""
+    """Return the buckets for each column of text, if they have this many cells together.
+
+    The table can then still double.
+    """
     buckets = BUCKETS
     while buckets > MIN_BUCKETS and 2 * cells * buckets > MAX_TEXT_INPUTS:
         buckets //= 2
@@ -126,7 +129,9 @@ def date_parts(days: float, *, has_times: bool) -> list[str]:
 
 
 def _list_date_forms(column: Cells) -> list[Cell]:
-    """Return cells that show all orders and zones of a column's dates: the first one if all are like it, or else each."""
+    """Return cells that show all orders and zones of a column's dates:
+    the first one if all are like it, or else each.
+    """
     if (first := parse_moment(column[0], day_first=False)) is not None:
         offset = first.utcoffset()
         if read_iso_seconds(column, None if offset is None else choose_zone([offset.total_seconds()])) is not None:
@@ -136,7 +141,9 @@ def _list_date_forms(column: Cells) -> list[Cell]:
 
 @dataclass
 class Spread:
-    """Mean and variance of numbers, computed from those of each client, without combining the numbers of different clients."""
+    """Mean and variance of numbers, computed from those of each client,
+    without combining the numbers of different clients.
+    """
 
     count: int = 0
     mean: float = 0.0
@@ -194,7 +201,8 @@ class ColumnSurvey:
     too_large: str = ""
     #: Why each table's numbers are not measurements, or None.
     reasons: list[str | None] = field(default_factory=list)
-    #: Its tables whose words are all dates, or all have one unit: the dates' cells with their clients, and the numbers by unit.
+    #: Its tables whose words are all dates, or all have one unit: the dates' cells with their clients,
+    #: and the numbers by unit.
     dates: list[tuple[Table, Array | None]] = field(default_factory=list)
     units: dict[str, Spread] = field(default_factory=dict)
     #: Its values in tables in which they are the numbers of a clock.
@@ -321,7 +329,8 @@ class ColumnSurvey:
         day_first = self.dates[0][0].day_first
         if day_first is None and orders == {None}:
             raise DataFileInvalid(
-                f"{self.word}, and no date shows whether the day is first: expected {option('date_order', 'day-first')} or month-first"
+                f"{self.word}, and no date shows whether the day is first: "
+                f"expected {option('date_order', 'day-first')} or month-first"
             )
         day_first = True in orders if day_first is None and orders else day_first
         moments = (parse_moment(cell, day_first=bool(day_first)) for cell in cells if may_have_zone(cell))

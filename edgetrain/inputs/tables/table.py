@@ -43,10 +43,12 @@ MAX_HELD_CELLS: Final = 2**23
 
 @dataclass(frozen=True)
 class Table:
-    """`columns` has the cells for each of `names`, which are empty where a column has none, and 1, 2, ... without a header.
+    """`columns` has the cells for each of `names`, which are empty where a column has none, and 1, 2, ...
+    without a header.
 
-    `where` is the beginning of error messages, and `name` the table's name in notes. `lines` are the rows' numbers in the file, which
-    counts in this `unit`. `missing` are further texts for gaps, in lower case. `notes` are pairs of a remark and what it concerns.
+    `where` is the beginning of error messages, and `name` the table's name in notes.
+    `lines` are the rows' numbers in the file, which counts in this `unit`.
+    `missing` are further texts for gaps, in lower case. `notes` are pairs of a remark and what it concerns.
     """
 
     where: str
@@ -83,7 +85,10 @@ class Table:
         return replace(self, columns=select_cells(self.columns, rows), lines=self.lines[rows], _read={})
 
     def split(self, groups: Sequence[Array]) -> Iterator["Table"]:
-        """Yield a table for each group of rising rows. Small groups are read together, because their rows may alternate."""
+        """Yield a table for each group of rising rows.
+
+        Small groups are read together, because their rows may alternate.
+        """
         most = MAX_HELD_CELLS // len(self.columns)
         ends = np.cumsum([*map(len, groups)])
         begin = 0
@@ -106,7 +111,10 @@ class Table:
 
     def cell(self, row: int, place: int) -> str:
         """Return the beginning of an error message about a cell."""
-        return f"{self.where}, {self.unit} {self.lines[row]}: {self.describe_column(place)} is {quote_cell(self.columns[place][row])}"
+        return (
+            f"{self.where}, {self.unit} {self.lines[row]}: "
+            f"{self.describe_column(place)} is {quote_cell(self.columns[place][row])}"
+        )
 
     def find(self, name: str) -> int | None:
         """Return the position of the column with this name, in any letter case unless several differ only in that.
@@ -159,7 +167,10 @@ class Table:
         return place
 
     def numbers(self, place: int) -> Numbers:
-        """Return a column's numbers. Its decimal mark is the user's, or the one that its own cells prove, or else the other columns'."""
+        """Return a column's numbers.
+
+        Its decimal mark is the user's, or the one that its own cells prove, or else the other columns'.
+        """
         if place not in self._read:
             if len(self._read) * len(self) > MAX_HELD_CELLS and isinstance(self.columns[place], PackedColumn):
                 self._read.clear()
@@ -237,15 +248,15 @@ class Table:
         if len(marks) != 1:
             low, high = sorted(number_in(marked, one) or 0 for one in (".", ","))
             doubt = (
-                f"{marked!r} may be {low:.10g} or {high:.10g}, and no other number decides which: expected '{marked}0' or "
-                f"'{high:.10g}'{or_decimal_mark()}"
+                f"{marked!r} may be {low:.10g} or {high:.10g}, and no other number decides which: "
+                f"expected '{marked}0' or '{high:.10g}'{or_decimal_mark()}"
             )
         elif mark in marked and any(
             isinstance(cell, str) and len(cell) == len("100") and cell.isdigit() for cell in cells
         ):
             doubt = (
-                f"{name} has whole numbers and {marked!r}, which may have a separator between thousands: expected '{marked}0' if it is a "
-                f"fraction, or whole numbers without separators{or_decimal_mark()}"
+                f"{name} has whole numbers and {marked!r}, which may have a separator between thousands: "
+                f"expected '{marked}0' if it is a fraction, or whole numbers without separators{or_decimal_mark()}"
             )
         return replace(numbers, doubt=doubt, doubted=marked)
 
@@ -274,7 +285,10 @@ def _are_codes(cells: Array) -> bool:
 
 
 def index_words(table: Table, place: int) -> tuple[list[str], Array]:
-    """Return a column's different texts, and each cell's position among them. Numbers have one form, except those of `find_twins`."""
+    """Return a column's different texts, and each cell's position among them.
+
+    Numbers have one form, except those of `find_twins`.
+    """
     cells, codes = distinct(table.columns[place])
     values = np.empty(len(cells))
     values[codes] = table.numbers(place).values
@@ -294,9 +308,11 @@ def count_words(table: Table, place: int, rows: npt.NDArray[np.bool_]) -> Counte
 
 
 def find_twins(cells: Sequence[Cell], values: Sequence[float], *, has_words: bool) -> set[Cell]:
-    """Return the codes among a column's different cells that are equal as numbers, such as `007` and `7`, or `250.1` and `250.10`.
+    """Return the codes among a column's different cells that are equal as numbers, such as `007` and `7`,
+    or `250.1` and `250.10`.
 
-    Programs write whole numbers in both ways, so `250` and `250.0` count only in a column that `has_words`, and fractions such as `250.1`.
+    Programs write whole numbers in both ways, so `250` and `250.0` count only in a column that `has_words`,
+    and fractions such as `250.1`.
     """
     spellings: dict[float, list[str]] = {}
     for cell, value in zip(cells, values, strict=True):

@@ -1,4 +1,6 @@
-"""Find rows of totals. A word such as `Total` or `average` makes a row a candidate, and only its numbers can prove it."""
+"""Find rows of totals. A word such as `Total` or `average` makes a row a candidate,
+and only its numbers can prove it.
+"""
 
 import re
 from collections.abc import Callable, Iterator
@@ -17,7 +19,8 @@ from edgetrain.inputs.tables.table import Table
 #: What happens to a last row that may be a total.
 Totals = Literal["skip", "keep"]
 WORDS: Final = re.compile(
-    r"((grand |sub ?)?totals?|sum|average|avg|mean|median|min|max|std|count|summe|gesamt(summe)?|mittelwert|durchschnitt|somme|moyenne|"
+    r"((grand |sub ?)?totals?|sum|average|avg|mean|median|min|max|std|count|"
+    r"summe|gesamt(summe)?|mittelwert|durchschnitt|somme|moyenne|"
     r"suma|promedio|media|totale|totaal|итого|сумма|среднее|合计|总计|平均|合計|합계|평균):?",
     re.IGNORECASE,
 )
@@ -63,7 +66,9 @@ def without_totals(table: Table, choice: Totals | None) -> Table:
 
 @dataclass(frozen=True)
 class _NumberColumns:
-    """The values of a table's columns that have any number. They are read one by one, because all may not fit into memory."""
+    """The values of a table's columns that have any number.
+    They are read one by one, because all may not fit into memory.
+    """
 
     table: Table
 

@@ -1,7 +1,8 @@
-"""Write a program's rows as CSV, and recognise such a file, so that none of its rows is taken for a title, a unit or a total.
+"""Write a program's rows as CSV, and recognise such a file, so that none of its rows is taken for a title,
+a unit or a total.
 
-A typed file is ordinary CSV in UTF-8 with a byte order mark. Its name has a tag, which is the hash of its header and a dash. A
-spreadsheet that saves it with another header, separator or encoding makes it an ordinary table.
+A typed file is ordinary CSV in UTF-8 with a byte order mark. Its name has a tag, which is the hash of its header and a
+dash. A spreadsheet that saves it with another header, separator or encoding makes it an ordinary table.
 """
 
 import hashlib
@@ -34,7 +35,8 @@ class TypedCsv:
 
     Attributes:
         header: its byte order mark, and the line with the names of its columns if it has one.
-        separators: those outside quotes in its first row. An earlier release's file may have both, and a single column has none.
+        separators: those outside quotes in its first row.
+            An earlier release's file may have both, and a single column has none.
     """
 
     header: bytes
@@ -75,7 +77,10 @@ def hash_for_name(content: bytes) -> str:
 
 
 def format_header(names: Sequence[str] | None, mark: Mark = ".") -> bytes:
-    """Return what precedes the rows of a typed file with this decimal mark. Without `names`, its columns are called 1, 2 and so on."""
+    """Return what precedes the rows of a typed file with this decimal mark.
+
+    Without `names`, its columns are called 1, 2 and so on.
+    """
     return BOM_UTF8 if names is None else BOM_UTF8 + format_rows([names], mark)
 
 

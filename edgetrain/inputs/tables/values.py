@@ -1,4 +1,6 @@
-"""Read a column's cells as the numbers, categories or dates that a task expects, by what is known from its training data."""
+"""Read a column's cells as the numbers, categories or dates that a task expects,
+by what is known from its training data.
+"""
 
 import math
 from collections.abc import Callable, Sequence
@@ -88,7 +90,8 @@ def read_numbers(table: Table, place: int, rule: MarkRule, remedy: str, *, takes
         if math.isnan(value):
             smaller, larger = find_readings(cell)
             raise _CellInvalid(
-                f", which may be {smaller:.10g} or {larger:.10g}: expected '{smaller:.4f}' or '{larger:.10g}'{or_decimal_mark()}"
+                f", which may be {smaller:.10g} or {larger:.10g}: "
+                f"expected '{smaller:.4f}' or '{larger:.10g}'{or_decimal_mark()}"
             )
         return math.nan if value in codes_of_gaps else value
 
@@ -148,7 +151,9 @@ def read_categories(table: Table, place: int, values: Sequence[str], *, alone: b
 
 
 def read_words(table: Table, place: int, buckets: int) -> tuple[Array, Array]:
-    """Return the hashed words of each cell as a row of length 1, or of zeros if it has none, and which cells are gaps."""
+    """Return the hashed words of each cell as a row of length 1, or of zeros if it has none,
+    and which cells are gaps.
+    """
     x = np.zeros((len(table), buckets), np.float32)
     gaps = np.zeros(len(table), np.bool_)
     for row, cell in enumerate(table.columns[place].tolist()):
@@ -171,7 +176,8 @@ def _answers_together(table: Table, place: int, values: Sequence[str]) -> dict[s
 class DateRule:
     """What is known about a column of dates (`edgetrain.tables.Date`).
 
-    If it `needs_day`, a time alone is refused. Unless cells are read `alone`, the column's other dates may show the order.
+    If it `needs_day`, a time alone is refused.
+    Unless cells are read `alone`, the column's other dates may show the order.
     """
 
     day_first: bool | None = None
@@ -194,7 +200,8 @@ def read_seconds(table: Table, place: int, rule: DateRule) -> npt.NDArray[np.flo
     order = rule.day_first if table.day_first is None else table.day_first
     if order is None and not rule.alone and (shown := day_orders(cells).keys() - {None}):
         order = True in shown
-    # An import takes dots for the day first, so a prediction does not take them for the opposite without the user's word.
+    # An import takes dots for the day first, so a prediction does not take them for the opposite without
+    # the user's word.
     doubts_dots = rule.alone and table.day_first is None and order is False
     unconverted = set[Cell]()
     counted = set[Cell]()
@@ -211,7 +218,8 @@ def read_seconds(table: Table, place: int, rule: DateRule) -> npt.NDArray[np.flo
         if zone is None and moment.tzinfo is not None:
             if rule.alone and rule.zone == LOCAL and moment.utcoffset():
                 raise _CellInvalid(
-                    ", and the times of the training data had no zone: expected what their clocks would show, without a zone"
+                    ", and the times of the training data had no zone: expected what their clocks would show, "
+                    "without a zone"
                 )
             unconverted.add(cell)
         return count_seconds(moment, zone)
@@ -274,7 +282,9 @@ def _read_each(
 def _note_other_marks(
     table: Table, place: int, rule: MarkRule, cells: Sequence[Cell], codes: Array, values: Array
 ) -> None:
-    """Add a note if cells with two readings were read with another decimal mark than further cells of the column have."""
+    """Add a note if cells with two readings were read with another decimal mark than further cells of
+    the column have.
+    """
     for mark in proofs(cells) if rule.given is None else ():
         proven = replace(rule, given=mark)
         differs = np.array(
@@ -286,7 +296,7 @@ def _note_other_marks(
         if differs.any():
             at = int(differs.argmax())
             table.note(
-                f"{read_cell_text(cells[at])!r} in {table.describe_column(place)} is read as {values[at]:.10g}, although other rows have "
-                f"the decimal mark {mark!r}",
+                f"{read_cell_text(cells[at])!r} in {table.describe_column(place)} is read as {values[at]:.10g}, "
+                f"although other rows have the decimal mark {mark!r}",
                 differs[codes],
             )

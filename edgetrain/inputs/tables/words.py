@@ -1,4 +1,7 @@
-"""Split free text into tokens, and hash them (ADR 54). Published models and web/src/tables/words.ts rely on every detail."""
+"""Split free text into tokens, and hash them (ADR 54).
+
+Published models and web/src/tables/words.ts rely on every detail.
+"""
 
 import math
 import re
@@ -12,7 +15,8 @@ from edgetrain.common.text.names import plain
 from edgetrain.common.text.numbers import Cell
 from edgetrain.inputs.tables.cells import read_cell_text, spell_number
 
-#: Thai, Lao, Myanmar, Khmer, Japanese, Chinese and Korean, in which spaces do not separate words from each other or from particles.
+#: Thai, Lao, Myanmar, Khmer, Japanese, Chinese and Korean,
+#: in which spaces do not separate words from each other or from particles.
 UNSPACED: Final = re.compile(
     r"[\u0e00-\u0eff\u1000-\u109f\u1780-\u17ff\u3000-\u9fff\uac00-\ud7af\uf900-\ufaff\U00020000-\U0003ffff]"
 )
@@ -34,7 +38,10 @@ def are_sentences(texts: Collection[str]) -> bool:
 
 
 def hash_words(cell: Cell, buckets: int) -> set[int]:
-    """Return the buckets of a cell's tokens. A number has one spelling, because workbooks, JSON and pandas keep only its value."""
+    """Return the buckets of a cell's tokens.
+
+    A number has one spelling, because workbooks, JSON and pandas keep only its value.
+    """
     text = read_cell_text(cell)
     if NUMBER.fullmatch(text) and math.isfinite(number := float(text)):
         text = spell_number(number)
@@ -62,7 +69,9 @@ def split_words(text: str) -> Iterator[str]:
 
 @lru_cache(maxsize=2**14)
 def _classify(character: str) -> str:
-    """Return `w` for part of a word, `u` for an unspaced letter, `m` for a mark, a space, or `s`, also for emoji newer than Python."""
+    """Return `w` for part of a word, `u` for an unspaced letter, `m` for a mark, a space, or `s`,
+    also for emoji newer than Python.
+    """
     group = unicodedata.category(character)[0]
     if group in "LN":
         return "u" if UNSPACED.match(character) else "w"

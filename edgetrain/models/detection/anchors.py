@@ -1,6 +1,7 @@
 """The anchors of a single-shot detector.
 
-W. Liu et al.: "SSD: Single Shot MultiBox Detector" (ECCV 2016), section 2.2, with the scales and the order of MediaPipe's models.
+W. Liu et al.: "SSD: Single Shot MultiBox Detector" (ECCV 2016), section 2.2,
+with the scales and the order of MediaPipe's models.
 """
 
 import math
@@ -10,13 +11,15 @@ import numpy as np
 from edgetrain.common.array_types import Float64
 from edgetrain.contracts import SsdAnchors
 
-#: Scale and aspect ratio of the anchors in each cell of a first map that has fewer: a small square, and two of `min_scale`.
+#: Scale and aspect ratio of the anchors in each cell of a first map that has fewer:
+#: a small square, and two of `min_scale`.
 FIRST_SMALL_SCALE = 0.1
 FIRST_ASPECT_RATIOS = (2.0, 0.5)
 
 
 def ssd_anchors(parameters: SsdAnchors, height: int, width: int) -> Float64:
-    """Return the anchors [n, 4] for an input of `height` x `width` pixels: centre y, centre x, height, width, as fractions of the input.
+    """Return the anchors [n, 4] for an input of `height` x `width` pixels: centre y, centre x, height, width,
+    as fractions of the input.
 
     They are in the order of the model's outputs: by feature map, row and column, and within a cell as in `cell_shapes`.
     """

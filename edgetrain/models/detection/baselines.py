@@ -1,4 +1,7 @@
-"""Score a constant box as a detector's baseline. It needs no image, and scores well on photographs with one large object."""
+"""Score a constant box as a detector's baseline.
+
+It needs no image, and scores well on photographs with one large object.
+"""
 
 from itertools import combinations, product
 from typing import Final
@@ -33,14 +36,17 @@ def constant_boxes(objects: Objects) -> list[tuple[Detection, ...]]:
 
 
 def grid_boxes(most: int) -> npt.NDArray[np.float64]:
-    """Return all boxes [n, 4] whose edges are on a grid: the finest one that has at most this many, or else only the whole image."""
+    """Return all boxes [n, 4] whose edges are on a grid: the finest one that has at most this many,
+    or else only the whole image.
+    """
     steps = max((n for n in range(1, MAX_GRID_STEPS + 1) if (n * (n + 1) // 2) ** 2 <= most), default=1)
     sides = [*combinations(np.linspace(0, 1, steps + 1), 2)]
     return np.array([(left, top, right, bottom) for (left, right), (top, bottom) in product(sides, sides)])
 
 
 def count_hits(objects: Objects, classes: int, boxes: npt.NDArray[np.float64]) -> npt.NDArray[np.int64]:
-    """Return [classes, 1 + boxes]: the objects of each class, and the images in which each of the `boxes` hits one of them.
+    """Return [classes, 1 + boxes]: the objects of each class,
+    and the images in which each of the `boxes` hits one of them.
 
     The counts of several sets of images can be added, and contain no coordinates.
     """
@@ -55,7 +61,10 @@ def count_hits(objects: Objects, classes: int, boxes: npt.NDArray[np.float64]) -
 
 
 def best_constant(counts: npt.NDArray[np.int64], images: int) -> float:
-    """Return the AP50 of each class's best box, from `count_hits`. All its scores are equal, so that is its precision times its recall."""
+    """Return the AP50 of each class's best box, from `count_hits`.
+
+    All its scores are equal, so that is its precision times its recall.
+    """
     present = counts[counts[:, 0] > 0]
     hits = present[:, 1:].max(1)
     return float(np.mean(hits / images * (hits / present[:, 0]))) if len(present) else 0.0
@@ -66,8 +75,8 @@ def worse_than_constant(metrics: dict[str, float]) -> str | None:
     if not {CONSTANT_AP50, "ap50"} <= metrics.keys() or metrics["ap50"] > metrics[CONSTANT_AP50]:
         return None
     return (
-        f"ap50 is {metrics['ap50']:.4f}, and a constant box in every image has {metrics[CONSTANT_AP50]:.4f}: the model has not "
-        "learned to find the objects, and needs more training or more images"
+        f"ap50 is {metrics['ap50']:.4f}, and a constant box in every image has {metrics[CONSTANT_AP50]:.4f}: "
+        "the model has not learned to find the objects, and needs more training or more images"
     )
 
 

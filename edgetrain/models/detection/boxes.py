@@ -15,8 +15,8 @@ MAX_EXPONENT = 30.0
 def decode_boxes(encodings: npt.NDArray[Any], anchors: Float64, decoder: SsdDecoder) -> Float64:
     """Return boxes [n, 4] (xmin, ymin, xmax, ymax as fractions of the image, clipped at its edges).
 
-    `encodings` and `anchors` are [n, 4] with y before x: the centre is moved by `encoding / centre_scale` anchors, and height and width are
-    the anchor's times exp(encoding / size_scale).
+    `encodings` and `anchors` are [n, 4] with y before x: the centre is moved by `encoding / centre_scale` anchors,
+    and height and width are the anchor's times exp(encoding / size_scale).
     """
     raw = encodings.astype(np.float64)
     centre = raw[:, :2] / decoder.centre_scale * anchors[:, 2:] + anchors[:, :2]
@@ -29,7 +29,9 @@ def decode_boxes(encodings: npt.NDArray[Any], anchors: Float64, decoder: SsdDeco
 
 
 def best_classes(logits: npt.NDArray[Any], *, background: bool) -> tuple[npt.NDArray[np.int64], Float64]:
-    """Return the most likely class of each of n anchors, and its score, the sigmoid of the logit. Of equal classes the first counts.
+    """Return the most likely class of each of n anchors, and its score, the sigmoid of the logit.
+
+    Of equal classes the first counts.
 
     `logits` is [n, classes], or [n, 1 + classes] with the background first.
     """

@@ -1,10 +1,11 @@
 """Detectors that find objects by their centres: the format of their examples, and the decoding of their output.
 
-For each cell of its map, such a network returns a logit for each class, and a box: the distance of the object's centre from the cell's,
-down and to the right, in cells, and the logarithm of its height and width in units of OBJECT_SIZE. This is the output of an SSD with one
-anchor per cell (`edgetrain.models.detection.boxes`), so code that reads an SSD can read it. A cell is a centre if no neighbour has a higher
-logit; this replaces the suppression of overlapping boxes (Zhou et al., "Objects as Points", 2019, section 4). A detector that averages
-boxes needs the neighbours' logits, so it keeps all cells.
+For each cell of its map, such a network returns a logit for each class, and a box: the distance of the object's centre
+from the cell's, down and to the right, in cells, and the logarithm of its height and width in units of OBJECT_SIZE.
+This is the output of an SSD with one anchor per cell (`edgetrain.models.detection.boxes`),
+so code that reads an SSD can read it. A cell is a centre if no neighbour has a higher logit;
+this replaces the suppression of overlapping boxes (Zhou et al., "Objects as Points", 2019, section 4).
+A detector that averages boxes needs the neighbours' logits, so it keeps all cells.
 """
 
 from typing import Any, Final
@@ -14,7 +15,8 @@ import numpy.typing as npt
 
 from edgetrain.contracts import DetectorInput, DetectorSpec, SsdAnchors, SsdDecoder, TaskSpec
 
-#: Numbers per object in an example: class (-1: no object), xmin, ymin, xmax, ymax as fractions of the image, 1 for a crowd.
+#: Numbers per object in an example: class (-1: no object), xmin, ymin, xmax, ymax as fractions of the image,
+#: 1 for a crowd.
 OBJECT_NUMBERS: Final = 6
 #: Numbers per box in a network's output, after the classes' logits.
 BOX_NUMBERS: Final = 4
@@ -24,7 +26,8 @@ OBJECT_SIZE: Final = 0.25
 NO_CENTRE: Final = -30.0
 #: The score threshold of a detector for which none was chosen on validation images.
 MIN_SCORE: Final = 0.3
-#: Of two boxes that overlap by more than this, the weaker is dropped. Cells beside a peak have inexact boxes of the same object.
+#: Of two boxes that overlap by more than this, the weaker is dropped.
+#: Cells beside a peak have inexact boxes of the same object.
 SUPPRESSION_IOU_OF_PEAKS = 0.5
 SUPPRESSION_IOU_OF_CELLS = 0.4
 #: Boxes that overlap a detection by more than this are averaged, if the task asks for that.
@@ -79,7 +82,8 @@ def detector_of(spec: TaskSpec, cells: int, min_score: float = MIN_SCORE) -> Det
 def read_answer(answer: npt.NDArray[np.float32], *, only_peaks: bool = True) -> dict[str, npt.NDArray[Any]]:
     """Convert one image's output [height, width, classes + 4] into that of a frozen detector.
 
-    The result has `boxes` [cells, 4] and `logits` [cells, classes]. With `only_peaks`, a cell that is no centre gets `NO_CENTRE`.
+    The result has `boxes` [cells, 4] and `logits` [cells, classes].
+    With `only_peaks`, a cell that is no centre gets `NO_CENTRE`.
     """
     logits = answer[..., :-BOX_NUMBERS]
     boxes = answer[..., -BOX_NUMBERS:]

@@ -16,8 +16,8 @@ SHOWN_CHARACTERS: Final = 60
 def checked_objects(objects: Any, labels: Sequence[str]) -> tuple[ObjectRow, ...]:
     """Return rows `[class, xmin, ymin, xmax, ymax]` from parsed JSON; no rows mean that the image has no objects.
 
-    A class is an index into `labels`, which some programs write as 0.0; coordinates are fractions of the upright image's width and
-    height.
+    A class is an index into `labels`, which some programs write as 0.0;
+    coordinates are fractions of the upright image's width and height.
 
     Raises:
         ObjectsInvalid: the message names the first invalid row, counted from 1, and `code` gives the kind of error.

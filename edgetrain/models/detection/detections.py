@@ -12,13 +12,16 @@ from edgetrain.errors import ModelDiverged
 from edgetrain.models.detection.boxes import best_classes, compute_scores, decode_boxes
 from edgetrain.models.detection.suppression import MAX_AVERAGED_CELLS, MIN_AVERAGED_SCORE, average_boxes, suppress
 
-#: Digits after the decimal point: a ten thousandth of a pixel in the largest image, and free of differences between CPUs.
+#: Digits after the decimal point: a ten thousandth of a pixel in the largest image,
+#: and free of differences between CPUs.
 DIGITS = 6
 
 
 @dataclass(frozen=True)
 class Detection:
-    """One object: index into the detector's labels, score, and box as fractions (0..1) of the upright image's width and height."""
+    """One object: index into the detector's labels, score,
+    and box as fractions (0..1) of the upright image's width and height.
+    """
 
     label: int
     score: float
@@ -28,7 +31,9 @@ class Detection:
     ymax: float
 
     def row(self) -> list[int | float]:
-        """Return the API's format: [class, score, xmin, ymin, xmax, ymax], rounded to six digits after the decimal point."""
+        """Return the API's format: [class, score, xmin, ymin, xmax, ymax],
+        rounded to six digits after the decimal point.
+        """
         values = (self.score, self.xmin, self.ymin, self.xmax, self.ymax)
         return [self.label, *(round(value, DIGITS) for value in values)]
 
@@ -43,8 +48,8 @@ def detections_of(
 ) -> tuple[Detection, ...]:
     """Convert the model's raw outputs, by name and without their batch dimension, into detections, best first.
 
-    Each anchor contributes its most likely class if that scores at least `min_score`. Boxes outside the image are dropped. `min_score`
-    and `max_detections` default to the spec's values.
+    Each anchor contributes its most likely class if that scores at least `min_score`.
+    Boxes outside the image are dropped. `min_score` and `max_detections` default to the spec's values.
 
     Raises:
         ModelDiverged: an output is not a finite number.

@@ -1,4 +1,6 @@
-"""Count what a detector's score threshold gives: the objects that it finds, its wrong boxes, and the images with most errors."""
+"""Count what a detector's score threshold gives: the objects that it finds, its wrong boxes,
+and the images with most errors.
+"""
 
 from collections.abc import Mapping, Sequence
 from itertools import compress
@@ -28,7 +30,9 @@ MAX_GROUPS: Final = 10
 def findings_of(
     counts: Mapping[int, ScoreCounts], labels: Sequence[str], min_score: float, *, images: int, ap50: float
 ) -> Findings:
-    """Return the results at a threshold, from the detections of each class by their scores: exact ones, or a tally's histograms."""
+    """Return the results at a threshold, from the detections of each class by their scores:
+    exact ones, or a tally's histograms.
+    """
     classes = {}
     for label, own in sorted(counts.items()):
         right, wrong = (round(float(kind[own.scores >= min_score].sum())) for kind in (own.right, own.wrong))
@@ -46,9 +50,12 @@ def findings_in(
     clients: Sequence[int] = (),
     owners: Sequence[str] = (),
 ) -> Findings:
-    """Return the results in images with these objects [images, most, 6]. `detected` also has detections below the threshold.
+    """Return the results in images with these objects [images, most, 6].
 
-    `clients` has the client of each image, if whole clients are tested. `owners` has its name, for the results by client.
+    `detected` also has detections below the threshold.
+
+    `clients` has the client of each image, if whole clients are tested.
+    `owners` has its name, for the results by client.
     """
 
     def score(rows: Array) -> float:
@@ -65,7 +72,10 @@ def findings_in(
 def _rank_by_f1(
     detected: Detected, objects: Objects, labels: Sequence[str], min_score: float, owners: Sequence[str]
 ) -> ClientResults | None:
-    """Rank the clients that have objects or boxes by their F1 score at the threshold. Crowds count as neither found nor missed."""
+    """Rank the clients that have objects or boxes by their F1 score at the threshold.
+
+    Crowds count as neither found nor missed.
+    """
     drawn = [[one for one in detections if one.score >= min_score] for detections in detected]
     missed, wrong = errors_by_image(drawn, objects, labels).T
     right = ((objects[..., 0] >= 0) & (objects[..., -1] == 0)).sum(1) - missed

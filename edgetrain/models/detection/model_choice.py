@@ -1,6 +1,7 @@
 """The rule that chooses between the two pretrained detectors, from figures of the training images.
 
-The small one is enough only for two kinds of data. In doubt the rule takes the large one, which costs time, but no accuracy.
+The small one is enough only for two kinds of data. In doubt the rule takes the large one, which costs time,
+but no accuracy.
 """
 
 from collections.abc import Sequence
@@ -19,15 +20,17 @@ DINOV2: Final = "dinov2"
 #: The entry of a data set's source which says why its images were scaled for their model.
 MODEL_REASON: Final = "model_reason"
 WITHOUT_IMAGES: Final = (
-    f"Model {PRETRAINED}, because there are no images to choose by. It suits a fixed camera, or one class of large objects; "
-    f"for varied scenes or tiny objects, add --model {LARGE}."
+    f"Model {PRETRAINED}, because there are no images to choose by. "
+    f"It suits a fixed camera, or one class of large objects; for varied scenes or tiny objects, add --model {LARGE}."
 )
 
-#: Side of the thumbnails that are compared. At this size moving objects matter little, and the scene's layout and colours remain.
+#: Side of the thumbnails that are compared.
+#: At this size moving objects matter little, and the scene's layout and colours remain.
 THUMBNAIL: Final = 8
 #: Scenes look alike up to this difference. A microscope has 0.05, and sets of snapshots have 0.25 to 0.5.
 ALIKE: Final = 0.10
-#: An object's size is the square root of its share of the image. Tiny: two cells of the small model's map. Big: COCO's 96 pixels of 320.
+#: An object's size is the square root of its share of the image. Tiny: two cells of the small model's map. Big:
+#: COCO's 96 pixels of 320.
 TINY: Final = 0.05
 BIG: Final = 0.30
 #: The most classes for the small model's head of 32 channels.
@@ -38,8 +41,8 @@ FEW_CLASSES: Final = 16
 class Survey:
     """Figures of a set's training images.
 
-    Three quarters of the thumbnails differ from their median by at most `difference`, as a fraction of their brightness. Nine tenths of
-    the objects have at least this `size`.
+    Three quarters of the thumbnails differ from their median by at most `difference`,
+    as a fraction of their brightness. Nine tenths of the objects have at least this `size`.
     """
 
     difference: float
@@ -84,12 +87,18 @@ def keep(model: str, why: str, survey: Survey) -> ModelChoice:
 
 def _suited(survey: Survey) -> tuple[str, str]:
     is_alike = survey.difference <= ALIKE
-    differ = f"they differ by {format_percent(survey.difference, decimals=None)}; the limit is {format_percent(ALIKE, decimals=None)}"
+    differ = (
+        f"they differ by {format_percent(survey.difference, decimals=None)}; "
+        f"the limit is {format_percent(ALIKE, decimals=None)}"
+    )
     scenes = f"the scenes {'look alike' if is_alike else 'vary'} ({differ})"
 
     def sizes(limit: float) -> str:
         size = format_percent(survey.size, decimals=None)
-        return f"the smallest tenth span up to {size} of an image's side; the limit is {format_percent(limit, decimals=None)}"
+        return (
+            f"the smallest tenth span up to {size} of an image's side; "
+            f"the limit is {format_percent(limit, decimals=None)}"
+        )
 
     if is_alike and survey.size < TINY:
         return LARGE, f"many objects are tiny ({sizes(TINY)})"

@@ -1,4 +1,7 @@
-"""Read a detector's outputs as Ultralytics, torchvision and `transformers` write them. Their names say which format it is."""
+"""Read a detector's outputs as Ultralytics, torchvision and `transformers` write them.
+
+Their names say which format it is.
+"""
 
 from collections.abc import Collection, Mapping
 from typing import Final, NamedTuple
@@ -28,7 +31,9 @@ MAX_OVERLAP: Final = 0.7
 
 
 class Candidates(NamedTuple):
-    """The possible objects in an image. `boxes` are (xmin, ymin, xmax, ymax) as fractions of it, and `need_suppression` if they overlap."""
+    """The possible objects in an image. `boxes` are (xmin, ymin, xmax, ymax) as fractions of it,
+    and `need_suppression` if they overlap.
+    """
 
     labels: Array
     scores: Array
@@ -44,7 +49,9 @@ def find_format(names: Collection[str]) -> BoxFormat | None:
 def read_candidates(
     box_format: BoxFormat, outputs: Mapping[str, Array], classes: int, size: tuple[int, ...]
 ) -> Candidates:
-    """Decode the outputs for one image, without their batch axis. `size` begins with the height and the width that the model saw.
+    """Decode the outputs for one image, without their batch axis.
+
+    `size` begins with the height and the width that the model saw.
 
     Raises:
         ValueError: they do not fit the format or the number of classes. The message continues "the outputs have ...".
@@ -82,11 +89,13 @@ def select_detections(candidates: Candidates, min_score: float, limit: int) -> t
 
 
 def _read_transformers(logits: Array, boxes: Array, classes: int) -> Candidates:
-    """Read a softmax whose last class is "no object", as DETR has it, or a sigmoid for each class, as RT-DETR has it."""
+    """Read a softmax whose last class is "no object", as DETR has it, or a sigmoid for each class,
+    as RT-DETR has it.
+    """
     if logits.shape[1:] not in ((classes,), (classes + 1,)) or boxes.shape != (len(logits), BOX):
         raise ValueError(
-            f"logits {[*logits.shape]} and pred_boxes {[*boxes.shape]} for an image: expected [queries, {classes} or {classes + 1}] "
-            f"for {classes} labels, and [queries, {BOX}]"
+            f"logits {[*logits.shape]} and pred_boxes {[*boxes.shape]} for an image: "
+            f"expected [queries, {classes} or {classes + 1}] for {classes} labels, and [queries, {BOX}]"
         )
     corners = _to_corners(boxes)
     if logits.shape[1] == classes:
@@ -100,7 +109,8 @@ def _read_torchvision(scores: Array, boxes: Array, labels: Array, classes: int) 
     """Read final detections whose label 0 is the background."""
     if scores.ndim != 1 or labels.shape != scores.shape or boxes.shape != (len(scores), BOX):
         raise ValueError(
-            f"boxes {[*boxes.shape]}, labels {[*labels.shape]} and scores {[*scores.shape]} for an image: expected [n, {BOX}], [n] and [n]"
+            f"boxes {[*boxes.shape]}, labels {[*labels.shape]} and scores {[*scores.shape]} for an image: "
+            f"expected [n, {BOX}], [n] and [n]"
         )
     if (wrong := labels[~np.isin(labels, np.arange(classes + 1))]).size:
         raise ValueError(f"the label {wrong[0]:g}: expected 1 to {classes}, or 0 for the background")
@@ -117,8 +127,8 @@ def _read_ultralytics(output: Array, classes: int) -> Candidates:
         return Candidates(labels.astype(np.int64), output[:, BOX], output[:, :BOX])
     if output.shape[:-1] != (BOX + classes,):
         raise ValueError(
-            f"the shape {[*output.shape]} for an image: expected [{BOX + classes}, anchors] for {classes} labels, or [n, {FINAL_ROW}] "
-            "with xmin, ymin, xmax, ymax, score and class"
+            f"the shape {[*output.shape]} for an image: expected [{BOX + classes}, anchors] for {classes} labels, "
+            f"or [n, {FINAL_ROW}] with xmin, ymin, xmax, ymax, score and class"
         )
     scores = output[BOX:]
     return Candidates(scores.argmax(axis=0), scores.max(axis=0), _to_corners(output[:BOX].T), need_suppression=True)

@@ -23,7 +23,8 @@ SIDE: Final = 1000.0
 class Matches:
     """The detections of a class with their `scores`, and the number of its `objects`.
 
-    `right` and `wrong` are [overlaps, detections], for the overlaps from 0.5 to 0.95. A detection in a crowd is neither.
+    `right` and `wrong` are [overlaps, detections], for the overlaps from 0.5 to 0.95.
+    A detection in a crowd is neither.
     """
 
     scores: npt.NDArray[np.float64]
@@ -65,7 +66,8 @@ def errors_by_image(
 def average_precision(
     detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]
 ) -> dict[str, float]:
-    """Return `ap50` (an overlap of one half suffices) and `ap` (mean over overlaps from 0.5 to 0.95), averaged over the occurring classes.
+    """Return `ap50` (an overlap of one half suffices) and `ap` (mean over overlaps from 0.5 to 0.95),
+    averaged over the occurring classes.
 
     `objects` is [images, most, 6] (`edgetrain.models.detection.centres`). If there are no objects at all, both are 0.
     """
@@ -118,7 +120,8 @@ def _evaluated(detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.
         truth.createIndex()
         predictions.createIndex()
         evaluation = COCOeval(truth, predictions, "bbox")
-        # Evaluate only one of the tool's areas and numbers of detections: the others would take three quarters of the time.
+        # Evaluate only one of the tool's areas and numbers of detections:
+        # the others would take three quarters of the time.
         evaluation.params.areaRng = evaluation.params.areaRng[:1]
         evaluation.params.areaRngLbl = ["all"]
         evaluation.params.maxDets = evaluation.params.maxDets[-1:]

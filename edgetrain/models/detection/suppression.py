@@ -1,4 +1,6 @@
-"""Of boxes that cover the same object, keep the most likely one (non-maximum suppression), and refine it by the others."""
+"""Of boxes that cover the same object, keep the most likely one (non-maximum suppression),
+and refine it by the others.
+"""
 
 from typing import Any, Final
 
@@ -11,12 +13,15 @@ from edgetrain.common.array_types import Float64
 BLOCK: Final = 64
 #: Boxes with a lower score are part of no average. It is fixed, so that a box does not depend on a request's threshold.
 MIN_AVERAGED_SCORE: Final = 0.01
-#: A detector that averages boxes looks only at this many cells, the best ones. A weak one has thousands above that score.
+#: A detector that averages boxes looks only at this many cells, the best ones.
+#: A weak one has thousands above that score.
 MAX_AVERAGED_CELLS: Final = 1_500
 
 
 def overlaps(some: Float64, boxes: Float64) -> Float64:
-    """Return the intersection over union [m, n] of `some` [m, 4] with `boxes` [n, 4] (xmin, ymin, xmax, ymax); 0 if both are empty."""
+    """Return the intersection over union [m, n] of `some` [m, 4] with `boxes` [n, 4] (xmin, ymin, xmax, ymax);
+    0 if both are empty.
+    """
     width, height = (
         np.minimum(some[:, None, at + 2], boxes[:, at + 2]) - np.maximum(some[:, None, at], boxes[:, at])
         for at in (0, 1)
@@ -38,7 +43,8 @@ def suppress(
 ) -> list[int]:
     """Return the indices of the boxes to keep, at most `limit`, best score first; of equal scores the earlier first.
 
-    A box is dropped if it overlaps a kept one of the same label, or (`across_classes`) of any label, by more than `iou`.
+    A box is dropped if it overlaps a kept one of the same label, or (`across_classes`) of any label,
+    by more than `iou`.
     """
     waiting = np.argsort(-scores, kind="stable")
     kept: list[int] = []
@@ -57,10 +63,12 @@ def suppress(
 
 
 def average_boxes(kept: Float64, boxes: Float64, scores: Float64, iou: float) -> Float64:
-    """Return, for each of `kept` [m, 4], the average of those `boxes` [n, 4] that overlap it by more than `iou`; itself if none does.
+    """Return, for each of `kept` [m, 4], the average of those `boxes` [n, 4] that overlap it by more than `iou`;
+    itself if none does.
 
-    `scores` [m, n] are those of the boxes for each kept one's class. A box weighs the square of its score times its overlap. This is a
-    form of box voting (Gidaris and Komodakis, "Object Detection via a Multi-Region and Semantic Segmentation-Aware CNN Model", 2015).
+    `scores` [m, n] are those of the boxes for each kept one's class.
+    A box weighs the square of its score times its overlap. This is a form of box voting (Gidaris and Komodakis,
+    "Object Detection via a Multi-Region and Semantic Segmentation-Aware CNN Model", 2015).
     """
     shared = overlaps(kept, boxes)
     weights = np.where((shared > iou) & (scores >= MIN_AVERAGED_SCORE), shared * scores, 0.0) ** 2

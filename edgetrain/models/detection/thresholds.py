@@ -1,4 +1,6 @@
-"""Choose a detector's score threshold, and the scores around it that are doubtful, from its detections on validation images."""
+"""Choose a detector's score threshold, and the scores around it that are doubtful,
+from its detections on validation images.
+"""
 
 import math
 from collections.abc import Sequence
@@ -25,7 +27,9 @@ DIGITS: Final = 4
 
 
 class Thresholds(NamedTuple):
-    """Detections are reported from `min_score` on. Those below `doubt_score` are doubtful, and so are those as far below `min_score`."""
+    """Detections are reported from `min_score` on.
+    Those below `doubt_score` are doubtful, and so are those as far below `min_score`.
+    """
 
     min_score: float
     doubt_score: float
@@ -48,7 +52,9 @@ class ScoreCounts:
 def counts_by_class(
     detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]
 ) -> dict[int, ScoreCounts]:
-    """Count the detections in images with these objects [images, most, 6], for each class that was detected or has objects."""
+    """Count the detections in images with these objects [images, most, 6],
+    for each class that was detected or has objects.
+    """
     return {
         label: ScoreCounts(case.scores, 1.0 * case.right[0], 1.0 * case.wrong[0], case.objects, len(objects))
         for label, case in matches_of(detected, objects, labels).items()
@@ -78,8 +84,8 @@ def lowest_doubtful(min_score: float, doubt_score: float) -> float:
 def _best_threshold(counts: ScoreCounts) -> float | None:
     """Return the one of THRESHOLDS with the highest F1 score over all objects.
 
-    Thresholds that differ by about one object count as equally good, and the middle one of them is chosen: on few images the very best
-    is often at one end, by chance.
+    Thresholds that differ by about one object count as equally good, and the middle one of them is chosen:
+    on few images the very best is often at one end, by chance.
     """
     right, wrong = (
         np.array([kind[counts.scores >= least].sum() for least in THRESHOLDS]) for kind in (counts.right, counts.wrong)
@@ -90,7 +96,9 @@ def _best_threshold(counts: ScoreCounts) -> float | None:
 
 
 def _doubt_score(counts: ScoreCounts, min_score: float) -> float:
-    """Return the upper end of the widest band around the threshold that has at most DOUBTS detections for each image."""
+    """Return the upper end of the widest band around the threshold that has at most DOUBTS detections
+    for each image.
+    """
     distances = np.abs(counts.scores - min_score)
     order = np.argsort(distances)
     beyond = distances[order][(counts.right + counts.wrong)[order].cumsum() > DOUBTS * counts.images]

@@ -33,8 +33,9 @@ class View(NamedTuple):
 class Strength:
     """The settings of an augmentation.
 
-    `place` draws the edges of the whole image, from its width and height and the region that shows it. `colours` draws a matrix [3, 4]
-    that is applied to (red, green, blue, 1). An object loses its box unless more than `least_share` of it is seen.
+    `place` draws the edges of the whole image, from its width and height and the region that shows it.
+    `colours` draws a matrix [3, 4] that is applied to (red, green, blue, 1).
+    An object loses its box unless more than `least_share` of it is seen.
     """
 
     place: Callable[[np.random.Generator, Float64, Region], Float64]
@@ -78,7 +79,9 @@ GENTLE: Final = Strength(_near_middle, _lit, least_share=0.6)
 
 
 class FixedView(NamedTuple):
-    """A view that a central training makes once of each image: changed with a `strength` or as it is, and then perhaps `mirrored`."""
+    """A view that a central training makes once of each image: changed with a `strength` or as it is,
+    and then perhaps `mirrored`.
+    """
 
     strength: Strength | None = None
     mirrored: bool = False
@@ -88,8 +91,8 @@ class FixedView(NamedTuple):
 class Views:
     """The views of `images` [n, height, width, 3], with pixels from 0 to 255, and their `objects` [n, most, 6].
 
-    With `mirror`, half of the images are flipped horizontally. `partners` are the rows that a mosaic may add to an image; without any
-    there are no mosaics, and a view depends on one example only.
+    With `mirror`, half of the images are flipped horizontally. `partners` are the rows that a mosaic may add to an
+    image; without any there are no mosaics, and a view depends on one example only.
     """
 
     images: Array
@@ -99,7 +102,10 @@ class Views:
     partners: Sequence[int] | Array = ()
 
     def of(self, row: int, rng: np.random.Generator) -> View:
-        """Return a new view of this row. A mosaic with more objects than there is room for is replaced by a view of the row alone."""
+        """Return a new view of this row.
+
+        A mosaic with more objects than there is room for is replaced by a view of the row alone.
+        """
         height, width = self.images.shape[1:3]
         room = self.objects.shape[1]
         pieces = self._mosaic(row, rng) if len(self.partners) and rng.random() < MOSAIC_SHARE else []
@@ -146,7 +152,9 @@ class Views:
 
 @dataclass(frozen=True)
 class _Piece:
-    """The `window` [2, 2] of an image, by its corners in pixels, as it is `shown` in a view, with its `objects` there."""
+    """The `window` [2, 2] of an image, by its corners in pixels, as it is `shown` in a view,
+    with its `objects` there.
+    """
 
     image: Array
     window: Float64

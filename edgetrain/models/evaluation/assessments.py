@@ -16,13 +16,18 @@ from edgetrain.models.evaluation.heads import combine_head_verdicts
 from edgetrain.models.evaluation.naive_answers import NaiveComparison, compare_with_naive
 from edgetrain.models.evaluation.probabilities import write_thresholds_line
 
-#: The metrics by which a model is compared with the constant answer if the task's score is not among them, in this order.
+#: The metrics by which a model is compared with the constant answer if the task's score is not among them,
+#: in this order.
 STANDARD: Final = ("balanced_accuracy", "accuracy", "root_mean_squared_error")
 #: Differences below this are rounding.
 ROUNDING: Final = 1e-9
-#: With so many test examples, a model of numbers is poor if its confidence interval includes the constant answer's error.
+#: With so many test examples, a model of numbers is poor if its confidence interval includes the constant
+#: answer's error.
 MANY_EXAMPLES: Final = 500
-FORECAST: Final = "If the rows are readings over time, forecast them from their past: use a new task name and, for example, `--ahead 1h`."
+FORECAST: Final = (
+    "If the rows are readings over time, forecast them from their past: use a new task name and, "
+    "for example, `--ahead 1h`."
+)
 PRIVATE: Final = (
     "A private run publishes nothing else about its test examples, so the constant answer's score is unknown."
 )
@@ -37,7 +42,10 @@ def judge_metrics(metrics: Mapping[str, float], deviation: float | None, remedy:
 
 
 def _judge_by_r2(metrics: Mapping[str, float], result: str, unknown: str, remedy: str) -> Verdict:
-    """Return a verdict without the constant answer's results. That has an R² of 0; without an R², the verdict says what is `unknown`."""
+    """Return a verdict without the constant answer's results.
+
+    That has an R² of 0; without an R², the verdict says what is `unknown`.
+    """
     r2 = next((value for name, value in metrics.items() if SHORT_METRICS.get(name, name) == "r2_score"), None)
     if r2 is None:
         return Verdict(is_poor=False, summary=f"{result} {unknown}")
@@ -67,7 +75,8 @@ def judge_assessment(metrics: Mapping[str, float], found: Assessment, remedy: st
     sentences.append("Each client was tested by a model that was solved without it.")
     metric = name_main_score(found)
     sentences.append(
-        f"For the clients that it has learned from, its {name_metric(metric)} is {format_metric(metric, found.scores[metric])}."
+        "For the clients that it has learned from, "
+        f"its {name_metric(metric)} is {format_metric(metric, found.scores[metric])}."
     )
     verdict = known.model_copy(update={"summary": " ".join(sentences), "is_poor": known.is_poor or new.is_poor})
     if new.warning is None or known.is_poor:
@@ -170,14 +179,18 @@ def _describe_interval(found: AnswerResults, metric: str) -> str:
 
 
 def _describe_weakest(found: AnswerResults) -> str:
-    """Describe the class with the lowest recall and any flood of false alarms, or the number with the largest relative error.
+    """Describe the class with the lowest recall and any flood of false alarms,
+    or the number with the largest relative error.
 
     The text begins with a space, unless it is empty.
     """
     if len(found.numbers) > 1:
         name, errors = next(iter(found.numbers.items()))
         rmse, deviation = (format_metric("rmse", one) for one in (errors.rmse, errors.deviation))
-        return f' The weakest of its outputs is "{name}": the RMSE there is {rmse}, and always answering the mean gives {deviation}.'
+        return (
+            f' The weakest of its outputs is "{name}": the RMSE there is {rmse}, '
+            f"and always answering the mean gives {deviation}."
+        )
     name, counts = next(iter(found.classes.items()), ("", None))
     if counts is None or counts.right == counts.examples:
         return ""
@@ -206,14 +219,17 @@ def _explain_missing_counts(found: AnswerResults) -> str:
     if found.tested_by in ("cloud", "files"):
         return "The constant answer's score is unknown: it needs the answers of a trainer's `predict`."
     return (
-        f"The constant answer's score is unknown, because {found.tested_by} share only what the task's `metrics` need: add "
-        "`balanced_accuracy` for classes, or `r2` for numbers."
+        f"The constant answer's score is unknown, because {found.tested_by} share only what the task's `metrics` need: "
+        "add `balanced_accuracy` for classes, or `r2` for numbers."
     )
 
 
 def _advise(found: AnswerResults, judged: str, remedy: str, naive: NaiveComparison | None) -> str:
     if found.untrained:
-        return f"Add training examples of {listed(found.untrained)}, or check the spelling: longer training cannot replace them."
+        return (
+            f"Add training examples of {listed(found.untrained)}, or check the spelling: "
+            "longer training cannot replace them."
+        )
     if found.constant is not None and found.baseline.get("accuracy") == 1:
         return (
             "All test examples have the same class, so no model can beat the constant answer: choose another test set."
@@ -230,11 +246,14 @@ def _advise(found: AnswerResults, judged: str, remedy: str, naive: NaiveComparis
     baseline = found.baseline
     if judged == "accuracy" and not found.never_given and scores.get(STANDARD[0], 0) > baseline.get(STANDARD[0], 1):
         return (
-            f"Its balanced accuracy is {format_metric(STANDARD[0], scores[STANDARD[0]])}. If the rare classes matter most, make "
-            "`balanced_accuracy` the first of the task's `metrics`."
+            f"Its balanced accuracy is {format_metric(STANDARD[0], scores[STANDARD[0]])}. "
+            "If the rare classes matter most, make `balanced_accuracy` the first of the task's `metrics`."
         )
     missed = [found.classes[name].examples for name in found.never_given if name in found.classes]
     usual = 0 if found.constant is None else found.examples * baseline.get("accuracy", 0)
     if missed and max(missed) < RARE * usual:
-        return f"Give the rare classes lower thresholds, as by `{write_thresholds_line(found)}` in the task's file, or try {remedy}."
+        return (
+            f"Give the rare classes lower thresholds, as by `{write_thresholds_line(found)}` in the task's file, "
+            f"or try {remedy}."
+        )
     return f"Try {remedy}, and check that the labels are right, and that the inputs say something about them."

@@ -1,4 +1,7 @@
-"""Compare a version with the one that it would replace. Runs, trainings, promotions and roll-outs all decide by `is_worse`."""
+"""Compare a version with the one that it would replace.
+
+Runs, trainings, promotions and roll-outs all decide by `is_worse`.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
@@ -27,7 +30,9 @@ def is_worse(metric: str, new: float, old: float, margin: float = 0) -> bool:
 
 
 class Decision(NamedTuple):
-    """Whether a model goes live by itself, and why. With `needs_person` it does not, although it was not found worse."""
+    """Whether a model goes live by itself, and why.
+    With `needs_person` it does not, although it was not found worse.
+    """
 
     is_good_enough: bool
     why: str
@@ -55,7 +60,8 @@ def decide_promotion(
 ) -> Decision:
     """Decide whether the model of a run or a training goes live, however that was started.
 
-    `live_metrics` is the reason if the live version could not be measured. `caveats` say why a comparison may be unfair.
+    `live_metrics` is the reason if the live version could not be measured.
+    `caveats` say why a comparison may be unfair.
     `is_accepted` is the user's answer to a `change` of interface, if there is one.
     """
     from edgetrain.models.detection.baselines import worse_than_constant  # here, so that routes start without NumPy
@@ -93,7 +99,10 @@ def allows_change(change: InterfaceChange | None, *, is_accepted: bool | None) -
 
 
 def find_test_data(manifest: Manifest) -> str | None:
-    """Return the id of the imported data set on whose test set a version's metrics were measured, without noise. Otherwise None."""
+    """Return the id of the imported data set on whose test set a version's metrics were measured, without noise.
+
+    Otherwise None.
+    """
     quality = read_quality_of(manifest)
     dataset = manifest.lineage.get(TEST_DATASET, manifest.lineage.get("dataset_id"))
     if quality is None:
@@ -106,14 +115,18 @@ def find_test_data(manifest: Manifest) -> str | None:
 
 
 def compare_versions(new: Manifest, old: Manifest, change: InterfaceChange | None = None) -> Comparison:
-    """Compare two versions by the metrics with which they were published, unless the `change` shows that these are of other classes."""
+    """Compare two versions by the metrics with which they were published,
+    unless the `change` shows that these are of other classes.
+    """
     if change is not None and (classes := [*change.added_classes, *change.removed_classes]):
         return Comparison(
             version=new.version,
             other_version=old.version,
-            summary=f"The published figures of versions {new.version} and {old.version} cannot be compared, because only one of them "
-            f"has the {'classes' if classes[1:] else 'class'} {listed(classes)}; "
-            f"`edgetrain evaluate` with both versions measures them on the same examples.",
+            summary=(
+                f"The published figures of versions {new.version} and {old.version} cannot be compared, "
+                f"because only one of them has the {'classes' if classes[1:] else 'class'} {listed(classes)}; "
+                "`edgetrain evaluate` with both versions measures them on the same examples."
+            ),
             interface_change=change,
         )
     is_same_data = find_test_data(new) is not None and find_test_data(new) == find_test_data(old)
@@ -182,7 +195,10 @@ def explain_missing_score(metrics: Metrics, other_metrics: Metrics) -> str:
 
 
 def warn_beside_verdict(manifest: Manifest) -> str | None:
-    """Return the warning with which a run promotes its version. It leaves out the caveats, which the run's verdict has."""
+    """Return the warning with which a run promotes its version.
+
+    It leaves out the caveats, which the run's verdict has.
+    """
     verdict = verdict_on(manifest)
     return None if verdict is None else verdict.warning or (HAS_CAVEATS if verdict.caveats else None)
 
@@ -190,7 +206,9 @@ def warn_beside_verdict(manifest: Manifest) -> str | None:
 def warn_about(
     manifest: Manifest, comparison: Comparison | None = None, onnx_caveats: Sequence[str] = ()
 ) -> str | None:
-    """Return the warning with which a version goes live: its verdict's, that it is worse, its caveats, and what it changes."""
+    """Return the warning with which a version goes live: its verdict's, that it is worse, its caveats,
+    and what it changes.
+    """
     verdict = append_caveats(verdict_on(manifest), onnx_caveats)
     warnings = [] if verdict is None or verdict.warning is None else [verdict.warning]
     if comparison is not None and comparison.is_worse:

@@ -1,4 +1,7 @@
-"""Say in words how good a detector is, for `edgetrain.models.evaluation.verdicts`. This module does not import NumPy."""
+"""Say in words how good a detector is, for `edgetrain.models.evaluation.verdicts`.
+
+This module does not import NumPy.
+"""
 
 from collections.abc import Mapping
 from typing import Final
@@ -109,8 +112,8 @@ def _on_training(training: Findings | None, unmeasured: Unmeasured | None, *, is
 def _advice(quality: Quality | None, passes: str) -> str:
     if quality is not None and quality.test.ap50 >= POOR and quality.chosen_on in ("base", "nothing"):
         return (
-            "Its AP50 is good enough, so the threshold does not suit it. Try another one (`--min-score` when you detect). A training or "
-            "a run without privacy chooses it on validation images."
+            "Its AP50 is good enough, so the threshold does not suit it. Try another one (`--min-score` when you "
+            "detect). A training or a run without privacy chooses it on validation images."
         )
     stronger = f"more {passes} (`--{passes}`)"
     if quality is None or quality.task != TASK:
@@ -125,8 +128,8 @@ def _advice(quality: Quality | None, passes: str) -> str:
     if training.ap50 < FITTED:
         return f"More images will not help yet. Try {stronger}, and {labels}."
     return (
-        f"More {passes} will not help. Add {images}, and check that the test images are labelled in the same way as the training "
-        "images."
+        f"More {passes} will not help. "
+        f"Add {images}, and check that the test images are labelled in the same way as the training images."
     )
 
 

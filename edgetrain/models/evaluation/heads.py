@@ -22,5 +22,8 @@ def combine_head_verdicts(summary: str, verdicts: Mapping[str, Verdict], remedy:
     if not faults:
         return combined
     warning = "; ".join(f'head "{name}" {fault}' for name, fault in faults.items())
-    advice = f"Try {remedy}, or larger `loss_weights` for {listed([*faults])}, and check that the inputs say something about these labels."
+    advice = (
+        f"Try {remedy}, or larger `loss_weights` for {listed([*faults])}, "
+        "and check that the inputs say something about these labels."
+    )
     return combined.model_copy(update={"warning": f"Warning: {warning}.", "advice": advice})

@@ -14,7 +14,10 @@ from edgetrain.inputs.images.spec import IMAGES
 
 
 def describe_change(new: ModelInterface, old: ModelInterface, old_version: int) -> InterfaceChange | None:
-    """Return what callers of the old version would notice, or None. Columns are found by name, so their order does not matter."""
+    """Return what callers of the old version would notice, or None.
+
+    Columns are found by name, so their order does not matter.
+    """
     now, before = ({plain(column.name): column for column in one.columns} for one in (new, old))
     added = tuple(column.name for name, column in now.items() if name not in before)
     removed = tuple(column.name for name, column in before.items() if name not in now)

@@ -1,4 +1,7 @@
-"""Decide whether a version's successor keeps the thresholds that an operator has chosen (ADR 53). This module does not import NumPy."""
+"""Decide whether a version's successor keeps the thresholds that an operator has chosen (ADR 53).
+
+This module does not import NumPy.
+"""
 
 from typing import Any, NamedTuple
 
@@ -15,7 +18,8 @@ class KeptThresholds(NamedTuple):
 
 
 def choose_predecessor(base: Manifest | None, live: Manifest | None) -> Manifest | None:
-    """Return the version whose thresholds a training may keep: the `live` one if an operator has chosen them, or else its `base`.
+    """Return the version whose thresholds a training may keep: the `live` one if an operator has chosen them,
+    or else its `base`.
 
     A base that is newer than the live version, and has an operator's thresholds too, shows the later choice.
     """
@@ -27,7 +31,9 @@ def choose_predecessor(base: Manifest | None, live: Manifest | None) -> Manifest
 
 
 def keep_thresholds(base: Manifest, own: TaskSpec, spec: TaskSpec) -> KeptThresholds:
-    """Return what becomes of the thresholds of version `base`, whose spec is `own`, in a new version of the task with this `spec`."""
+    """Return what becomes of the thresholds of version `base`, whose spec is `own`,
+    in a new version of the task with this `spec`.
+    """
     of_task = name_thresholds(spec.labels, spec.thresholds)
     if TASK_THRESHOLDS not in base.lineage:
         if own.labels != spec.labels or name_thresholds(own.labels, own.thresholds) in ({}, of_task):
@@ -37,27 +43,36 @@ def keep_thresholds(base: Manifest, own: TaskSpec, spec: TaskSpec) -> KeptThresh
         return _drop_thresholds(base, "classes")
     if base.lineage[TASK_THRESHOLDS] != of_task:
         return _drop_thresholds(base, "thresholds")
-    note = f"The new version keeps the thresholds that an operator has chosen for version {base.version}, in place of the task's."
+    note = (
+        f"The new version keeps the thresholds that an operator has chosen for version {base.version}, "
+        "in place of the task's."
+    )
     return KeptThresholds(normalize_thresholds(own.thresholds, len(own.labels)), (note,))
 
 
 def _drop_thresholds(base: Manifest, changed: str) -> KeptThresholds:
     note = (
-        f"The task's {changed} have changed, so the new version gets the task's thresholds, and not those of version {base.version}. "
+        f"The task's {changed} have changed, so the new version gets the task's thresholds, "
+        f"and not those of version {base.version}. "
         "`edgetrain models choose-thresholds` gives it others."
     )
     return KeptThresholds(notes=(note,))
 
 
 def set_thresholds(spec: TaskSpec, thresholds: Thresholds | None) -> TaskSpec:
-    """Return a version's spec with the `thresholds` that replace the task's, if any. Equal ones are left out, for earlier devices."""
+    """Return a version's spec with the `thresholds` that replace the task's, if any.
+
+    Equal ones are left out, for earlier devices.
+    """
     if thresholds is None:
         return spec
     return spec.with_thresholds(thresholds if len(set(thresholds)) > 1 else None)
 
 
 def make_threshold_lineage(spec: TaskSpec, thresholds: Thresholds | None) -> dict[str, Any]:
-    """Return the entries of a lineage for a version of the task with this `spec`, whose own ones `thresholds` may replace."""
+    """Return the entries of a lineage for a version of the task with this `spec`,
+    whose own ones `thresholds` may replace.
+    """
     of_task = name_thresholds(spec.labels, spec.thresholds)
     in_use = of_task if thresholds is None else name_thresholds(spec.labels, thresholds)
     entries = {THRESHOLDS: in_use} if in_use else {}

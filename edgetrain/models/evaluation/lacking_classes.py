@@ -9,7 +9,9 @@ from edgetrain.contracts.results import ResultsT, add_caveats
 
 
 def name_lacking_classes(results: ResultsT, labels: Sequence[str], untrained: Collection[str] = ()) -> ResultsT:
-    """Return results with a caveat about the `labels` without test examples, and one about those that are `untrained`."""
+    """Return results with a caveat about the `labels` without test examples,
+    and one about those that are `untrained`.
+    """
     if " " in labels:  # an alphabet, of which no text has every character
         return results
     tested = results.list_tested_classes()
@@ -18,8 +20,8 @@ def name_lacking_classes(results: ResultsT, labels: Sequence[str], untrained: Co
     caveats = []
     if untested := [name for name in labels if name not in tested]:
         caveats.append(
-            f"The test set lacks {len(untested):,} of the {len(labels):,} classes ({listed(untested)}), so the figures say nothing "
-            "about these: test on examples or clients that have them."
+            f"The test set lacks {len(untested):,} of the {len(labels):,} classes ({listed(untested)}), "
+            "so the figures say nothing about these: test on examples or clients that have them."
         )
     if untrained:
         caveats.append(f"No training example has {listed([*untrained])}, so the model could not learn that: add some.")

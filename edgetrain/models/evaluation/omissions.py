@@ -24,8 +24,8 @@ def list_omission_caveats(omissions: Omissions | None, tested_by: str) -> tuple[
     if omissions.uncorrected:
         effect += f", but not in its {listed([*map(name_metric, omissions.uncorrected)])}"
     return (
-        f"The {tested_by} have left out {count:,} of {total:,} {omissions.unit} ({format_percent(count / total, 0)}), whose classes "
-        f"the task lacks: {effect}.",
+        f"The {tested_by} have left out {count:,} of {total:,} {omissions.unit} ({format_percent(count / total, 0)}), "
+        f"whose classes the task lacks: {effect}.",
     )
 
 
@@ -34,19 +34,21 @@ def list_omission_advice(omissions: Omissions | None, task: str) -> tuple[str, .
     if omissions is None or not omissions.other_classes:
         return ()
     return (
-        f"Add the classes that the task lacks, which the owners' logs name, with `edgetrain tasks update {task} --classes A,B`, "
-        "and train again.",
+        "Add the classes that the task lacks, which the owners' logs name, "
+        f"with `edgetrain tasks update {task} --classes A,B`, and train again.",
     )
 
 
 def lead_with_lacking_classes(verdict: Verdict, results: ModelResults | None, task: str) -> Verdict:
-    """Return a verdict whose warning and advice begin with the classes that the task lacks, which no other remedy can teach."""
+    """Return a verdict whose warning and advice begin with the classes that the task lacks,
+    which no other remedy can teach.
+    """
     if results is None or results.omissions is None or not (advice := list_omission_advice(results.omissions, task)):
         return verdict
     omissions = results.omissions
     warning = (
-        f"Warning: this model cannot answer the classes of {omissions.other_classes:,} {omissions.unit} of the {results.tested_by}, "
-        "because its task lacks them."
+        f"Warning: this model cannot answer the classes of {omissions.other_classes:,} {omissions.unit} of the "
+        f"{results.tested_by}, because its task lacks them."
     )
     if verdict.warning is not None:
         other = verdict.warning.removeprefix("Warning: ")
@@ -57,7 +59,9 @@ def lead_with_lacking_classes(verdict: Verdict, results: ModelResults | None, ta
 
 
 def list_omission_remarks(results: ModelResults | None, task: str, *, is_noisy: bool) -> tuple[str, ...]:
-    """Return a sentence for each other reason for which owners have left out examples, and one about counts that are unknown."""
+    """Return a sentence for each other reason for which owners have left out examples,
+    and one about counts that are unknown.
+    """
     if results is None or results.tested_by not in ("devices", "sites"):
         return (describe_unknown_omissions("the sites"),) if is_noisy else ()
     omissions = results.omissions
@@ -80,11 +84,13 @@ def list_omission_remarks(results: ModelResults | None, task: str, *, is_noisy: 
         )
     if count := omissions.beyond_cap:
         remarks.append(
-            f"Each round has left out {count:,} training examples of the {owners}: raise `--max-device-examples` to use all."
+            f"Each round has left out {count:,} training examples of the {owners}: "
+            "raise `--max-device-examples` to use all."
         )
     if count := omissions.unknown_categories:
         remarks.append(
-            f"{count:,} of the {owners}' {omissions.used:,} {noun} have a category that the task lacks, which the model ignores. "
+            f"{count:,} of the {owners}' {omissions.used:,} {noun} have a category that the task lacks, "
+            "which the model ignores. "
             f"The owners' logs name these: add them with `edgetrain tasks update {task} --categories COLUMN=A,B`."
         )
     if count := omissions.unknown_owners:

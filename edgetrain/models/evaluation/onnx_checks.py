@@ -45,7 +45,9 @@ def describe_difference(check: OnnxCheck | None) -> tuple[str, ...]:
 
 
 def read_onnx_caveats(manifest: Manifest, get: Callable[[str], bytes]) -> tuple[str, ...]:
-    """Return the caveat about a version's attached `model.onnx`, if it needs one. `get` returns the bytes stored at a key.
+    """Return the caveat about a version's attached `model.onnx`, if it needs one.
+
+    `get` returns the bytes stored at a key.
 
     `manifest` has to come from `add_attached_onnx`.
     """

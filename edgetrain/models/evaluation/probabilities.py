@@ -1,4 +1,6 @@
-"""Say in words which thresholds a classifier uses, what others would find, and what to do if its probabilities are clearly off."""
+"""Say in words which thresholds a classifier uses, what others would find,
+and what to do if its probabilities are clearly off.
+"""
 
 import json
 from collections.abc import Mapping
@@ -28,7 +30,10 @@ def format_threshold(threshold: float) -> str:
 
 
 def describe_thresholds(thresholds: Mapping[str, float], rare: str | None = None) -> str:
-    """Say how a model with these thresholds, the lowest first, chooses its class. Of two classes, name the `rare` one."""
+    """Say how a model with these thresholds, the lowest first, chooses its class.
+
+    Of two classes, name the `rare` one.
+    """
     if not thresholds:
         return "It answers the most likely class."
     if len(thresholds) == 2:
@@ -47,8 +52,9 @@ def list_threshold_remarks(thresholds: Mapping[str, float], found: Assessment | 
     remarks = [f"{describe_thresholds(thresholds, rare)} {NEXT_STEP}"]
     if found is not None and found.classes and not found.trades and found.tested_by in ("sites", "devices"):
         remarks.append(
-            f"The counts of the {found.tested_by} give no table of other thresholds, which needs two classes, the metric `auc` and enough "
-            f"examples. They measure one if `edgetrain evaluate` gets `--threshold` and `--{found.tested_by}`."
+            f"The counts of the {found.tested_by} give no table of other thresholds, which needs two classes, "
+            "the metric `auc` and enough examples. "
+            f"They measure one if `edgetrain evaluate` gets `--threshold` and `--{found.tested_by}`."
         )
     return tuple(remarks)
 
@@ -112,7 +118,10 @@ def _advise_on_miscalibration(fault: Miscalibration, found: Assessment, *, is_pr
     if is_private:
         return "Clipping and noise distort probabilities, so use them only to rank examples."
     if fault.label is None:
-        return "It has probably learned its training examples too closely: train for a shorter time, or with more examples."
+        return (
+            "It has probably learned its training examples too closely: train for a shorter time, "
+            "or with more examples."
+        )
     return "Either the class is rarer or commoner here than in the training data, or the model needs a longer training."
 
 

@@ -9,7 +9,8 @@ from edgetrain.models.evaluation.detectors import TASK
 
 STRONGER: Final = "dinov2"
 Prices = dict[str, tuple[float, float]]
-#: A model -> the megabytes of its file, and its milliseconds for an image on one core. A test compares them with docs/central.md.
+#: A model -> the megabytes of its file, and its milliseconds for an image on one core.
+#: A test compares them with docs/central.md.
 DETECTORS: Final[Prices] = {"mobilenet": (4.6, 18), "mobilenet-large": (3.8, 42), STRONGER: (26, 1000)}
 CLASSIFIERS: Final[Prices] = {
     "small": (0.7, 0.4),
@@ -37,7 +38,8 @@ def _compare_prices(prices: Prices, model: str | None, action: str) -> tuple[str
     size, time = prices[STRONGER]
     own_size, own_time = prices[model]
     remark = (
-        f"For a model that is often more accurate, {action} with `--model {STRONGER}`. It takes about {time:,} ms for an image on "
-        f"one core instead of {own_time}, and has {size:g} MB instead of {own_size:g} (docs/central.md#which-model)."
+        f"For a model that is often more accurate, {action} with `--model {STRONGER}`. "
+        f"It takes about {time:,} ms for an image on one core instead of {own_time}, "
+        f"and has {size:g} MB instead of {own_size:g} (docs/central.md#which-model)."
     )
     return (remark,)

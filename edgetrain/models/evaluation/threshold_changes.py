@@ -47,7 +47,9 @@ def list_promotion_remarks(
 def describe_threshold_change(
     thresholds: Named, version: int | None, old: Manifest, interface_change: InterfaceChange | None
 ) -> str | None:
-    """Name the new `thresholds` beside those of the `old` version, with the command that keeps these. None: they are the same.
+    """Name the new `thresholds` beside those of the `old` version, with the command that keeps these.
+
+    None: they are the same.
 
     `version` is None for a model that is about to be published.
     """
@@ -60,7 +62,8 @@ def describe_threshold_change(
     is_cut = MAX_NAMED_THRESHOLDS in (len(earlier), len(thresholds))
     if other_classes or is_cut or (earlier and thresholds and earlier.keys() != thresholds.keys()):
         return (
-            f"The thresholds change from {_list_lowest(earlier)} in version {old.version} to {_list_lowest(thresholds)}. "
+            f"The thresholds change from {_list_lowest(earlier)} in version {old.version} to "
+            f"{_list_lowest(thresholds)}. "
             f"{_advise_keeping(old.task, version, {})}"
         )
     before = earlier or dict.fromkeys(thresholds, 1 / len(thresholds))
@@ -95,7 +98,10 @@ def _list_lowest(thresholds: Named) -> str:
 
 
 def _advise_keeping(task: str, version: int | None, kept: Named) -> str:
-    """Return the command that gives a version, by default the newest, the `kept` thresholds. Without any, it has a placeholder."""
+    """Return the command that gives a version, by default the newest, the `kept` thresholds.
+
+    Without any, it has a placeholder.
+    """
     pairs = [f"{name}={value:.6g}" for name, value in kept.items()]
     # A backtick would end the code in the sentence.
     if not pairs or any("`" in pair for pair in pairs):
@@ -124,7 +130,10 @@ def _describe_trade(comparison: Comparison, new: Manifest, old: Manifest) -> str
         names.sort(key=lambda name: own.classes[name].examples)
         is_binary = len(own.classes) == 2
         sentences += [
-            f'Of "{name}", it finds {_describe_finds(own.classes[name])}, instead of {_describe_finds(other.classes[name])}.'
+            (
+                f'Of "{name}", it finds {_describe_finds(own.classes[name])}, '
+                f"instead of {_describe_finds(other.classes[name])}."
+            )
             for name in names[: 1 if is_binary else MAX_NAMED_CLASSES]
         ]
     if comparison.metric is not None and comparison.value is not None and comparison.other_value is not None:

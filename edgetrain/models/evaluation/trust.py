@@ -42,7 +42,8 @@ class Candidate:
     by_client: ClientResults | None = None
     #: The task's classes, if a person has allowed changes of interface. Then no other class is missed.
     accepted_classes: Collection[str] | None = None
-    #: The error of a forecast follows the season and the clients' levels, so its verdict takes the place of earlier results.
+    #: The error of a forecast follows the season and the clients' levels,
+    #: so its verdict takes the place of earlier results.
     is_forecast: bool = False
 
 

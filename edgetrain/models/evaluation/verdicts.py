@@ -30,7 +30,8 @@ from edgetrain.models.evaluation.probabilities import (
 from edgetrain.models.evaluation.score_notes import describe_choice, explain_score
 from edgetrain.models.evaluation.stronger_model import suggest_stronger_model
 
-#: A round is clearly better than another by more than the confidence interval, or without one by this much (`Metric.worsening`).
+#: A round is clearly better than another by more than the confidence interval,
+#: or without one by this much (`Metric.worsening`).
 CLEAR_DIFFERENCE: Final = 0.03
 #: Follows all advice to train a private model again.
 SPENDS_MORE: Final = (
@@ -69,8 +70,10 @@ def verdict_of(
 ) -> Verdict | None:
     """Return the verdict on a model; without `quality`, as far as its metrics show it. None: it was not measured.
 
-    `deviation` is that of the noise which sites have added to the metrics. `learner` is the name of the one that has trained it.
-    `task` is named in the advice on what devices or sites have left out. A classifier without `quality` may have `thresholds`.
+    `deviation` is that of the noise which sites have added to the metrics.
+    `learner` is the name of the one that has trained it.
+    `task` is named in the advice on what devices or sites have left out.
+    A classifier without `quality` may have `thresholds`.
     """
     remedy = PRIVATE_REMEDY if is_private else _name_remedy(learner, "rounds" if is_federated else "epochs")
     if isinstance(quality, Assessment):
@@ -105,12 +108,18 @@ def _name_remedy(learner: str | None, passes: str) -> str:
     if learner is None:
         return f"{longer} or another `--learning-rate`"
     if learner == Trees.name:
-        return f"{longer} or other settings of `Trees` in the task's file (a split needs {2 * limits.MIN_GROUP} training rows)"
+        return (
+            f"{longer} or other settings of `Trees` in the task's file (a split needs {2 * limits.MIN_GROUP} "
+            "training rows)"
+        )
     return "more examples"
 
 
 def append_caveats(verdict: Verdict | None, caveats: Sequence[str]) -> Verdict | None:
-    """Return a verdict whose summary ends with further caveats. A model without one gets a verdict that has only these."""
+    """Return a verdict whose summary ends with further caveats.
+
+    A model without one gets a verdict that has only these.
+    """
     if not caveats:
         return verdict
     verdict = verdict or Verdict(is_poor=False, summary="It was published without metrics.")
@@ -128,7 +137,10 @@ def read_quality_of(manifest: Manifest) -> ModelResults | None:
 
 
 def read_published_result(manifest: Manifest, *, is_imported: bool = True) -> PublishedResult:
-    """Return what a later evaluation of a version is compared with. Unless its test set `is_imported`, it may be new clients'."""
+    """Return what a later evaluation of a version is compared with.
+
+    Unless its test set `is_imported`, it may be new clients'.
+    """
     found = read_quality_of(manifest)
     if isinstance(found, Assessment) and (new := found.new_clients) is not None and not is_imported:
         name = name_first_metric(new)
@@ -139,7 +151,10 @@ def read_published_result(manifest: Manifest, *, is_imported: bool = True) -> Pu
 
 
 def verdict_on(manifest: Manifest, quality: ModelResults | None = None) -> Verdict | None:
-    """Return the verdict on a published version. `quality` has its run's whole results, of which the lineage has a part."""
+    """Return the verdict on a published version.
+
+    `quality` has its run's whole results, of which the lineage has a part.
+    """
     lineage = manifest.lineage
     verdict = verdict_of(
         manifest.metrics,
@@ -170,7 +185,10 @@ def judge_training(scored: ScoredModel) -> Verdict | None:
 
 
 def find_rare_class(manifest: Manifest) -> str | None:
-    """Return a version's rare class, by its test examples, or else by the thresholds of its task. None: its own thresholds have to tell."""
+    """Return a version's rare class, by its test examples, or else by the thresholds of its task.
+
+    None: its own thresholds have to tell.
+    """
     found = read_quality_of(manifest)
     if isinstance(found, Assessment) and found.rare_class is not None:
         return found.rare_class
@@ -201,7 +219,8 @@ def add_history(
 ) -> Verdict | None:
     """Add what a run's records show: its weakest client, and a round that was clearly better than the last.
 
-    `history` has the metrics of the rounds from the first to the published one, and `spread` that one's metrics over the clients.
+    `history` has the metrics of the rounds from the first to the published one,
+    and `spread` that one's metrics over the clients.
     `choice` is set if validation examples have chosen the published round.
     """
     if verdict is None or not history or not history[-1]:
@@ -210,7 +229,8 @@ def add_history(
     remarks = [*verdict.remarks]
     if (among := spread.get(metric)) is not None and among.clients > 1:
         remarks.append(
-            f"The weakest of {among.clients:,} clients is {among.worst_client}, with {format_metric(metric, among.worst)}."
+            f"The weakest of {among.clients:,} clients is {among.worst_client}, "
+            f"with {format_metric(metric, among.worst)}."
         )
     if choice is not None:
         return verdict.model_copy(update={"remarks": (*remarks, *describe_choice(choice))})
@@ -226,8 +246,8 @@ def add_history(
         if is_private:  # with a task's `dp_sgd`, the clients' rate has hardly any effect
             rate = "`--server-learning-rate`"
         remarks.append(
-            f"Round {number} was clearly better: its {name_metric(metric)} was {format_metric(metric, best)}. {remedy} smaller "
-            f"{rate} may steady the run."
+            f"Round {number} was clearly better: its {name_metric(metric)} was {format_metric(metric, best)}. "
+            f"{remedy} smaller {rate} may steady the run."
         )
         if is_private and verdict.advice is None:
             remarks.append(SPENDS_MORE)

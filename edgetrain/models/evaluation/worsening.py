@@ -29,7 +29,10 @@ def compute_margin(metric: str, examples: int, deviation: float = 0) -> float:
 def judge_worsening(
     evaluation: Evaluation, metric: str, expected: float | None, expected_deviation: float = 0
 ) -> tuple[bool, str]:
-    """Return whether a result is alarming, and a sentence about it. The margin allows for few examples, and for noise in both values."""
+    """Return whether a result is alarming, and a sentence about it.
+
+    The margin allows for few examples, and for noise in both values.
+    """
     value = evaluation.metrics[metric]
     facts = metric_of(metric)
     constant = evaluation.baseline.get(metric)

@@ -61,7 +61,8 @@ def find_shared_metric(new: Yardstick, old: Yardstick) -> str | None:
 def raise_yardstick(terms: ReleaseTerms, new: Yardstick) -> Yardstick:
     """Return what later versions have to reach once a schedule has promoted `new`.
 
-    It never falls, so small losses cannot add up. It rises only by what chance does not explain, so a lucky result refuses no successor.
+    It never falls, so small losses cannot add up.
+    It rises only by what chance does not explain, so a lucky result refuses no successor.
     """
     old = terms.earlier or terms.live
     if old is None:

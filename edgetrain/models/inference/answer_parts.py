@@ -19,7 +19,9 @@ VALUES: Final = "values"
 
 @dataclass(frozen=True)
 class AnswerPart:
-    """The answer in `count` numbers of an example's flattened output, from `first` on. A head's `prefix` is its name and `_`."""
+    """The answer in `count` numbers of an example's flattened output, from `first` on.
+    A head's `prefix` is its name and `_`.
+    """
 
     prefix: str
     kind: str
@@ -61,6 +63,9 @@ def list_answer_parts(spec: TaskSpec, model: FrozenModel) -> list[AnswerPart]:
 
 
 def name_outputs(parts: Sequence[AnswerPart], inputs: Collection[str]) -> dict[str, str]:
-    """Return each content's name as an output of ONNX, in their order. A name that one of the `inputs` has gets an underscore."""
+    """Return each content's name as an output of ONNX, in their order.
+
+    A name that one of the `inputs` has gets an underscore.
+    """
     contents = (part.prefix + content for part in parts for content in part.contents)
     return {name: find_free_name(name, inputs) for name in contents}

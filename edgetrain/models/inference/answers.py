@@ -32,10 +32,10 @@ PROBABILITY_DECIMALS: Final = 7
 class Answers:
     """The answers for some instances, in their order.
 
-    `values` are probabilities or predicted numbers, [instances, *steps, labels]. A detector has `detections` instead, and the best score
-    of each class as its `values`. `lines` are the rows' numbers in their file, if they came from one. Windows have
-    their `spans`, and of several recordings the position of their own in `instances`. The last `notes` describe the `outliers`. `counts`
-    are the histograms of the input and the answers, if they were asked for.
+    `values` are probabilities or predicted numbers, [instances, *steps, labels]. A detector has `detections` instead,
+    and the best score of each class as its `values`. `lines` are the rows' numbers in their file, if they came
+    from one. Windows have their `spans`, and of several recordings the position of their own in `instances`. The last
+    `notes` describe the `outliers`. `counts` are the histograms of the input and the answers, if they were asked for.
     """
 
     interface: ModelInterface
@@ -67,7 +67,9 @@ class Answers:
         return decide_classes(self.values, self.interface.thresholds)
 
     def choose_classes(self) -> list[Any]:
-        """Return the predicted class of each instance, nested as its steps are; None where the model heard only silence."""
+        """Return the predicted class of each instance, nested as its steps are;
+        None where the model heard only silence.
+        """
         chosen = np.array(self.labels, object)[self.decide()]
         chosen[self.find_silence()] = None
         return [*chosen.tolist()]
@@ -144,7 +146,9 @@ def join_answers(batches: Sequence[Answers]) -> Answers:
 def collect_detections(
     interface: ModelInterface, found: Sequence[Sequence[Detection]], min_score: float = 0, most: int | None = None
 ) -> Answers:
-    """Return a detector's answers: of each image's objects, which are sorted by score, at `most` those that reach `min_score`."""
+    """Return a detector's answers: of each image's objects, which are sorted by score,
+    at `most` those that reach `min_score`.
+    """
     kept = tuple(tuple(one for one in own[:most] if one.score >= min_score) for own in found)
     return Answers(interface, compute_best_scores(kept, len(interface.labels)), kept)
 
@@ -161,7 +165,9 @@ def convert_outputs(interface: ModelInterface, raw: npt.NDArray[Any], *, are_pro
 
 
 def split_head_values(heads: Sequence[Head], kind: Kind | None, values: Float64) -> Iterator[tuple[Head, Float64]]:
-    """Yield each head with its probabilities or numbers, [instances, *steps, labels], from the `values` of a task of this kind."""
+    """Yield each head with its probabilities or numbers, [instances, *steps, labels],
+    from the `values` of a task of this kind.
+    """
     for head, place in locate_heads(heads):
         outputs = values[:, place].reshape(len(values), *head.steps, -1)
         if head.kind == "regression":
@@ -189,7 +195,9 @@ def parse_answers(
 
 
 def logits_to_probabilities(kind: Kind, logits: npt.NDArray[Any]) -> Float64:
-    """Apply a sigmoid for a multilabel task, and otherwise a softmax, for which a single logit z counts as the pair (0, z)."""
+    """Apply a sigmoid for a multilabel task, and otherwise a softmax,
+    for which a single logit z counts as the pair (0, z).
+    """
     wide = logits.astype(np.float64)
     if kind == "multilabel":
         return np.asarray(np.exp(-np.logaddexp(0, -wide)))

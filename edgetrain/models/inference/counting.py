@@ -91,7 +91,9 @@ class HistogramCounter:
 
 
 class Monitor:
-    """Compares a version's input with its training data, and counts. Its methods take the values that its `meter` has measured."""
+    """Compares a version's input with its training data, and counts.
+    Its methods take the values that its `meter` has measured.
+    """
 
     def __init__(self, interface: ModelInterface, columns: Columns | None, reference: Reference | None) -> None:
         self.meter = InputMeter(interface, columns)
@@ -135,7 +137,10 @@ class Monitor:
         )
 
     def count(self, values: Array, answers: Answers) -> Counts:
-        """Return the histograms of some examples' values and of their answers. Their steps continue from the last call."""
+        """Return the histograms of some examples' values and of their answers.
+
+        Their steps continue from the last call.
+        """
         quantities, answered = measure_answers(answers)
         if self._counter is None:
             self._counter = HistogramCounter([*self._apply_grids(quantities), *self._counted])

@@ -1,4 +1,7 @@
-"""Describe a version's interface: the input that it takes, and the form of its answers. This module does not import NumPy."""
+"""Describe a version's interface: the input that it takes, and the form of its answers.
+
+This module does not import NumPy.
+"""
 
 import json
 import math
@@ -67,7 +70,8 @@ def describe_interface(spec: TaskSpec | DetectorSpec) -> ModelInterface:
 def read_served_interface(spec: TaskSpec | DetectorSpec, version: int, get: Callable[[str], bytes]) -> ModelInterface:
     """Return the interface of a live version.
 
-    If the task has its own trainer, the interface is read from the version's `onnx.json`. `get` returns the bytes stored at a key.
+    If the task has its own trainer, the interface is read from the version's `onnx.json`.
+    `get` returns the bytes stored at a key.
 
     Raises:
         DataInvalid: that record is missing or damaged.
@@ -85,7 +89,10 @@ def describe_onnx_interface(spec: TaskSpec, onnx: OnnxSpec) -> ModelInterface:
 
 
 def list_ignored_columns(spec: TaskSpec | DetectorSpec) -> tuple[str, ...]:
-    """Return the columns that a task leaves out on purpose. They are not in its interface, which earlier devices read."""
+    """Return the columns that a task leaves out on purpose.
+
+    They are not in its interface, which earlier devices read.
+    """
     table = None if isinstance(spec, DetectorSpec) else spec.preprocessing.get(TABLE_COLUMNS)
     return () if table is None else tuple(table.get(IGNORED, ()))
 
@@ -96,7 +103,10 @@ def answer_fits(interface: ModelInterface) -> bool:
 
 
 def _find_ink_levels(spec: TaskSpec) -> tuple[float, float] | None:
-    """Return the pixel values of paper and ink for the task `digits`. Other tasks get None: their characters have margins."""
+    """Return the pixel values of paper and ink for the task `digits`.
+
+    Other tasks get None: their characters have margins.
+    """
     known = spec.preprocessing
     return (
         (known["background"], known["ink"]) if spec.task == "digits" and {"background", "ink"} <= known.keys() else None
@@ -122,7 +132,10 @@ def _describe_detector(spec: TaskSpec | DetectorSpec, shape: tuple[int, ...]) ->
 
 
 def _describe_column(entry: Mapping[str, Any]) -> InputColumn:
-    """Describe a table's input column from its stored entry. It accepts missing values unless it is a number without a stored mean."""
+    """Describe a table's input column from its stored entry.
+
+    It accepts missing values unless it is a number without a stored mean.
+    """
     kind = entry["kind"]
     return InputColumn(
         name=entry["name"],

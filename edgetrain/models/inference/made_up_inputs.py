@@ -1,4 +1,7 @@
-"""Make a version's `self_test.json` from a made-up input. This needs only the model, not the predictor's input readers."""
+"""Make a version's `self_test.json` from a made-up input.
+
+This needs only the model, not the predictor's input readers.
+"""
 
 import math
 from collections.abc import Sequence
@@ -14,7 +17,8 @@ from edgetrain.models.detection.centres import BOXES
 from edgetrain.models.inference.onnx_model import OnnxModel
 from edgetrain.models.runtime.frozen_model import LOGITS, FrozenModel
 
-#: How many numbers of its input, and of its answer, a test stores at most. The input is tiled; a prime makes an image's rows differ.
+#: How many numbers of its input, and of its answer, a test stores at most.
+#: The input is tiled; a prime makes an image's rows differ.
 MAX_TEST_NUMBERS: Final = 251
 #: The fraction of an answer's largest number by which machines may differ, and the smallest absolute tolerance.
 RELATIVE_TOLERANCE = 0.01
@@ -24,10 +28,12 @@ MAX_RANGE_WIDTH: Final = 1e6
 
 
 def make_self_test(model: bytes, spec: TaskSpec, share: float = RELATIVE_TOLERANCE) -> bytes | None:
-    """Return the `self_test.json` of a `model.tflite`. Its input is made up, so it reveals nothing about any client's data.
+    """Return the `self_test.json` of a `model.tflite`.
 
-    `share` is the tolerance, as a fraction of the answer's largest absolute value. The result is None if the model has no finite answer to
-    any made-up input; it will then fail `load_tested`, too.
+    Its input is made up, so it reveals nothing about any client's data.
+
+    `share` is the tolerance, as a fraction of the answer's largest absolute value.
+    The result is None if the model has no finite answer to any made-up input; it will then fail `load_tested`, too.
 
     Raises:
         ProgramInvalid: it is not a model.
@@ -64,7 +70,9 @@ def encode_self_test(found: tuple[Array, Array], output: str, size: int, share: 
 def find_finite_answer(
     model: FrozenModel | OnnxModel, output: str, bounds: Sequence[float] | None
 ) -> tuple[Array, Array] | None:
-    """Try made-up inputs within `bounds` (low, high); return the first for which `output` is finite, with that output, or None."""
+    """Try made-up inputs within `bounds` (low, high); return the first for which `output` is finite,
+    with that output, or None.
+    """
     low, high = bounds or (-math.inf, math.inf)
     fractions = (np.arange(MAX_TEST_NUMBERS) * 97 % MAX_TEST_NUMBERS + 1) / 256
     spread = [low + (high - low) * fractions] if high - low <= MAX_RANGE_WIDTH else []

@@ -33,7 +33,9 @@ class OnnxDetector(OnnxModel):
         labels: tuple[str, ...],
         min_score: float,
     ) -> None:
-        """Load a detector's ONNX graph. `min_score` is the default score threshold; the other arguments are those of `OnnxModel`.
+        """Load a detector's ONNX graph.
+
+        `min_score` is the default score threshold; the other arguments are those of `OnnxModel`.
 
         Raises:
             ProgramInvalid: it cannot be loaded, does not take such images, or its outputs have none of the known names.
@@ -41,7 +43,8 @@ class OnnxDetector(OnnxModel):
         super().__init__(model, threads, shape=shape, image=image)
         if (box_format := find_format(self.outputs)) is None:
             raise ProgramInvalid(
-                f"{keys.ONNX_FILE} has the outputs {', '.join(self.outputs)}: expected {EXPECTED_NAMES}, as by output_names=[...]"
+                f"{keys.ONNX_FILE} has the outputs {', '.join(self.outputs)}: expected {EXPECTED_NAMES}, "
+                "as by output_names=[...]"
             )
         self._format = box_format
         self._size = shape
@@ -53,7 +56,10 @@ class OnnxDetector(OnnxModel):
     def detect(
         self, rgb: Array, *, min_score: float | None = None, max_detections: int | None = None
     ) -> tuple[Detection, ...]:
-        """Return the objects in an upright image (uint8 [height, width, 3]), best first. Raises as `find_candidates` does."""
+        """Return the objects in an upright image (uint8 [height, width, 3]), best first.
+
+        Raises as `find_candidates` does.
+        """
         if rgb.shape != self._size:
             from edgetrain.inputs.images.decoding import resize  # imports Pillow, which takes time
 
@@ -62,7 +68,8 @@ class OnnxDetector(OnnxModel):
         return select_detections(self.find_candidates(rgb), threshold, max_detections or limits.MAX_DETECTIONS)
 
     def find_candidates(self, example: Array) -> Candidates:
-        """Return all boxes that the graph outputs for an example, before the score threshold and our non-maximum suppression.
+        """Return all boxes that the graph outputs for an example,
+        before the score threshold and our non-maximum suppression.
 
         Raises:
             ProgramInvalid: the graph fails, or its outputs do not fit their format or the labels.

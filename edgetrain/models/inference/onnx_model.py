@@ -22,7 +22,8 @@ INPUT_TYPES: Final = {
 MAX_EXACT_INTEGER: Final = 2**24
 #: ONNX Runtime's log level for fatal errors only. Other messages may quote an input.
 FATAL_LOG_LEVEL: Final = 4
-#: The file and the C++ function that an error of ONNX Runtime names. They would crowd the reason out of a device's report.
+#: The file and the C++ function that an error of ONNX Runtime names.
+#: They would crowd the reason out of a device's report.
 ERROR_ORIGIN: Final = re.compile(
     r"^.*?Load model from .*? failed:|\S+\.(?:cc|h):\d+ [^()]*::[^()]*\([^()]*\)(?: const)? "
 )
@@ -58,7 +59,8 @@ class OnnxModel:
     ) -> None:
         """Load a file or its bytes. `shape` is the examples', for the axes whose length the graph leaves open.
 
-        With an `image`, examples are pixels from 0 to 255 as [height, width, colours], which are scaled and arranged for the graph.
+        With an `image`, examples are pixels from 0 to 255 as [height, width, colours],
+        which are scaled and arranged for the graph.
 
         Raises:
             ProgramInvalid: it cannot be loaded here, or does not take one array of such examples.
@@ -75,7 +77,8 @@ class OnnxModel:
         if len(inputs) != 1 or inputs[0].type not in INPUT_TYPES:
             found = ", ".join(f"{one.name} as {one.type}" for one in inputs) or "nothing"
             raise ProgramInvalid(
-                f"{keys.ONNX_FILE} takes {found}: expected one array of numbers; export a module that computes the others from it"
+                f"{keys.ONNX_FILE} takes {found}: expected one array of numbers; "
+                "export a module that computes the others from it"
             )
         self._name = inputs[0].name
         self._type = INPUT_TYPES[inputs[0].type]
@@ -101,7 +104,8 @@ class OnnxModel:
         if not isinstance(answer, np.ndarray) or answer.dtype.kind != "f" or answer.shape[:1] != (1,):
             found = f"{answer.dtype} {[*answer.shape]}" if isinstance(answer, np.ndarray) else type(answer).__name__
             raise ProgramInvalid(
-                f"{keys.ONNX_FILE} answers one example with {output} as {found}: expected floats, with the batch as first axis"
+                f"{keys.ONNX_FILE} answers one example with {output} as {found}: "
+                "expected floats, with the batch as first axis"
             )
         return np.asarray(answer[0], np.float32)
 
@@ -116,7 +120,10 @@ class OnnxModel:
             raise ProgramInvalid(f"{keys.ONNX_FILE} fails: {_format_on_one_line(error)}") from error
 
     def _encode(self, example: Array) -> Array:
-        """Scale and arrange an example for the graph, and cast it to the input's type. Integer types accept only exact values."""
+        """Scale and arrange an example for the graph, and cast it to the input's type.
+
+        Integer types accept only exact values.
+        """
         if self._image is not None:
             mean = np.array(self._image.mean, np.float32)
             std = np.array(self._image.std, np.float32)
@@ -136,7 +143,8 @@ class OnnxModel:
 
 
 def _find_example_shape(sides: list[int | str | None], wanted: tuple[int, ...] | None) -> tuple[int, ...]:
-    """Return the shape of an example for a graph with the input shape `sides`, checked against `wanted` if that is given.
+    """Return the shape of an example for a graph with the input shape `sides`,
+    checked against `wanted` if that is given.
 
     In `sides`, a dynamic axis is a name or None.
     """
@@ -159,8 +167,8 @@ def _find_example_shape(sides: list[int | str | None], wanted: tuple[int, ...] |
     if len(fixed) == len(own) and [side for side in fixed if side != 1] == [side for side in wanted if side != 1]:
         return fixed
     raise ProgramInvalid(
-        f"{takes}: expected a batch of examples {[*wanted]}, as train gets them; reshape or permute them inside the exported "
-        "module, or declare `image_input` for images"
+        f"{takes}: expected a batch of examples {[*wanted]}, as train gets them; "
+        "reshape or permute them inside the exported module, or declare `image_input` for images"
     )
 
 
@@ -169,8 +177,8 @@ def _find_image_layout(
 ) -> tuple[tuple[int, ...], tuple[int, ...], bool]:
     """Return an image's shape, the shape in which the graph takes it, and whether that layout has the channels first.
 
-    `sides` is the graph's input shape. If its dynamic axes allow both layouts, PyTorch's (channels first) is chosen. torchvision's
-    detectors take an image without a batch axis.
+    `sides` is the graph's input shape. If its dynamic axes allow both layouts, PyTorch's (channels first) is chosen.
+    torchvision's detectors take an image without a batch axis.
     """
     if dtype.kind != "f":
         raise ProgramInvalid(f"{keys.ONNX_FILE} takes {dtype}: expected floats, because the file has image_input")
@@ -188,8 +196,8 @@ def _find_image_layout(
             if fits and {len(image.mean), len(image.std)} <= {1, colours}:
                 return (height, width, colours), layout, is_first
     raise ProgramInvalid(
-        f"{keys.ONNX_FILE} takes {sides}: expected one image of the size in image_input, such as [1, 3, {height}, {width}], and "
-        "there a mean and a std for each of its colours"
+        f"{keys.ONNX_FILE} takes {sides}: expected one image of the size in image_input, such as [1, 3, {height}, "
+        f"{width}], and there a mean and a std for each of its colours"
     )
 
 

@@ -50,7 +50,10 @@ class Outliers(NamedTuple):
 
 
 def compute_ranges(counts: Counts) -> dict[str, tuple[float, float]]:
-    """Return the range of each number of the input, by its histogram's name. The counts have no small groups, so it shows no extreme."""
+    """Return the range of each number of the input, by its histogram's name.
+
+    The counts have no small groups, so it shows no extreme.
+    """
     ranges = {}
     for one in counts.histograms:
         if one.subject not in INPUT_SUBJECTS:
@@ -65,7 +68,10 @@ def compute_ranges(counts: Counts) -> dict[str, tuple[float, float]]:
 
 
 def renew_ranges(reference: Reference) -> Reference:
-    """Return a reference with the ranges of its histograms. Earlier releases stored each column's smallest and largest value there."""
+    """Return a reference with the ranges of its histograms.
+
+    Earlier releases stored each column's smallest and largest value there.
+    """
     return Reference(counts=reference.counts, ranges=compute_ranges(reference.counts))
 
 

@@ -42,17 +42,18 @@ MAX_PLAUSIBLE_INPUT: Final = 1e15
 class Predictor:
     """A loaded version of any task's model. Not thread-safe.
 
-    `detector` is set if the model finds objects, and `form` describes its columns if it takes rows. Except for a detector, `output` names
-    the model's output that has the answers.
+    `detector` is set if the model finds objects, and `form` describes its columns if it takes rows.
+    Except for a detector, `output` names the model's output that has the answers.
     """
 
     def __init__(
         self, folder: Path, threads: int = 1, delegate: str | None = None, *, in_batches: bool = False
     ) -> None:
-        """Load `model.tflite`, with `detector.json` if the folder has it, or else with `task.json`; for a trainer, `model.onnx`.
+        """Load `model.tflite`, with `detector.json` if the folder has it, or else with `task.json`;
+        for a trainer, `model.onnx`.
 
-        `delegate` is a LiteRT delegate that runs `model.tflite` on an accelerator. With `in_batches`, a table's model answers
-        many rows at once, for which the folder has to stay.
+        `delegate` is a LiteRT delegate that runs `model.tflite` on an accelerator.
+        With `in_batches`, a table's model answers many rows at once, for which the folder has to stay.
 
         Raises:
             ProgramInvalid: a file is missing or invalid; the message names it.
@@ -85,7 +86,8 @@ class Predictor:
             self.output = self.model.output(LOGITS)
             if math.prod(self.model.shape) != spec.x.size:
                 raise ProgramInvalid(
-                    f"{keys.MODEL_FILE} takes {[*self.model.shape]} numbers: expected {[*spec.x.shape]}, as {keys.SPEC_FILE} says"
+                    f"{keys.MODEL_FILE} takes {[*self.model.shape]} numbers: expected {[*spec.x.shape]}, "
+                    f"as {keys.SPEC_FILE} says"
                 )
         elif delegate is not None:
             raise ProgramInvalid(f"a delegate runs {keys.MODEL_FILE}, which a trainer's version lacks: leave it out")
@@ -111,8 +113,10 @@ class Predictor:
     ) -> Answers:
         """Return the answers for a table's rows, an array of examples, images, or the windows of recordings.
 
-        `min_score` and `max_detections` override a detector's defaults. `words` spells a table-reading option in error messages.
-        With `count`, the answers have their `counts`. A detector's are those at its own threshold, whatever the caller has chosen.
+        `min_score` and `max_detections` override a detector's defaults.
+        `words` spells a table-reading option in error messages.
+        With `count`, the answers have their `counts`.
+        A detector's are those at its own threshold, whatever the caller has chosen.
 
         Raises:
             InputInvalid: the model does not take such input, or an instance is invalid.
@@ -207,7 +211,9 @@ class Predictor:
         return np.stack(outputs)
 
     def _compute_answers(self, examples: EncodedInputs) -> Answers:
-        """Run a model that is not a detector on each example, and convert its outputs into probabilities or predicted numbers."""
+        """Run a model that is not a detector on each example,
+        and convert its outputs into probabilities or predicted numbers.
+        """
         interface = self.interface
         onnx = self._onnx
         x = examples.x
@@ -227,7 +233,8 @@ class Predictor:
 def load_onnx(model: Path | bytes, described: OnnxSpec, threads: int = 1) -> OnnxModel:
     """Load the ONNX model that a trainer exported, as its `onnx.json` describes it. Raises as `OnnxModel` does.
 
-    The result is an `OnnxDetector` if the description has a score threshold (`min_score`), and a plain `OnnxModel` otherwise.
+    The result is an `OnnxDetector` if the description has a score threshold (`min_score`),
+    and a plain `OnnxModel` otherwise.
     """
     shape = described.interface.shape
     labels = described.interface.labels
@@ -239,7 +246,10 @@ def load_onnx(model: Path | bytes, described: OnnxSpec, threads: int = 1) -> Onn
 
 
 def open_encoder(interface: ModelInterface, form: Form | None = None) -> InputEncoder:
-    """Return the reader and encoder of a model's kind of input. `form` describes the task's columns, if it takes rows."""
+    """Return the reader and encoder of a model's kind of input.
+
+    `form` describes the task's columns, if it takes rows.
+    """
     kind = find_served_kind(interface) if interface.ink is None else IMAGES
     if (
         kind.has_recordings

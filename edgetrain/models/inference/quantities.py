@@ -1,4 +1,6 @@
-"""The quantities by which a version is monitored, and their values for each example: of its input, and of its answer (ADR 84)."""
+"""The quantities by which a version is monitored, and their values for each example:
+of its input, and of its answer (ADR 84).
+"""
 
 import math
 from collections.abc import Iterator, Sequence
@@ -27,7 +29,9 @@ PIECE_NUMBERS: Final = 2**18
 
 
 class Quantity(NamedTuple):
-    """A number of each example, or a position among `categories`. `centre` and `scale` are its mean and deviation, if known."""
+    """A number of each example, or a position among `categories`.
+    `centre` and `scale` are its mean and deviation, if known.
+    """
 
     subject: Subject
     name: str = ""
@@ -70,7 +74,9 @@ class InputMeter:
         return np.concatenate([self._measure_piece(x[begin : begin + step]) for begin in range(0, len(x), step)])
 
     def remove_level(self, answers: Answers, x: Array | LazyExamples) -> Answers:
-        """Return the answers for `x` as they are counted: forecasts as relative steps from the last reading, and others unchanged."""
+        """Return the answers for `x` as they are counted: forecasts as relative steps from the last reading,
+        and others unchanged.
+        """
         if self._columns is not None or not self._settings.is_forecast:
             return answers
         continued = np.column_stack([np.asarray(x)[..., 0], answers.values])
@@ -95,7 +101,10 @@ class InputMeter:
 
 
 def measure_answers(answers: Answers) -> tuple[list[Quantity], Array]:
-    """Return the quantities of answers, and their values [examples, quantities]. With a class for each step, these are percentages."""
+    """Return the quantities of answers, and their values [examples, quantities].
+
+    With a class for each step, these are percentages.
+    """
     values = answers.values
     labels = answers.labels
     kind = answers.interface.kind
@@ -122,7 +131,10 @@ def measure_answers(answers: Answers) -> tuple[list[Quantity], Array]:
 
 
 def _place_columns(columns: Sequence[Column]) -> Iterator[tuple[Quantity, slice, Column | None]]:
-    """Yield the quantities of columns, each with its inputs in an example. Dates always move on, so only their gaps count."""
+    """Yield the quantities of columns, each with its inputs in an example.
+
+    Dates always move on, so only their gaps count.
+    """
     begin = 0
     for column in columns:
         inputs = slice(begin, end := begin + len(column.scales))
@@ -138,7 +150,10 @@ def _place_columns(columns: Sequence[Column]) -> Iterator[tuple[Quantity, slice,
 
 
 def _describe_number(column: Number) -> Quantity:
-    """Return a column's quantity. A deviation of 1 is the default, and tells nothing. That of a flag follows from its mean."""
+    """Return a column's quantity.
+
+    A deviation of 1 is the default, and tells nothing. That of a flag follows from its mean.
+    """
     mean = column.mean
     deviation = abs(column.deviation)
     if mean is None or deviation in (0, 1):

@@ -15,7 +15,9 @@ from edgetrain.models.inference.outliers import compute_ranges
 
 
 def add_column_names(spec: TaskSpec, index: DataIndex | None) -> dict[str, Any]:
-    """Return a copy of the task's `preprocessing` with the names of the data set's input columns and label column, if known."""
+    """Return a copy of the task's `preprocessing` with the names of the data set's input columns and label
+    column, if known.
+    """
     preprocessing = dict(spec.preprocessing)
     columns = () if index is None else index.columns
     if columns and all(columns) and len(set(columns)) == len(columns):
@@ -26,7 +28,9 @@ def add_column_names(spec: TaskSpec, index: DataIndex | None) -> dict[str, Any]:
 
 
 def make_from_arrays_entry(spec: TaskSpec, index: DataIndex | None) -> dict[str, bool]:
-    """Return the `preprocessing` entry which records that image-shaped examples were imported as arrays; otherwise {}."""
+    """Return the `preprocessing` entry which records that image-shaped examples were imported as
+    arrays; otherwise {}.
+    """
     are_arrays = index is not None and index.dataset_id != AT_SITES and index.source.get("kind") != "pictures"
     marked = spec.model_copy(update={"preprocessing": spec.preprocessing | {FROM_ARRAYS: True}})
     return {FROM_ARRAYS: True} if are_arrays and find_kind(marked) is not find_kind(spec) else {}
@@ -40,7 +44,9 @@ def complete_spec(spec: TaskSpec, index: DataIndex) -> TaskSpec:
 
 
 def name_reference_columns(reference: Reference, spec: TaskSpec) -> Reference:
-    """Return a training job's reference with the names of the columns that `complete_spec` has added, in place of their positions."""
+    """Return a training job's reference with the names of the columns that `complete_spec` has added,
+    in place of their positions.
+    """
     if TABLE_COLUMNS not in spec.preprocessing:
         return reference
     columns = {name_input(at): name for at, name in enumerate(Columns.of_json(spec.preprocessing[TABLE_COLUMNS]).names)}

@@ -146,7 +146,8 @@ def read_input_file(
 ) -> Inputs:
     """Read a file as a model's input. Unlike `read_file`, it needs no loaded model.
 
-    `form` describes the task's columns, if it takes rows. `reading` has the caller's options for a table, and `options` for a log.
+    `form` describes the task's columns, if it takes rows.
+    `reading` has the caller's options for a table, and `options` for a log.
     If it `is_streamed`, a table is read only while it is encoded.
     """
     ending = path.suffix.lower()

@@ -1,4 +1,6 @@
-"""Read recordings for a prediction: files such as logs and sounds, which their kind cuts into any number of examples."""
+"""Read recordings for a prediction: files such as logs and sounds,
+which their kind cuts into any number of examples.
+"""
 
 import io
 import os
@@ -33,7 +35,8 @@ from edgetrain.inputs.refusals import TOO_LARGE, as_input_invalid, name_request_
 from edgetrain.inputs.tables.encode import TEXT, build_table
 from edgetrain.inputs.tables.table import Table
 
-#: A key of JSON rows is a column if it is one of the task, or if this share of them has it. The table then grows no faster than its text.
+#: A key of JSON rows is a column if it is one of the task, or if this share of them has it.
+#: The table then grows no faster than its text.
 MIN_KEY_SHARE: Final = 1 / 8
 
 
@@ -113,7 +116,8 @@ class RecordingEncoder(InputEncoder):
         batches = []
         count = 0
         most = self.interface.most_instances
-        # Each sound with an unusual rate takes up to a second, and the work would continue after its caller has had an error.
+        # Each sound with an unusual rate takes up to a second,
+        # and the work would continue after its caller has had an error.
         deadline = time.monotonic() + limits.SERVING_SECONDS
         for batch in self.encode(inputs, name_request_option):
             if time.monotonic() > deadline:
@@ -178,7 +182,10 @@ class RecordingEncoder(InputEncoder):
 
 
 def _read_next(batches: Iterator[ExampleBatch], words: Words) -> ExampleBatch | None:
-    """Return a recording's next batch, or None at its end. A fault that a stream would skip refuses the whole recording."""
+    """Return a recording's next batch, or None at its end.
+
+    A fault that a stream would skip refuses the whole recording.
+    """
     with as_input_invalid(), worded(words):
         try:
             batch = next(batches, None)

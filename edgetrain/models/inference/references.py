@@ -34,7 +34,8 @@ def sample_reference(
 ) -> Reference | None:
     """Return the reference of a sample of the test examples `x`; None if they are too few.
 
-    `infer` returns the model's raw outputs; without it only the input is counted. `min_score` is a detector's threshold.
+    `infer` returns the model's raw outputs; without it only the input is counted.
+    `min_score` is a detector's threshold.
     """
     if len(x) < limits.MIN_COUNTED_ANSWERS:
         return None
@@ -54,7 +55,9 @@ def sample_reference(
 
 
 def build_reference(spec: TaskSpec, x: Array, answers: Answers | None) -> Reference | None:
-    """Return the reference of examples and their answers, without small groups or exact values; None if they are too few."""
+    """Return the reference of examples and their answers, without small groups or exact values;
+    None if they are too few.
+    """
     if len(x) < limits.MIN_COUNTED_ANSWERS:
         return None
     table = spec.preprocessing.get(TABLE_COLUMNS)

@@ -1,7 +1,7 @@
 """A version's self-test, which it has to pass on each machine before it answers there.
 
-A version has a made-up input with its answer (`self_test.json`). A detector may also have an image, and its manifest then lists what it
-must find in it.
+A version has a made-up input with its answer (`self_test.json`).
+A detector may also have an image, and its manifest then lists what it must find in it.
 """
 
 from collections.abc import Sequence
@@ -27,7 +27,8 @@ Row = Sequence[int | float]
 def load_tested(folder: Path, golden: GoldenTest | None, threads: int = 1, delegate: str | None = None) -> Predictor:
     """Load the version in `folder`, run its self-tests, and return its predictor.
 
-    `golden` has the detections that are expected in a detector's test image. A version without tests must at least return finite numbers.
+    `golden` has the detections that are expected in a detector's test image.
+    A version without tests must at least return finite numbers.
 
     Raises:
         SelfTestFailed: it cannot be loaded, or its answers differ; the message says how.
@@ -54,7 +55,9 @@ def load_tested(folder: Path, golden: GoldenTest | None, threads: int = 1, deleg
 
 
 def _check_answer(model: FrozenModel | OnnxModel, test: SelfTest) -> None:
-    """Run the model on the self-test's input, and raise `SelfTestFailed` unless it gives the recorded answer within the tolerance."""
+    """Run the model on the self-test's input, and raise `SelfTestFailed` unless it gives the recorded answer within
+    the tolerance.
+    """
     if test.output not in model.outputs:
         raise SelfTestFailed(f"the self-test failed: the model has no output {test.output!r}")
     answer = model.run(np.resize(np.array(test.input), model.shape), test.output).ravel()[:: test.every]
@@ -63,7 +66,8 @@ def _check_answer(model: FrozenModel | OnnxModel, test: SelfTest) -> None:
     if not (close := np.abs(answer - test.answer) <= test.tolerance).all():
         at = int(close.argmin())
         raise SelfTestFailed(
-            f"the self-test failed: number {at * test.every} of the answer is {answer[at]:.6g}: expected {test.answer[at]:g}"
+            f"the self-test failed: number {at * test.every} of the answer is {answer[at]:.6g}: "
+            f"expected {test.answer[at]:g}"
         )
 
 

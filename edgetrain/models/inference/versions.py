@@ -1,4 +1,7 @@
-"""Decide whether a published version can be run, and which of its files are needed. This module does not import NumPy."""
+"""Decide whether a published version can be run, and which of its files are needed.
+
+This module does not import NumPy.
+"""
 
 import hashlib
 import json
@@ -32,7 +35,9 @@ def read_attached_onnx(task: str, version: int, get: Callable[[str], bytes]) -> 
 
 
 def add_attached_onnx(manifest: Manifest, get: Callable[[str], bytes]) -> Manifest:
-    """Return a manifest that also lists the ONNX files attached after publication. `get` returns the bytes stored at a key.
+    """Return a manifest that also lists the ONNX files attached after publication.
+
+    `get` returns the bytes stored at a key.
 
     Raises:
         DataInvalid: the version's `onnx.json` is damaged.
@@ -44,7 +49,9 @@ def add_attached_onnx(manifest: Manifest, get: Callable[[str], bytes]) -> Manife
 
 
 def add_attached_files(manifest: bytes, get: Callable[[str], bytes]) -> bytes:
-    """Return a manifest's bytes with the ONNX files attached after publication. `get` returns the bytes stored at a key.
+    """Return a manifest's bytes with the ONNX files attached after publication.
+
+    `get` returns the bytes stored at a key.
 
     Stored signatures cover the result, so its encoding must never change.
     """
@@ -75,7 +82,10 @@ def list_needed_files(manifest: Manifest) -> list[str]:
 
 
 def explain_unusable(manifest: Manifest, *, on_devices: bool = False) -> str | None:
-    """Return why endpoints, or devices, cannot run a version, or None. `manifest` has to come from `add_attached_onnx`."""
+    """Return why endpoints, or devices, cannot run a version, or None.
+
+    `manifest` has to come from `add_attached_onnx`.
+    """
     names = _collect_file_names(manifest)
     version = f"version {manifest.version} of task {manifest.task!r}"
     command = f"rollout FILE.py {manifest.version}" if on_devices else f"promote FILE.py --version {manifest.version}"

@@ -9,7 +9,8 @@ import numpy as np
 from edgetrain.common.array_types import Float64
 from edgetrain.federated.auxiliary_tensors import Tensors
 
-#: For a learner's model: the shares of the shared model, of the corrected one, and of the one that was fitted to the labels.
+#: For a learner's model: the shares of the shared model, of the corrected one,
+#: and of the one that was fitted to the labels.
 REFITTED_SHARES: Final = np.array(
     [[(1 - own) * (1 - corrected), (1 - own) * corrected, own] for own in (0, 0.25, 0.5, 0.75) for corrected in (0, 1)]
     + [[0, 0, 1]]
@@ -18,7 +19,8 @@ REFITTED_SHARES: Final = np.array(
 
 @dataclass(frozen=True)
 class Candidates:
-    """The first of the `models` answers as the shared one does. Each row of `shares` mixes them, and the first has only that model.
+    """The first of the `models` answers as the shared one does.
+    Each row of `shares` mixes them, and the first has only that model.
 
     `difference` is the result of `measure_difference`, if the models were fitted by regressions.
     """

@@ -8,7 +8,8 @@ import numpy as np
 
 from edgetrain.common.array_types import Float64
 
-#: A client leaves the shared model if its judging examples and its training examples gain this many standard errors together.
+#: A client leaves the shared model if its judging examples and its training examples gain this many standard
+#: errors together.
 MIN_EVIDENCE: Final = 2.0
 #: Whatever the training examples show, the judging ones have to gain this many.
 MIN_GAIN: Final = 0.5
@@ -21,7 +22,9 @@ MAX_SPREAD: Final = 0.3
 
 
 def is_clear_gain(gain: float, measure_difference: Callable[[], float]) -> bool:
-    """Return whether this gain on the judging examples is clear, given that on the training examples. Both are in standard errors.
+    """Return whether this gain on the judging examples is clear, given that on the training examples.
+
+    Both are in standard errors.
 
     The shared model has trained on the latter, which favours it, so a loss on them does not count.
     """
@@ -30,7 +33,9 @@ def is_clear_gain(gain: float, measure_difference: Callable[[], float]) -> bool:
 
 @dataclass(frozen=True)
 class Judge:
-    """Compares losses, of which `repeats` consecutive ones count as one. The standard error of a gain is at least `min_spread`."""
+    """Compares losses, of which `repeats` consecutive ones count as one.
+    The standard error of a gain is at least `min_spread`.
+    """
 
     repeats: float = 1.0
     min_spread: float = 0.0

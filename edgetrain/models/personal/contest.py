@@ -81,7 +81,9 @@ class Trial(NamedTuple):
 
 
 class Contest:
-    """Decides by any of the tested examples, which are numbered through all `trials`. `training` are all of the client's."""
+    """Decides by any of the tested examples, which are numbered through all `trials`.
+    `training` are all of the client's.
+    """
 
     def __init__(
         self, trainer: LocalTrainer, trials: Sequence[Trial], training: Examples, is_clear: Callable[[float], bool]

@@ -1,4 +1,7 @@
-"""Find a client's repeated examples, such as those of overlapping exports. Each counts once, so none tests a model of its copy."""
+"""Find a client's repeated examples, such as those of overlapping exports.
+
+Each counts once, so none tests a model of its copy.
+"""
 
 import math
 from typing import Final, NamedTuple
@@ -102,7 +105,10 @@ def _find_shifted_windows(settings: Windows, *parts: Examples) -> Array:
 
 
 def _hash_labels(spec: TaskSpec, examples: Examples) -> Keys:
-    """Return a hash of each example's labels. One without a weight trains nothing, so it differs from its weighted copy."""
+    """Return a hash of each example's labels.
+
+    One without a weight trains nothing, so it differs from its weighted copy.
+    """
     weights = examples.y.get(SAMPLE_WEIGHT, np.ones(examples.size))
     columns = [examples.y[one.name].reshape(examples.size, -1) for one in spec.y if one.name != SAMPLE_WEIGHT]
     return hash_rows(np.column_stack([*columns, weights.reshape(examples.size, -1).any(1)]))

@@ -25,6 +25,8 @@ class Examples(NamedTuple):
 
 
 def count_repeats(spec: TaskSpec) -> float:
-    """Return how many consecutive training examples are made from the same data, as overlapping windows or noisy copies."""
+    """Return how many consecutive training examples are made from the same data,
+    as overlapping windows or noisy copies.
+    """
     settings = find_encoding_settings(spec)
     return settings.count_repeats() * (1 + settings.count_copies())

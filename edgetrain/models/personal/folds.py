@@ -26,7 +26,10 @@ class Split(NamedTuple):
 
 
 def deal_folds(spec: TaskSpec, examples: Examples, folds: int = FOLDS) -> Array:
-    """Return each example's fold. All have about the same classes, and in recordings each has one stretch of every class."""
+    """Return each example's fold.
+
+    All have about the same classes, and in recordings each has one stretch of every class.
+    """
     classes = np.zeros(examples.size)
     if spec.kind == "classification" and not spec.steps:
         classes = examples.y[spec.y[0].name]
@@ -37,7 +40,10 @@ def deal_folds(spec: TaskSpec, examples: Examples, folds: int = FOLDS) -> Array:
 
 
 def split_examples(spec: TaskSpec, examples: Examples) -> list[Split]:
-    """Return the splits of a cross-validation. A log is tested only on later stretches, and no copy of a tested sound trains."""
+    """Return the splits of a cross-validation.
+
+    A log is tested only on later stretches, and no copy of a tested sound trains.
+    """
     settings = find_encoding_settings(spec)
     rows = np.arange(examples.size)
     if not isinstance(settings, Windows):

@@ -35,7 +35,9 @@ TREES_AT_ONCE: Final = 32
 
 @dataclass(frozen=True)
 class _LeafDesign:
-    """The features are the `terms` [examples, terms], and then one for each node: the tree's `scale` if an example has `reached` it."""
+    """The features are the `terms` [examples, terms], and then one for each node:
+    the tree's `scale` if an example has `reached` it.
+    """
 
     terms: Float64
     reached: Array

@@ -13,7 +13,8 @@ from edgetrain.models.personal.candidates import REFITTED_SHARES, Candidates
 from edgetrain.models.personal.refitting import Affine, Labelled, measure_difference, refit
 from edgetrain.models.personal.ridge import DenseDesign
 
-#: This share of the mean variance is added to each feature's, so that one which hardly varies at the client is not inflated.
+#: This share of the mean variance is added to each feature's,
+#: so that one which hardly varies at the client is not inflated.
 VARIANCE_FLOOR: Final = 0.3
 
 

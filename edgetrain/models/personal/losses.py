@@ -17,14 +17,18 @@ from edgetrain.models.runtime.training_program import TrainingProgram
 SQUARED_SCORES: Final = ("mean_squared_error", "root_mean_squared_error", "r2_score")
 #: The loss of an answer that is not finite.
 MAX_LOSS: Final = 1e100
-#: Differences in the Brier score of classes and labels are measured against at least this much, where a mistake costs up to 1.
+#: Differences in the Brier score of classes and labels are measured against at least this much,
+#: where a mistake costs up to 1.
 MIN_SPREAD: Final = 0.15
 #: With `balanced` classes, one that a client lacks counts this many times as much as its most frequent one.
 MAX_BALANCED_COST: Final = 20
 
 
 def weigh_classes(spec: TaskSpec, training: Examples) -> Float64:
-    """Return what it costs to miss each class, as the task's thresholds and class weights imply. The least cost is 1."""
+    """Return what it costs to miss each class, as the task's thresholds and class weights imply.
+
+    The least cost is 1.
+    """
     costs = np.ones(1) if spec.thresholds is None else 1 / np.array(spec.thresholds)
     if spec.class_weight == "balanced":
         counts = np.bincount(training.y[spec.y[0].name].astype(np.intp).ravel(), minlength=len(spec.labels))
@@ -55,7 +59,8 @@ def measure_models(program: TrainingProgram, models: Iterable[Tensors], examples
 def find_min_spread(spec: TaskSpec, costs: Float64) -> float:
     """Return the least standard error of a sum of differences between losses.
 
-    Without it, a few easy examples would clearly favour a model that is merely surer, or that never predicts a rare class.
+    Without it, a few easy examples would clearly favour a model that is merely surer,
+    or that never predicts a rare class.
     """
     if spec.kind == "regression" or _needs_own_loss(spec):
         return 0.0
@@ -63,7 +68,9 @@ def find_min_spread(spec: TaskSpec, costs: Float64) -> float:
 
 
 def _needs_own_loss(spec: TaskSpec) -> bool:
-    """Return whether only the program knows what a good answer is: for several heads, padding, or other errors of numbers."""
+    """Return whether only the program knows what a good answer is: for several heads, padding,
+    or other errors of numbers.
+    """
     has_known_score = spec.kind != "regression" or _name_score(spec) in (MAE, *SQUARED_SCORES)
     return not spec.is_standalone and (bool(spec.heads) or spec.masked or not has_known_score)
 
@@ -73,7 +80,9 @@ def _name_score(spec: TaskSpec) -> str:
 
 
 def _compute_losses(spec: TaskSpec, answers: Array, examples: Examples, costs: Float64) -> Float64:
-    """Return the error of numbers, or the Brier score, which tells models apart with fewer examples than their mistakes do."""
+    """Return the error of numbers, or the Brier score,
+    which tells models apart with fewer examples than their mistakes do.
+    """
     labels = examples.y[spec.y[0].name]
     with np.errstate(all="ignore"):
         if spec.kind == "regression":

@@ -1,4 +1,6 @@
-"""Fit a model's last, linear step to a client's examples twice: to what the shared model gets wrong, and to the labels themselves."""
+"""Fit a model's last, linear step to a client's examples twice: to what the shared model gets wrong,
+and to the labels themselves.
+"""
 
 import math
 from typing import Final, NamedTuple
@@ -38,7 +40,10 @@ class Labelled(NamedTuple):
 
 
 def weigh_examples(program: TrainingProgram, examples: Examples) -> Labelled:
-    """Return the examples with one-hot classes, and with the weights of their classes. Raises as `weigh_labels` does."""
+    """Return the examples with one-hot classes, and with the weights of their classes.
+
+    Raises as `weigh_labels` does.
+    """
     labels, given = program.weigh_labels(*examples)
     weights = np.ones(len(labels)) if given is None else given.astype(np.float64)
     if program.spec.class_weight == "balanced":
@@ -79,7 +84,10 @@ def _compute_residuals(spec: TaskSpec, examples: Labelled, shared_scores: Array)
 def refit(
     spec: TaskSpec, design: Design, examples: Labelled, shared_scores: Array, outputs: int
 ) -> tuple[Affine, Affine]:
-    """Return a correction that is added to the shared model's scores, and scores that replace them. Both have this many `outputs`."""
+    """Return a correction that is added to the shared model's scores, and scores that replace them.
+
+    Both have this many `outputs`.
+    """
     ridge = Ridge(design, examples.weights, math.ceil(count_repeats(spec)))
     targets = examples.targets
     has_classes = spec.kind == "classification"

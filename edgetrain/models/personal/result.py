@@ -23,7 +23,9 @@ class Fold(NamedTuple):
 
 @dataclass(frozen=True)
 class PersonalModel:
-    """A client's `weights`, which have the form of the shared ones. There is a `reason` if the `choice` is the shared model."""
+    """A client's `weights`, which have the form of the shared ones.
+    There is a `reason` if the `choice` is the shared model.
+    """
 
     weights: Tensors
     choice: Choice
@@ -40,7 +42,8 @@ class PersonalModel:
     def tally(self, rows: Array | None = None, *, detailed: bool = False, instead: Tensors | None = None) -> Tally:
         """Return the tally of the personal model on examples that did not choose it. Those of several clients add up.
 
-        `rows` limits it to some of the tested examples. With other weights `instead`, these are measured on the same examples.
+        `rows` limits it to some of the tested examples.
+        With other weights `instead`, these are measured on the same examples.
         """
         total = tally_of(self.program, self.weights, *self.tested.select(slice(0)), detailed=detailed)
         for fold in self.folds:

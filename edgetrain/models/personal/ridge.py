@@ -59,7 +59,9 @@ class Fit(NamedTuple):
 
 
 class Ridge:
-    """Fits any targets to the same weighted examples. `repeats` consecutive ones were made from the same data, and count as one."""
+    """Fits any targets to the same weighted examples. `repeats` consecutive ones were made from the same data,
+    and count as one.
+    """
 
     def __init__(self, design: Design, weights: Float64, repeats: int = 1) -> None:
         self._design = design

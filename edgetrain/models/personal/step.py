@@ -47,11 +47,13 @@ def make_personal_model(
     until: float | None = None,
     clock: Callable[[], float] = time.time,
 ) -> PersonalModel:
-    """Return the best of the `shared` model, that model continued on the `training` examples, and one that is trained alone.
+    """Return the best of the `shared` model, that model continued on the `training` examples,
+    and one that is trained alone.
 
-    If the client `has_taken_part` in training the shared model, its `held_out` examples choose, on which nothing trains. Otherwise
-    a cross-validation on the training examples does. A network trains with the `settings`, by default its task's, and alone only if its
-    `first` weights are given. A model that was trained `alone` on the same examples saves that training.
+    If the client `has_taken_part` in training the shared model, its `held_out` examples choose,
+    on which nothing trains. Otherwise a cross-validation on the training examples does.
+    A network trains with the `settings`, by default its task's, and alone only if its `first` weights are given.
+    A model that was trained `alone` on the same examples saves that training.
     Copies of an example count once.
     If the time is past `until` before the continued models are finished, the client keeps the shared one.
 
@@ -121,7 +123,9 @@ def _judge_by_held_out(entrants: Entrants, held: Examples) -> tuple[Decision, li
 
 
 def _add_copies(folds: list[Fold], places: Array, shared: Tensors) -> list[Fold]:
-    """Return the folds for all given held-out examples, on which other models are measured, too. For `places` see `Distinct`.
+    """Return the folds for all given held-out examples, on which other models are measured, too.
+
+    For `places` see `Distinct`.
 
     A copy is in the fold of its original. The shared model answers copies of training examples, so they show no gain.
     """

@@ -27,7 +27,8 @@ FURTHER_ROUNDS: Final = (1, 3)
 #: The rounds of a network that is trained alone, and of one for tables.
 ROUNDS_ALONE: Final = 10
 TABLE_ROUNDS_ALONE: Final = 30
-#: A network trains alone if continuing leaves at most this share of the shared model's loss: the client is unlike the others.
+#: A network trains alone if continuing leaves at most this share of the shared model's loss:
+#: the client is unlike the others.
 MAX_REMAINING_LOSS: Final = 0.5
 #: A learner trains alone if the unchanged shared model has at most this share in the continued one.
 MAX_SHARED_SHARE: Final = 0.5
@@ -41,7 +42,9 @@ class OutOfTime(Exception):
 
 @dataclass(frozen=True)
 class LocalTrainer:
-    """Trains from the `shared` weights, or from a network's `first` ones. Its `program` has no frozen layers if it has a learner."""
+    """Trains from the `shared` weights, or from a network's `first` ones.
+    Its `program` has no frozen layers if it has a learner.
+    """
 
     program: TrainingProgram
     shared: Tensors
@@ -78,11 +81,16 @@ class LocalTrainer:
         return self.first is not None and self.program.spec.has_table_defaults
 
     def is_unlike_others(self, remaining_loss: float) -> bool:
-        """Return whether a network is probably better trained anew, if continuing leaves this part of the shared one's loss."""
+        """Return whether a network is probably better trained anew,
+        if continuing leaves this part of the shared one's loss.
+        """
         return self.program.spec.learner is None and remaining_loss <= MAX_REMAINING_LOSS
 
     def may_be_better_alone(self, shares: Float64, examples: int, *, is_unlike: bool) -> bool:
-        """Return whether to train alone, if the continued model has these shares. For `is_unlike` see `is_unlike_others`."""
+        """Return whether to train alone, if the continued model has these shares.
+
+        For `is_unlike` see `is_unlike_others`.
+        """
         spec = self.program.spec
         if spec.learner is None:
             return self.always_trains_alone or (self.first is not None and is_unlike)
@@ -102,7 +110,8 @@ class LocalTrainer:
             return None
 
     def continue_network(self, examples: Examples, stages: Sequence[int]) -> Candidates:
-        """Return the network after each of these numbers of further rounds, and each of those half way back to the shared one.
+        """Return the network after each of these numbers of further rounds,
+        and each of those half way back to the shared one.
 
         Raises:
             OutOfTime: the deadline has passed.

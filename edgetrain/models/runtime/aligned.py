@@ -1,4 +1,7 @@
-"""Arrays that begin at a cache line. NumPy's large arrays begin 16 bytes after one, so each vector of the engine in C would touch two."""
+"""Arrays that begin at a cache line.
+
+NumPy's large arrays begin 16 bytes after one, so each vector of the engine in C would touch two.
+"""
 
 from collections.abc import Sequence
 from itertools import accumulate

@@ -15,7 +15,8 @@ from edgetrain.models.runtime.own_data import Inputs, as_array
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
 from edgetrain.models.runtime.training_program import TrainingProgram
 
-#: On at most MAX_FEW_EXAMPLES, a learner has converged if its last RECENT_ROUNDS have lowered its loss by less than MIN_GAIN (ADR 72).
+#: On at most MAX_FEW_EXAMPLES, a learner has converged if its last RECENT_ROUNDS have lowered its loss by less than
+#: MIN_GAIN (ADR 72).
 MAX_FEW_EXAMPLES: Final = 1000
 RECENT_ROUNDS: Final = 6
 MIN_GAIN: Final = 0.06
@@ -37,7 +38,9 @@ def train_alone(
     clock: Callable[[], float] = time.time,
     stops_early: bool = False,
 ) -> tuple[Tensors, int]:
-    """Train from the `first` weights without noise. Return the weights, and how many rounds were finished before `until`.
+    """Train from the `first` weights without noise.
+
+    Return the weights, and how many rounds were finished before `until`.
 
     If it `stops_early`, a learner on few examples leaves out the rounds that hardly lower its loss.
     """

@@ -1,13 +1,13 @@
 """Central training with a training program: the same arithmetic as a federation's clients, on all examples at once.
 
-Large batches: P. Goyal et al., "Accurate, Large Minibatch SGD: Training ImageNet in 1 Hour" (2017). If the batch is multiplied by k, so is
-the learning rate (section 2.1, the linear scaling rule), after a gradual warm-up (section 2.2): with eta the rate of the small batch, the
-rate of step t = 0, 1, ... is
+Large batches: P. Goyal et al., "Accurate, Large Minibatch SGD: Training ImageNet in 1 Hour" (2017).
+If the batch is multiplied by k, so is the learning rate (section 2.1, the linear scaling rule),
+after a gradual warm-up (section 2.2): with eta the rate of the small batch, the rate of step t = 0, 1, ... is
 
     eta + (k eta - eta) min(1, t / T)                         T: the steps of the warm-up, five epochs in the paper
 
-With Adam and RMSprop the rate is multiplied by the square root of k (S. Malladi, K. Lyu, A. Panigrahi, S. Arora: "On the SDEs and Scaling
-Rules for Adaptive Gradient Algorithms", NeurIPS 2022).
+With Adam and RMSprop the rate is multiplied by the square root of k (S. Malladi, K. Lyu, A.
+Panigrahi, S. Arora: "On the SDEs and Scaling Rules for Adaptive Gradient Algorithms", NeurIPS 2022).
 """
 
 import time
@@ -48,7 +48,9 @@ class Point:
 
 @dataclass(frozen=True)
 class Plan:
-    """Batches of `batch_size`, and a learning rate that rises from `first_rate` to `learning_rate` over `warm_up_epochs`."""
+    """Batches of `batch_size`, and a learning rate that rises from `first_rate` to `learning_rate` over
+    `warm_up_epochs`.
+    """
 
     batch_size: int
     learning_rate: float
@@ -89,10 +91,11 @@ def train_centrally(
     *,
     clock: Callable[[], float] = time.perf_counter,
 ) -> Iterator[Point]:
-    """Train from `base` on batches that `rng` shuffles in each epoch; yield a point for `base`, then one at each of `marks`.
+    """Train from `base` on batches that `rng` shuffles in each epoch; yield a point for `base`,
+    then one at each of `marks`.
 
-    `marks` are increasing numbers of examples: a point follows the first step that has reached such a number. Of `settings` only the
-    optimiser and the clipping norm are used.
+    `marks` are increasing numbers of examples: a point follows the first step that has reached such a number.
+    Of `settings` only the optimiser and the clipping norm are used.
 
     Raises:
         DataInvalid: examples or `base` do not match the program's spec.
@@ -118,7 +121,9 @@ def train_centrally(
 
 
 def marks_of(examples: int, epochs: float) -> tuple[int, ...]:
-    """Return the numbers of examples after which to evaluate a model: each quarter of the first epoch, each epoch, and the end."""
+    """Return the numbers of examples after which to evaluate a model: each quarter of the first epoch,
+    each epoch, and the end.
+    """
     end = ceil(examples * epochs)
     looks = (ceil(examples * quarters / 4) for quarters in (1, 2, 3, *range(4, 4 * ceil(epochs), 4)))
     return (*(look for look in looks if look < end), end)

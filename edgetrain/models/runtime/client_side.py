@@ -138,7 +138,8 @@ def _fitted(what: str, given: Any, tensors: Sequence[TensorSpec], *, may_lack: b
             values = given[tensor.name]
             if not _is_numbers(values) or np.shape(values) != tensor.shape:
                 raise StrategyInvalid(
-                    f"{what} has {describe_array(values)} for {tensor.name}: expected numbers of the shape {list(tensor.shape)}"
+                    f"{what} has {describe_array(values)} for {tensor.name}: "
+                    f"expected numbers of the shape {list(tensor.shape)}"
                 )
             fitted[tensor.name] = np.asarray(values, np.float32)
         elif not may_lack:

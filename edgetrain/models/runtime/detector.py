@@ -24,7 +24,9 @@ class Detector:
     """A published detector: `model.tflite` with its `detector.json`. Not thread-safe."""
 
     def __init__(self, folder: Path, threads: int = 1, delegate: str | None = None) -> None:
-        """Load the files of `folder`. LiteRT maps the model's file into memory, so several detectors of a folder share it.
+        """Load the files of `folder`.
+
+        LiteRT maps the model's file into memory, so several detectors of a folder share it.
 
         The model's input and outputs may be quantised. For `delegate` see `FrozenModel`.
 

@@ -1,4 +1,6 @@
-"""Choose the engine for a program's steps: LiteRT, which runs every program everywhere, or the engine in C, for programs with a plan."""
+"""Choose the engine for a program's steps: LiteRT, which runs every program everywhere, or the engine in C,
+for programs with a plan.
+"""
 
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -44,7 +46,10 @@ class Engine(Protocol):
         ...
 
     def gradients(self, x: Array, y: Mapping[str, Array], learning_rate: float, draws: np.random.Generator) -> float:
-        """Compute learning_rate * the gradients of at most a program batch's mean loss, and return that loss. `draws` is for Dropout."""
+        """Compute learning_rate * the gradients of at most a program batch's mean loss, and return that loss.
+
+        `draws` is for Dropout.
+        """
         ...
 
     def loss(self, x: Array, y: Mapping[str, Array], draws: np.random.Generator) -> float:
@@ -77,7 +82,8 @@ class Engine(Protocol):
 def engine_of(spec: TaskSpec, wanted: EngineName | None = None) -> EngineName:
     """Return the engine that runs a program's steps on this machine.
 
-    It is LiteRT if the program has no plan, if the machine has no library, or if `wanted` (default: the variable EDGETRAIN_ENGINE) says so.
+    It is LiteRT if the program has no plan, if the machine has no library, or if `wanted` (default:
+    the variable EDGETRAIN_ENGINE) says so.
 
     Raises:
         UsageError: the variable names no engine.

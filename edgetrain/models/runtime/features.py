@@ -1,4 +1,6 @@
-"""Provide what a program's steps take for examples: the output of its frozen layers, which is computed once, or the examples."""
+"""Provide what a program's steps take for examples: the output of its frozen layers, which is computed once,
+or the examples.
+"""
 
 import hashlib
 import logging
@@ -55,11 +57,12 @@ class _Examples(NamedTuple):
 
 
 class Features:
-    """A cache for the features of the latest examples: in memory while they are few, then in a temporary file without a name.
+    """A cache for the features of the latest examples: in memory while they are few,
+    then in a temporary file without a name.
 
-    An example is known by its content, so only new ones are computed, when they are first needed. When the cache is full, those that
-    were not asked for the longest are overwritten. If those of one call do not fit, the rest is computed on each access, and
-    `take_notes` says so. Storing loses nothing, so no result depends on the cache.
+    An example is known by its content, so only new ones are computed, when they are first needed. When the cache
+    is full, those that were not asked for the longest are overwritten. If those of one call do not fit, the rest is
+    computed on each access, and `take_notes` says so. Storing loses nothing, so no result depends on the cache.
     """
 
     def __init__(
@@ -69,7 +72,8 @@ class Features:
         most_bytes: int = limits.STORED_FEATURES_BYTES,
         shared: SharedCache | None = None,
     ) -> None:
-        """Use the signature `infer_features` of `interpreters`, if `spec` has features, and keep at most `most_bytes` of them.
+        """Use the signature `infer_features` of `interpreters`, if `spec` has features,
+        and keep at most `most_bytes` of them.
 
         Small and rounded features are also read from the `shared` cache, and saved there.
 
@@ -104,7 +108,8 @@ class Features:
         """Return the inputs of steps for new views of images."""
         if self._spec.has_rounded_features:
             self._note(
-                "With `views`, the backbone runs again in every step, which is slow: without, features are computed once"
+                "With `views`, the backbone runs again in every step, which is slow: "
+                "without, features are computed once"
             )
         return self.uncached(images)
 
@@ -125,7 +130,10 @@ class Features:
         return partial(self._read, _Examples(x, keys, set(keys), iter(spare)))
 
     def take_notes(self) -> tuple[str, ...]:
-        """Return why features are computed more than once, for the owner of the machine. Each sentence is returned only once."""
+        """Return why features are computed more than once, for the owner of the machine.
+
+        Each sentence is returned only once.
+        """
         notes = tuple(note for note, is_new in self._notes.items() if is_new)
         self._notes = dict.fromkeys(self._notes, False)
         return notes
@@ -139,8 +147,8 @@ class Features:
     def _saved(self) -> SavedFeatures | None:
         """Open this program's part of the shared cache, if its features belong there.
 
-        Rounded features are identified by those of a made-up example. So programs with other heads or classes share them, and an
-        engine or a processor that rounds differently does not.
+        Rounded features are identified by those of a made-up example. So programs with other heads or classes share
+        them, and an engine or a processor that rounds differently does not.
         """
         spec = self._spec
         shared = self._shared
@@ -192,13 +200,17 @@ class Features:
         return body
 
     def _fresh(self, examples: _Examples, rows: Sequence[int]) -> Float32:
-        """Compute, store and return the features of at most `at_once` rows. Other missing rows fill the batches, which takes no longer."""
+        """Compute, store and return the features of at most `at_once` rows.
+
+        Other missing rows fill the batches, which takes no longer.
+        """
         x, keys, needed, spare = examples
         taken = {keys[row] for row in rows}
         if not self._lost.isdisjoint(taken):
             self._note(
-                f"Features are computed more than once, which is slow: each example needs {self._row_bytes:,} bytes, and the "
-                f"cache is full. Free some disk space, or raise the variable {SIZE_VARIABLE} (docs/tasks.md#the-cache)"
+                "Features are computed more than once, which is slow: "
+                f"each example needs {self._row_bytes:,} bytes, and the cache is full. "
+                f"Free some disk space, or raise the variable {SIZE_VARIABLE} (docs/tasks.md#the-cache)"
             )
         others = (row for row in spare if keys[row] not in taken and not self._touch(keys[row]))
         batch = [*rows, *islice(others, max(0, self.at_once - len(rows)))]
@@ -217,12 +229,16 @@ class Features:
             stored = levels.astype(np.int8)
         if (is_wrong := stored != levels).any():
             raise ProgramInvalid(
-                f"the frozen layers return {features[is_wrong][0]:g}: expected a multiple of {FEATURE_STEP} that fits into a byte"
+                f"the frozen layers return {features[is_wrong][0]:g}: "
+                f"expected a multiple of {FEATURE_STEP} that fits into a byte"
             )
         return stored.tobytes()
 
     def _store(self, key: bytes, body: bytes, needed: Container[bytes]) -> None:
-        """Write an example's features into the file. If it is full, they replace the oldest, unless these are `needed`."""
+        """Write an example's features into the file.
+
+        If it is full, they replace the oldest, unless these are `needed`.
+        """
         place = self._places.get(key, len(self._places))
         if place == self._capacity:
             oldest = next(iter(self._places), key)
@@ -240,7 +256,10 @@ class Features:
             self._leave_disk()
 
     def _leave_disk(self) -> None:
-        """Give up the file, because other programs have filled its disk. From now on, only what fits into memory is kept."""
+        """Give up the file, because other programs have filled its disk.
+
+        From now on, only what fits into memory is kept.
+        """
         with suppress(OSError):  # it tries to write its buffer once more
             self._close()
         self._capacity = min(self._capacity, limits.KEPT_FEATURES_BYTES // self._row_bytes)
@@ -275,7 +294,10 @@ def images_of(x: Array, rows: Rows) -> Array:
 
 
 def _read_limit(default: int) -> int:
-    """Return the bytes that `SIZE_VARIABLE` allows, or `default` if it is not set. Raises `UsageError` if it is not a size."""
+    """Return the bytes that `SIZE_VARIABLE` allows, or `default` if it is not set.
+
+    Raises `UsageError` if it is not a size.
+    """
     if not (text := os.environ.get(SIZE_VARIABLE)):
         return default
     with suppress(ValueError):
@@ -285,7 +307,9 @@ def _read_limit(default: int) -> int:
 
 
 def _room() -> int:
-    """Return how many bytes of features fit into a temporary file, or into memory if the machine has no folder for one."""
+    """Return how many bytes of features fit into a temporary file,
+    or into memory if the machine has no folder for one.
+    """
     try:
         free = shutil.disk_usage(tempfile.gettempdir()).free
     except FileNotFoundError:

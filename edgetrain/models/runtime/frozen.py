@@ -60,7 +60,8 @@ def measure(
     """Measure the `model.tflite` in `folder` on examples in its task's format, by the metrics that `spec` names.
 
     For `clients` and `owners` see `assess_answers`. If the model has other `classes` than `spec`, these are
-    its own, each with its position in `spec` or None. The task's own metrics are then left out: they are functions of other classes.
+    its own, each with its position in `spec` or None. The task's own metrics are then left out:
+    they are functions of other classes.
     The thresholds of `spec` are the model's, in the order of its own classes.
     If `x` was converted for a model with other inputs, `stored_x` has the examples as `spec` describes them.
 
@@ -132,7 +133,10 @@ def measure_answers(
     own: Measure | None = None,
     counted: Array | None = None,
 ) -> Measured:
-    """Measure logits or predicted numbers. See `measure`, and `scores_of` for the task's `own` metrics and for `counted`."""
+    """Measure logits or predicted numbers.
+
+    See `measure`, and `scores_of` for the task's `own` metrics and for `counted`.
+    """
     further = [name for name, place in (classes or {}).items() if place is None]
     places = [len(spec.labels) + further.index(name) if at is None else at for name, at in (classes or {}).items()]
     kept = slice(None) if counted is None else counted
@@ -159,7 +163,8 @@ def measure_answers(
 
 
 def answers_of(model: bytes, x: Iterable[Array], preferred: str | None = None) -> Array:
-    """Return the output of a `model.tflite` for each example: the `preferred` one if it has that, otherwise the Keras model's.
+    """Return the output of a `model.tflite` for each example: the `preferred` one if it has that,
+    otherwise the Keras model's.
 
     Raises:
         ProgramInvalid: it is not a model for such examples.

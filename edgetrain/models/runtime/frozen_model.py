@@ -43,8 +43,8 @@ class FrozenModel:
     ) -> None:
         """Load a file or its bytes. LiteRT maps a file into memory, so several models of one file share it.
 
-        With `in_place` it makes no faster copy of the weights. `delegate` is the library of a LiteRT delegate, which runs it on an
-        accelerator.
+        With `in_place` it makes no faster copy of the weights.
+        `delegate` is the library of a LiteRT delegate, which runs it on an accelerator.
 
         Raises:
             ProgramInvalid: it is missing or is not a model, or the delegate cannot be loaded.
@@ -108,7 +108,10 @@ class FrozenModel:
         return self.read(output)
 
     def run_batch(self, examples: Array, output: str) -> Array:
-        """Return an output for each example, after which `run` no longer works. Raises LiteRT's errors if the batch size is fixed."""
+        """Return an output for each example, after which `run` no longer works.
+
+        Raises LiteRT's errors if the batch size is fixed.
+        """
         shape = len(examples), *self.shape
         if tuple(self._input["shape"]) != shape:
             self.interpreter.resize_tensor_input(self._input["index"], shape)
@@ -128,7 +131,10 @@ class FrozenModel:
         return levels
 
     def read(self, output: str, *, lowest: float | None = None) -> Array:
-        """Return an output of the last run. Integers become the numbers that they stand for, and their lowest level `lowest`, if given."""
+        """Return an output of the last run.
+
+        Integers become the numbers that they stand for, and their lowest level `lowest`, if given.
+        """
         return self._decode(self.interpreter.get_tensor(self.outputs[output])[0], output, lowest)
 
     def _decode(self, answer: Array, output: str, lowest: float | None) -> Array:
@@ -149,6 +155,6 @@ def _loaded_delegate(library: str) -> Any:
         return load_delegate(library)
     except (OSError, AttributeError, ValueError) as error:
         raise ProgramInvalid(
-            f"the delegate {library} cannot be loaded ({str(error).strip()}): expected the library of a LiteRT delegate, and its "
-            "accelerator connected"
+            f"the delegate {library} cannot be loaded ({str(error).strip()}): "
+            "expected the library of a LiteRT delegate, and its accelerator connected"
         ) from error

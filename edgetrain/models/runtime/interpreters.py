@@ -40,7 +40,9 @@ class _Calls:
 
 
 class Interpreters:
-    """At most `threads` interpreters of one program. All but the `first` are loaded when they are needed. No thread outlives a call."""
+    """At most `threads` interpreters of one program. All but the `first` are loaded when they are needed.
+    No thread outlives a call.
+    """
 
     def __init__(self, load: Callable[[], Any], threads: int = 1, *, size: int = 0) -> None:
         """`load` returns a new interpreter. `size` is the program's bytes, whose constants each interpreter copies."""
@@ -62,7 +64,10 @@ class Interpreters:
         del self._loaded[threads:]
 
     def at_once(self, signature: str) -> int:
-        """Return how many calls of a signature should run at once now. It depends on times, so no result may depend on it."""
+        """Return how many calls of a signature should run at once now.
+
+        It depends on times, so no result may depend on it.
+        """
         calls = self._calls[signature]
         is_worth_it = calls.seconds >= TRIAL_SECONDS and calls.shortest >= SHORT_SECONDS
         return max(1, min(self.threads, calls.fitting)) if is_worth_it else 1
@@ -78,7 +83,10 @@ class Interpreters:
             yield from self.run(signature, [partial(_call, self[i], signature, one) for i, one in enumerate(some)])
 
     def run(self, signature: str, calls: Sequence[Callable[[], Result]]) -> list[Result]:
-        """Return the results of calls of a signature, which run at once: each has to use another interpreter. Raises as `map` does."""
+        """Return the results of calls of a signature, which run at once: each has to use another interpreter.
+
+        Raises as `map` does.
+        """
         with known_causes():
             if len(calls) == 1:
                 return [self._measured(self._calls[signature], calls[0])]
@@ -108,6 +116,8 @@ def padded(examples: Array, size: int) -> npt.NDArray[np.float32]:
 
 
 def _call(interpreter: Any, signature: str, arguments: dict[str, Array]) -> dict[str, Array]:
-    """Call a signature. Its runner ends with the call, because one that stays alive prevents LiteRT from running in place."""
+    """Call a signature.
+    Its runner ends with the call, because one that stays alive prevents LiteRT from running in place.
+    """
     results: dict[str, Array] = interpreter.get_signature_runner(signature)(**arguments)
     return results

@@ -78,7 +78,9 @@ class StandaloneProgram(TrainingProgram):
 
 
 class CachingLearner:
-    """A learner with its batches' caches. When they are full, further batches get none: each round would evict all in turn."""
+    """A learner with its batches' caches. When they are full, further batches get none:
+    each round would evict all in turn.
+    """
 
     def __init__(self, spec: TaskSpec) -> None:
         self.learner = load_learner(spec)
@@ -116,7 +118,9 @@ def sum_examples(
     held: CachingLearner | None = None,
     is_late: Callable[[], bool] = lambda: False,
 ) -> BatchSums | None:
-    """Return the sums of all examples, or None as soon as it `is_late`. With `data_id`, their checksum, the learner gets a cache.
+    """Return the sums of all examples, or None as soon as it `is_late`.
+
+    With `data_id`, their checksum, the learner gets a cache.
 
     The cache lasts as long as `held`, or without it as long as the program.
 

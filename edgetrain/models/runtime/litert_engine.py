@@ -68,7 +68,9 @@ class _Gradients:
 
 
 class LiteRTEngine:
-    """See `edgetrain.models.runtime.engines.Engine`. Threads share the calls of the program, so a step of one call uses one thread."""
+    """See `edgetrain.models.runtime.engines.Engine`.
+    Threads share the calls of the program, so a step of one call uses one thread.
+    """
 
     name: Final = "litert"
 
@@ -179,9 +181,12 @@ class LiteRTEngine:
     def _each(
         self, parts: Iterable[Part], rate_of: Callable[[int], float], draws: np.random.Generator
     ) -> Iterator[tuple[int, float, Pairs]]:
-        """Yield each part's number of examples, loss and gradients, which are valid until the next. The weights must not change meanwhile.
+        """Yield each part's number of examples, loss and gradients, which are valid until the next.
 
-        `rate_of` returns the learning rate for a number of examples. Parts are taken, and their numbers drawn, one after the other.
+        The weights must not change meanwhile.
+
+        `rate_of` returns the learning rate for a number of examples.
+        Parts are taken, and their numbers drawn, one after the other.
         """
         waiting = iter(parts)
         with_weights = 1

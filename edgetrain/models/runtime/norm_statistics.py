@@ -1,15 +1,16 @@
 """Compute the moving means and variances of a model from examples, instead of collecting them during training.
 
-During training, a layer such as BatchNormalization uses the mean and variance of the batch and ignores the collected ones. So clients need
-not share theirs (`norm_statistics` is `local`): the statistics can be computed from any examples (Andreux et al. 2020, "Siloed Federated
-Learning for Multi-Centric Histopathology Datasets"; Li et al. 2016, "Revisiting Batch Normalization For Practical Domain Adaptation").
+During training, a layer such as BatchNormalization uses the mean and variance of the batch and ignores
+the collected ones. So clients need not share theirs (`norm_statistics` is `local`): the statistics can be computed
+from any examples (Andreux et al. 2020, "Siloed Federated Learning for Multi-Centric Histopathology Datasets"; Li et al.
+2016, "Revisiting Batch Normalization For Practical Domain Adaptation").
 
 A step of the training program changes a statistic s, with the momentum m and the batch's mean b, into
 
     s' = m s + (1 - m) b
 
-independently of the learning rate. Two steps determine m and b. For several batches b is the mean weighted by examples, which collected
-statistics converge to; so a variance is the mean of the variances within batches.
+independently of the learning rate. Two steps determine m and b. For several batches b is the mean weighted by examples,
+which collected statistics converge to; so a variance is the mean of the variances within batches.
 """
 
 from collections.abc import Mapping
@@ -36,7 +37,8 @@ def with_statistics_of(
 ) -> dict[str, Float32]:
     """Return the weights with the statistics of these examples.
 
-    The same examples give the same statistics, whatever `weights` contains. A model without statistics is returned unchanged.
+    The same examples give the same statistics, whatever `weights` contains.
+    A model without statistics is returned unchanged.
 
     Raises:
         DataInvalid: examples or weights do not match the program.

@@ -1,6 +1,7 @@
 """The clients' optimisers, with the equations of Keras's.
 
-With `weight_decay`, each of them first shrinks the weights: w <- w - w weight_decay lr. That makes Adam AdamW (I. Loshchilov, F. Hutter:
+With `weight_decay`, each of them first shrinks the weights: w <- w - w weight_decay lr. That makes Adam AdamW (I.
+Loshchilov, F. Hutter:
 "Decoupled Weight Decay Regularization", ICLR 2019).
 """
 
@@ -17,7 +18,8 @@ from edgetrain.models.runtime.aligned import allocate_tensors
 
 
 class Optimizer(ABC):
-    """An optimiser with its state: for each tensor the `first` moment or velocity, and the `second` moment, if it has them.
+    """An optimiser with its state: for each tensor the `first` moment or velocity, and the `second` moment,
+    if it has them.
 
     The engine in C changes the state itself, and calls only `next_rate`.
     """
@@ -45,7 +47,10 @@ class Optimizer(ABC):
 
     @abstractmethod
     def step(self, gradients: Sequence[Float32], learning_rate: float) -> None:
-        """Convert gradients into what is subtracted from the weights, in place. The tensors must have the same order each time."""
+        """Convert gradients into what is subtracted from the weights, in place.
+
+        The tensors must have the same order each time.
+        """
 
 
 def optimizer_of(shapes: Iterable[tuple[int, ...]], settings: ClientSettings) -> Optimizer | None:
@@ -73,7 +78,9 @@ class Momentum(Optimizer):
 
 
 class RmsProp(Momentum):
-    """RMSprop: v <- beta_2 v + (1 - beta_2) g^2. Then g / sqrt(v + epsilon) takes the place of the gradient in `Momentum`."""
+    """RMSprop: v <- beta_2 v + (1 - beta_2) g^2.
+    Then g / sqrt(v + epsilon) takes the place of the gradient in `Momentum`.
+    """
 
     name = "rmsprop"
 
@@ -86,7 +93,8 @@ class RmsProp(Momentum):
 
 
 class Adam(Optimizer):
-    """D. P. Kingma, J. Ba: "Adam: A Method for Stochastic Optimization" (ICLR 2015), algorithm 1 with the order of section 2.
+    """D. P. Kingma, J. Ba: "Adam: A Method for Stochastic Optimization" (ICLR 2015),
+    algorithm 1 with the order of section 2.
 
     With g the gradient of step t = 1, 2, ...:
 

@@ -1,4 +1,7 @@
-"""The object that a trainer's `read` has returned, in the place of a client's inputs (docs/own_trainer.md). We never look into it."""
+"""The object that a trainer's `read` has returned, in the place of a client's inputs (docs/own_trainer.md).
+
+We never look into it.
+"""
 
 import json
 from collections.abc import Iterator, Mapping
@@ -42,8 +45,9 @@ class Uncounted:
 class OwnData:
     """A reference to the object of `count` items that a `reading` returns, or for the items with these `numbers`.
 
-    It is sized and indexed like `x`, and its `y` is empty. The object itself is read again for each call of the trainer, and lives only
-    that long (`edgetrain.models.runtime.trainers.modules`). `kind` is the name of its class; if that `is_loader`, the items are batches.
+    It is sized and indexed like `x`, and its `y` is empty. The object itself
+    is read again for each call of the trainer, and lives only that long (`edgetrain.models.runtime.trainers.modules`).
+    `kind` is the name of its class; if that `is_loader`, the items are batches.
     """
 
     reading: Reading
@@ -57,14 +61,19 @@ class OwnData:
 
     @classmethod
     def of(cls, reading: Reading, whole: Any) -> Self:
-        """Describe an object. It is divisible if it is indexed by number, which PyTorch's `IterableDataset` only seems to be."""
+        """Describe an object.
+        It is divisible if it is indexed by number, which PyTorch's `IterableDataset` only seems to be.
+        """
         kind = type(whole)
         is_stream = any(base.__name__ == "IterableDataset" for base in kind.__mro__)
         is_divisible = hasattr(kind, "__getitem__") and not is_stream and not issubclass(kind, Mapping | str | bytes)
         return cls(reading, len(whole), kind.__name__, is_divisible, hasattr(kind, "multiprocessing_context"))
 
     def encoded(self) -> bytes:
-        """Return JSON, which a simulation stores in place of a client's examples. It has nothing of the files' content."""
+        """Return JSON, which a simulation stores in place of a client's examples.
+
+        It has nothing of the files' content.
+        """
         folder, split, reader = self.reading
         numbers = None if self.numbers is None else self.numbers.tolist()
         return json.dumps(vars(self) | {"reading": (str(folder), split, reader), "numbers": numbers}).encode()
@@ -117,7 +126,9 @@ def as_array(x: Inputs) -> npt.NDArray[Any]:
 
 
 class Subset:
-    """The items of `dataset` with these `indices`, each fetched when it is asked for, as by PyTorch's class of this name."""
+    """The items of `dataset` with these `indices`, each fetched when it is asked for,
+    as by PyTorch's class of this name.
+    """
 
     def __init__(self, dataset: Any, indices: Numbers) -> None:
         self._dataset = dataset
@@ -142,7 +153,7 @@ class Subset:
 
 def _only_items(wanted: str) -> str:
     return (
-        f"data is a part of what read has returned, with len(data) and data[number], but without {wanted}. To get your object whole, "
-        "give read the parameter `split`, or the folder the subfolders train and test; a run with a lower --max-device-examples than "
-        "len(data) also takes a part"
+        f"data is a part of what read has returned, with len(data) and data[number], but without {wanted}. "
+        "To get your object whole, give read the parameter `split`, or the folder the subfolders train and test; "
+        "a run with a lower --max-device-examples than len(data) also takes a part"
     )

@@ -1,11 +1,12 @@
 """The batches and gradients of DP-SGD: Abadi et al., "Deep Learning with Differential Privacy" (CCS 2016), algorithm 1.
 
-Each of a client's n examples is in a step's batch with probability q, independently. With C the clip norm and s the noise multiplier,
+Each of a client's n examples is in a step's batch with probability q, independently.
+With C the clip norm and s the noise multiplier,
 
     gradient = (sum of g_i / max(1, |g_i| / C) over the batch + N(0, s^2 C^2)) / (q n)
 
-The sum and its noise are whole numbers, because the last bits of floating-point noise can reveal what it was added to. The batches and the
-keys of the noise come from the operating system, never from a run's seed, which others know.
+The sum and its noise are whole numbers, because the last bits of floating-point noise can reveal what it was added to.
+The batches and the keys of the noise come from the operating system, never from a run's seed, which others know.
 """
 
 import secrets
@@ -25,7 +26,8 @@ ExampleGradient = Callable[[int, Sequence[Float64]], None]
 
 #: The clip norm, in units of the sum. The engine in C adds 64 examples in 32 bits.
 UNITS: Final = 2.0**24
-#: Gradients are clipped to this many units, which leaves room for the rounding of their norm, and for three products in float32.
+#: Gradients are clipped to this many units, which leaves room for the rounding of their norm,
+#: and for three products in float32.
 CLIPPED_UNITS: Final = UNITS - 4
 #: Numbers of the gradients that are clipped together: enough to amortise the calls, while they stay in a core's cache.
 CLIPPED_AT_ONCE: Final = 1 << 16
@@ -33,7 +35,10 @@ MAX_EXAMPLES_AT_ONCE: Final = 64
 
 
 def secret_draws() -> np.random.Generator:
-    """Return random numbers for layers such as Dropout. With known ones, the place of an example in its batch would show."""
+    """Return random numbers for layers such as Dropout.
+
+    With known ones, the place of an example in its batch would show.
+    """
     return np.random.default_rng(int.from_bytes(secrets.token_bytes(32)))
 
 
@@ -45,7 +50,9 @@ def poisson_batches(examples: int, sampling_rate: float, steps: int) -> Iterator
 
 
 class NoisyGradients:
-    """The gradients of one client's steps, for a model with these weights. A program's gradients are divided by `gradient_unit`."""
+    """The gradients of one client's steps, for a model with these weights.
+    A program's gradients are divided by `gradient_unit`.
+    """
 
     def __init__(
         self, privacy: ExamplePrivacy, weights: Sequence[TensorSpec], examples: int, gradient_unit: float = 1.0
@@ -89,7 +96,9 @@ def compute_noisy_mean(
     size: int,
     rows_at_once: int,
 ) -> Float32:
-    """Return the mean of the examples' terms, which have `size` numbers. Each batch reveals as much as a step of DP-SGD on it.
+    """Return the mean of the examples' terms, which have `size` numbers.
+
+    Each batch reveals as much as a step of DP-SGD on it.
 
     `compute_terms` takes row numbers. Its rows are clipped to the norm 1, whatever the clip norm of gradients is.
     """

@@ -1,4 +1,6 @@
-"""The two kinds of a task's program: one that was built from Keras, and a user's own trainer (`edgetrain.models.runtime.trainers`)."""
+"""The two kinds of a task's program: one that was built from Keras,
+and a user's own trainer (`edgetrain.models.runtime.trainers`).
+"""
 
 import time
 from collections.abc import Callable, Generator, Mapping
@@ -29,7 +31,10 @@ class SelfTrainingProgram(Protocol):
     reads_splits: bool
 
     def read(self, folders: Mapping[str, Path], reader: Reader) -> list[OwnData]:
-        """Return the examples in the folder of each split, if `spec.reads_own_data`. See `edgetrain.datasets.own_reading`."""
+        """Return the examples in the folder of each split, if `spec.reads_own_data`.
+
+        See `edgetrain.datasets.own_reading`.
+        """
         ...
 
     def train(
@@ -50,13 +55,19 @@ class SelfTrainingProgram(Protocol):
         ...
 
     def evaluate(self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]) -> dict[str, float]:
-        """Return the metrics of `spec.evaluated`, which may be NaN. If the trainer predicts, the loss may be missing."""
+        """Return the metrics of `spec.evaluated`, which may be NaN.
+
+        If the trainer predicts, the loss may be missing.
+        """
         ...
 
     def predict(
         self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array], *, for_loss: bool
     ) -> Generator[tuple[Array, Array], None, None]:
-        """Yield logits or numbers [rows, labels] with their labels, in pieces, if `spec.predicts`. The caller closes the generator."""
+        """Yield logits or numbers [rows, labels] with their labels, in pieces, if `spec.predicts`.
+
+        The caller closes the generator.
+        """
         ...
 
 
@@ -96,7 +107,10 @@ def check_named(spec: TaskSpec, terms: RoundTerms) -> None:
 
 
 def on_usable_cores(program: Program) -> Program:
-    """Return the program, with a thread for each core that is usable now. A trainer's libraries have their own threads."""
+    """Return the program, with a thread for each core that is usable now.
+
+    A trainer's libraries have their own threads.
+    """
     if isinstance(program, TrainingProgram):
         program.use_threads(usable_cores())
     return program

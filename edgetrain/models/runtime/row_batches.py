@@ -1,4 +1,7 @@
-"""Answer many rows at once, with the bits that `model.tflite` gives for each. If a sample of them shows otherwise, it answers all."""
+"""Answer many rows at once, with the bits that `model.tflite` gives for each.
+
+If a sample of them shows otherwise, it answers all.
+"""
 
 import logging
 from collections.abc import Callable

@@ -19,7 +19,9 @@ DISK_SHARE: Final = 0.5
 
 
 class SavedFeatures:
-    """One file for each example, named by its hash. This is only a cache: what cannot be read or written is computed again."""
+    """One file for each example, named by its hash.
+    This is only a cache: what cannot be read or written is computed again.
+    """
 
     def __init__(self, folder: Path, most_bytes: int) -> None:
         """Use `folder`, which together with the folders beside it takes at most `most_bytes`."""
@@ -31,7 +33,9 @@ class SavedFeatures:
 
     @classmethod
     def open(cls, cache: Path, identity: bytes, most_bytes: int) -> Self | None:
-        """Return the features of the frozen layers with this `identity` in a cache that all share, or None if it is not writable."""
+        """Return the features of the frozen layers with this `identity` in a cache that all share,
+        or None if it is not writable.
+        """
         folder = cache / hashlib.sha256(identity).hexdigest()
         try:
             cache.mkdir(mode=0o700, parents=True, exist_ok=True)  # features show much of the users' data
@@ -74,7 +78,10 @@ class SavedFeatures:
         return not self._is_full
 
     def _make_room(self, wanted: int) -> int:
-        """Delete the files that were used longest ago, but none used since `open`, until `wanted` bytes fit. Return how many of them do."""
+        """Delete the files that were used longest ago, but none used since `open`, until `wanted` bytes fit.
+
+        Return how many of them do.
+        """
         files = []
         for file in self._folder.parent.glob("*/*"):
             if is_scratch(file.name):

@@ -1,4 +1,6 @@
-"""A client's round in a private run with scaling: first noisy moments of its examples, later DP-SGD on standardised ones."""
+"""A client's round in a private run with scaling: first noisy moments of its examples,
+later DP-SGD on standardised ones.
+"""
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
@@ -35,8 +37,8 @@ def compute_scaled_change(
 ) -> Outcome:
     """Return an outcome whose `weights` are the client's change of the global model `base`, in standardised units.
 
-    A round that measures takes the place of as many steps of DP-SGD, with the same batches and noise, so it is accounted as one that
-    trains. Its change has the noisy mean of the examples' terms in the auxiliary tensor.
+    A round that measures takes the place of as many steps of DP-SGD, with the same batches and noise,
+    so it is accounted as one that trains. Its change has the noisy mean of the examples' terms in the auxiliary tensor.
 
     Raises:
         DataInvalid: the settings, the model or the examples do not fit the program.

@@ -1,21 +1,26 @@
 """Names and arguments of a training program's signatures: the contract between its builder and every host.
 
-`gradients(x, y..., mask, learning_rate, w0, w1, ...) -> g0, g1, ..., loss`: g = learning_rate * gradient of the masked mean loss, and for a
-statistic (`TaskSpec.statistics`) its decrease, independent of the learning rate;
-`train(the same) -> w0, w1, ..., loss`: the weights after the step;
-`infer(x, w0, w1, ...) -> logits`; for a detector a map of logits and boxes (`edgetrain.models.detection.centres`);
-`infer_features(x) -> features`, if a model begins with frozen layers (`TaskSpec.features`). `x` of the others is then the features;
-`measure(y, logits, mask) -> m0, m1, ...`, if a task defines its own metrics: the masked mean of each (`TaskSpec.own_metrics`).
-`project(weights with constraints) -> the same`, if a model has constraints (`TaskSpec.constrained`): hosts call it after each step;
-`unmasked(x) -> counted`, if a model masks padding (`TaskSpec.masked`): 1 for each label that counts, otherwise 0.
+- `gradients(x, y..., mask, learning_rate, w0, w1, ...) -> g0, g1, ..., loss`: g = learning_rate * gradient of the
+  masked mean loss. For a statistic (`TaskSpec.statistics`), g is its decrease, independent of the learning rate.
+- `train(the same) -> w0, w1, ..., loss`: the weights after the step.
+- `infer(x, w0, w1, ...) -> logits`; for a detector a map of logits and boxes (`edgetrain.models.detection.centres`).
+- `infer_features(x) -> features`, if a model begins with frozen layers (`TaskSpec.features`).
+  `x` of the others is then the features.
+- `measure(y, logits, mask) -> m0, m1, ...`, if a task defines its own metrics (`TaskSpec.own_metrics`):
+  the masked mean of each.
+- `project(weights with constraints) -> the same`, if a model has constraints (`TaskSpec.constrained`).
+  Hosts call it after each step.
+- `unmasked(x) -> counted`, if a model masks padding (`TaskSpec.masked`): 1 for each label that counts, otherwise 0.
 
 The steps and `measure` of a `weighted` program also take `sample_weight`, a factor for each label, 0 for padding
 (`edgetrain.models.runtime.weighting`).
 
-Weights are identified by position, `w0` being the first of `TaskSpec.weights`, because tensor names may contain characters that signatures
-do not allow. Batch sizes are fixed when the program is built. `mask` [batch] is 1 for an example and 0 for padding, and labels are float32:
-XNNPACK supports no casts and no comparisons. Programs of models with layers such as Dropout also take `noise`: `TaskSpec.noise` numbers,
-uniform in [0, 1), drawn for each call. The valid labels depend on the kind of task (`edgetrain.models.runtime.labels`).
+Weights are identified by position, `w0` being the first of `TaskSpec.weights`, because
+tensor names may contain characters that signatures do not allow. Batch sizes are fixed when the program is built.
+`mask` [batch] is 1 for an example and 0 for padding, and labels are float32:
+XNNPACK supports no casts and no comparisons. Programs of models with layers such as Dropout also take `noise`:
+`TaskSpec.noise` numbers, uniform in [0, 1), drawn for each call.
+The valid labels depend on the kind of task (`edgetrain.models.runtime.labels`).
 """
 
 from collections.abc import Mapping
@@ -151,7 +156,8 @@ def check_classes(name: str, labels: Array, classes: int) -> None:
 
 
 def check_objects(name: str, objects: Array, classes: int) -> None:
-    """Check rows of objects (`edgetrain.models.detection.centres`): a class or -1, a box with an area inside the image, 0 or 1.
+    """Check rows of objects (`edgetrain.models.detection.centres`):
+    a class or -1, a box with an area inside the image, 0 or 1.
 
     Raises:
         DataInvalid: a row is invalid; the message names it.
@@ -163,8 +169,8 @@ def check_objects(name: str, objects: Array, classes: int) -> None:
     if not good.all():
         example, row = (int(index[0]) for index in np.nonzero(~good))
         raise DataInvalid(
-            f"{name}: object {row} of example {example} is {objects[example, row].tolist()}: expected a class from 0 to {classes - 1}, "
-            "a box with an area inside of the image, and 0 or 1"
+            f"{name}: object {row} of example {example} is {objects[example, row].tolist()}: "
+            f"expected a class from 0 to {classes - 1}, a box with an area inside of the image, and 0 or 1"
         )
 
 

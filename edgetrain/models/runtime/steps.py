@@ -1,20 +1,22 @@
 """A client's batches, and the changes to a step before it is applied.
 
-A program returns s = lr * grad F_k(w): the gradient of the client's loss on the batch, times the learning rate. That is plain SGD's step.
+A program returns s = lr * grad F_k(w): the gradient of the client's loss on the batch, times the learning rate.
+That is plain SGD's step.
 Other optimisers need the gradient itself, so the program then gets lr = 1 (`edgetrain.models.runtime.optimizers`).
 
-FedProx (Li, Sahu, Zaheer, Sanjabi, Talwalkar, Smith: "Federated Optimization in Heterogeneous Networks", MLSys 2020, equation 2) lets a
-client minimise h_k(w) = F_k(w) + mu/2 |w - g|^2 with g the global model of the round. The proximal term is added outside the training
-program, so it works with every program:
+FedProx (Li, Sahu, Zaheer, Sanjabi, Talwalkar, Smith: "Federated Optimization in Heterogeneous Networks",
+MLSys 2020, equation 2) lets a client minimise h_k(w) = F_k(w) + mu/2 |w - g|^2 with g the global model of the round.
+The proximal term is added outside the training program, so it works with every program:
 
     w <- w - lr (grad F_k(w) + mu (w - g))                    (`add_proximal`)
 
-Clipping by global norm (Pascanu, Mikolov, Bengio: "On the difficulty of training recurrent neural networks", ICML 2013) treats the whole
-gradient, all tensors together, as one vector: if its norm is above C, it is scaled down to C                       (`clip`).
+Clipping by global norm (Pascanu, Mikolov, Bengio: "On the difficulty of training recurrent neural networks",
+ICML 2013) treats the whole gradient, all tensors together, as one vector.
+If its norm is above C, it is scaled down to C (`clip`).
 
-The constant of a strategy's correction is added after the clipping                                          (`Correction`).
+The constant of a strategy's correction is added after the clipping (`Correction`).
 
-FedSGD (McMahan et al. 2017, B = infinity and E = 1) is one batch with all examples                           (`batches`).
+FedSGD (McMahan et al. 2017, B = infinity and E = 1) is one batch with all examples (`batches`).
 
 The engine in C applies the same `Rule` (`native/source/updates.c`).
 """
@@ -41,7 +43,9 @@ Part = tuple[npt.NDArray[Any], Mapping[str, npt.NDArray[Any]]]
 
 @dataclass(frozen=True)
 class Correction:
-    """What a strategy adds to each gradient: `constant + proximal_mu (w - anchor)`. The anchor is by default the starting weights."""
+    """What a strategy adds to each gradient: `constant + proximal_mu (w - anchor)`.
+    The anchor is by default the starting weights.
+    """
 
     constant: Mapping[str, Float32] | None = None
     anchor: Mapping[str, Float32] | None = None
@@ -67,7 +71,10 @@ class Batch:
         return Batch(self.size, lambda which: (x[which], {name: values[which] for name, values in y.items()}))
 
     def convert(self, conversion: Callable[[Part], Part], at_once: int) -> "Batch":
-        """Return the batch with converted examples. It converts `at_once` of them, a multiple of the size of every part."""
+        """Return the batch with converted examples.
+
+        It converts `at_once` of them, a multiple of the size of every part.
+        """
 
         @lru_cache(maxsize=1)
         def convert_block(first: int) -> Part:
@@ -84,7 +91,9 @@ class Batch:
 
 @dataclass(frozen=True)
 class Rule:
-    """The settings of a weight update. `learned` has the indices of the trainable weights; the others are statistics."""
+    """The settings of a weight update. `learned` has the indices of the trainable weights;
+    the others are statistics.
+    """
 
     learned: Sequence[int] = ()
     optimizer: Optimizer | None = None
@@ -135,7 +144,9 @@ class Rule:
 
 
 class EvenBatches(ClientSettings):
-    """Settings with which each pass is shuffled, and divided evenly into batches of at least `least` examples. They are never sent."""
+    """Settings with which each pass is shuffled, and divided evenly into batches of at least `least` examples.
+    They are never sent.
+    """
 
     least: int
 
@@ -147,22 +158,27 @@ class EvenBatches(ClientSettings):
 
 
 class DeclaredSize(ClientSettings):
-    """Settings with which DP-SGD divides its sums as if there were so many `examples`, whatever their number. They are never sent."""
+    """Settings with which DP-SGD divides its sums as if there were so many `examples`, whatever their number.
+    They are never sent.
+    """
 
     examples: int
 
 
 def count_for_dp_sgd(settings: ClientSettings, examples: int) -> int:
-    """Return the number by which, times the sampling rate, DP-SGD divides a sum of gradients. `examples` is their true number."""
+    """Return the number by which, times the sampling rate, DP-SGD divides a sum of gradients.
+
+    `examples` is their true number.
+    """
     return settings.examples if isinstance(settings, DeclaredSize) else examples
 
 
 def batches(examples: int, settings: ClientSettings, rng: np.random.Generator) -> Iterator[Rows]:
     """Yield the row numbers of each batch.
 
-    Rows are shuffled in each pass unless `settings.shuffle` is off; a pass may end with a smaller batch, except with `EvenBatches`. There
-    are `settings.epochs` passes; or as many as `settings.steps` batches need; or with `full_batch` one batch of all rows. With
-    `example_privacy` they are drawn in secret, and `rng` is not used.
+    Rows are shuffled in each pass unless `settings.shuffle` is off; a pass may end with a smaller batch,
+    except with `EvenBatches`. There are `settings.epochs` passes; or as many as `settings.steps` batches need;
+    or with `full_batch` one batch of all rows. With `example_privacy` they are drawn in secret, and `rng` is not used.
     """
     if settings.example_privacy is not None:
         return poisson_batches(examples, settings.example_privacy.sampling_rate, steps_of(examples, settings))
@@ -179,7 +195,10 @@ def steps_of(examples: int, settings: ClientSettings) -> int:
 
 
 def examples_trained(examples: int, settings: ClientSettings) -> int:
-    """Return on how many examples a client with `examples` trains in a round; each pass counts. Random batches count as their mean."""
+    """Return on how many examples a client with `examples` trains in a round; each pass counts.
+
+    Random batches count as their mean.
+    """
     if settings.example_privacy is not None:
         return max(1, round(steps_of(examples, settings) * settings.example_privacy.sampling_rate * examples))
     if settings.full_batch:

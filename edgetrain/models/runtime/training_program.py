@@ -51,8 +51,9 @@ MAX_SPARE_PARAMETERS: Final = 1 << 17
 class Outcome:
     """The result of training.
 
-    `loss` is the mean over all examples of all steps, each measured before its step, or None if there was no step or the settings have
-    `example_privacy`; `stopped` says that the deadline ended the training between two batches. `notes` are for the owner of the examples.
+    `loss` is the mean over all examples of all steps, each measured before its step, or None if there was no step
+    or the settings have `example_privacy`; `stopped` says that the deadline ended the training between two batches.
+    `notes` are for the owner of the examples.
     """
 
     weights: dict[str, Float32]
@@ -79,7 +80,8 @@ class TrainingProgram:
     ) -> None:
         """Load `program`, a .tflite file. Its steps run in C if possible, or in the given `engine`.
 
-        It computes in at most `threads` threads. No result depends on their number. Features in `cache` outlast this process.
+        It computes in at most `threads` threads. No result depends on their number.
+        Features in `cache` outlast this process.
 
         Raises:
             ProgramInvalid: it is not a program, or its signatures or its plan do not match `spec`.
@@ -105,13 +107,19 @@ class TrainingProgram:
         return self._interpreters.threads
 
     def use_threads(self, threads: int) -> None:
-        """Change the number of threads. The features that it has computed are kept. Do not call it during a training."""
+        """Change the number of threads.
+
+        The features that it has computed are kept. Do not call it during a training.
+        """
         if threads != self.threads:
             self._interpreters.use_threads(threads)
             self._engine = self._new_engine(self._engine.name)
 
     def skip_frozen_layers(self) -> "TrainingProgram":
-        """Return a program that takes the output of the frozen layers as its examples. It shares this one's engine and threads."""
+        """Return a program that takes the output of the frozen layers as its examples.
+
+        It shares this one's engine and threads.
+        """
         head = copy(self)
         head.spec = self.spec.model_copy(update={"x": self.spec.seen, "features": None})
         head._features = Features(self._interpreters, head.spec)
@@ -137,15 +145,17 @@ class TrainingProgram:
         round_number: int = 1,  # noqa: ARG002
         scaler: Scaler | None = None,
     ) -> Outcome:
-        """Train from `base` on batches that `rng` shuffles, with the given `settings` (`edgetrain.models.runtime.steps` has the equations).
+        """Train from `base` on batches that `rng` shuffles,
+        with the given `settings` (`edgetrain.models.runtime.steps` has the equations).
 
-        `x` is [examples, ...] and so is each of `y`, as `spec` defines; a weighted program also takes `sample_weight`. A batch smaller than
-        the program's is masked; a larger one is split, and the gradients of its parts are added before the step. The returned loss is the
-        client's own, without FedProx's term. `deadline` is in seconds of `clock`. For `optimizer` see `train_on`.
+        `x` is [examples, ...] and so is each of `y`, as `spec` defines; a weighted program also takes `sample_weight`.
+        A batch smaller than the program's is masked; a larger one is split, and the
+        gradients of its parts are added before the step. The returned loss is the client's own, without FedProx's term.
+        `deadline` is in seconds of `clock`. For `optimizer` see `train_on`.
         Only a trainer reads `round_number`.
 
-        With `example_privacy` the steps are those of `edgetrain.models.runtime.private_steps`, and nothing depends on `rng`. A `scaler`
-        standardises each of their examples, behind the frozen layers.
+        With `example_privacy` the steps are those of `edgetrain.models.runtime.private_steps`,
+        and nothing depends on `rng`. A `scaler` standardises each of their examples, behind the frozen layers.
 
         Raises:
             DataInvalid: the examples or `base` do not match `spec`, or `example_privacy` cannot cover the program.
@@ -182,7 +192,8 @@ class TrainingProgram:
         clock: Callable[[], float] = time.time,
         scaler: Scaler | None = None,
     ) -> Outcome:
-        """Train as `train` does, on planned batches with their own learning rates; of `settings` only those that change a step are used.
+        """Train as `train` does, on planned batches with their own learning rates;
+        of `settings` only those that change a step are used.
 
         To continue an earlier training, pass its `optimizer` (`optimizer_for`); otherwise a new one is used. `draws`
         generates random numbers for layers such as Dropout, and chooses the views of images.
@@ -234,7 +245,10 @@ class TrainingProgram:
         return optimizer_of((self.spec.weights[i].shape for i in self._learned), settings)
 
     def _restart_optimizer(self, settings: ClientSettings) -> Optimizer | None:
-        """Return `optimizer_for`. A small model reuses the last one, because making it costs a client as much as a step."""
+        """Return `optimizer_for`.
+
+        A small model reuses the last one, because making it costs a client as much as a step.
+        """
         kind = settings.optimizer, settings.of_optimizer
         last_kind, optimizer = self._spare
         if optimizer is not None and kind == last_kind:
@@ -298,7 +312,9 @@ class TrainingProgram:
             self._features.guard = None
 
     def weigh_labels(self, x: Array, y: Mapping[str, Array]) -> tuple[Float32, Float32 | None]:
-        """Check a learner's examples, and return their labels and weights. Classes are not `balanced`, which depends on other examples.
+        """Check a learner's examples, and return their labels and weights.
+
+        Classes are not `balanced`, which depends on other examples.
 
         Raises:
             DataInvalid: see `train`.
@@ -308,7 +324,9 @@ class TrainingProgram:
         return labels[self.spec.y[0].name], None if weighting is None else weighting.weights
 
     def counted(self, x: Array) -> npt.NDArray[np.bool_] | None:
-        """Return which labels of these examples are not padding, [examples, *steps]; None if the model masks nothing."""
+        """Return which labels of these examples are not padding, [examples, *steps];
+        None if the model masks nothing.
+        """
         if not self.spec.masked:
             return None
         seen = self._features.of(x)
@@ -330,7 +348,9 @@ class TrainingProgram:
     def _examples(
         self, x: Array, y: Mapping[str, Array], settings: ClientSettings, planned: Planned
     ) -> tuple[Planned, Callable[[Rows], Part]]:
-        """Return the planned batches as the settings change them, and a function that returns the examples for their rows."""
+        """Return the planned batches as the settings change them,
+        and a function that returns the examples for their rows.
+        """
         if settings.views:
             draws = self._draws
             if self.spec.noise and self.spec.features:
@@ -407,7 +427,8 @@ class TrainingProgram:
         if not spec.weighted:
             if given is not None:
                 raise DataInvalid(
-                    f"the examples have {SAMPLE_WEIGHT}, and task {spec.task!r} was built without: expected `weighted = True` in its file"
+                    f"the examples have {SAMPLE_WEIGHT}, and task {spec.task!r} was built without: "
+                    "expected `weighted = True` in its file"
                 )
             return None
         if given is not None:

@@ -67,7 +67,8 @@ class TrainedUpdate:
 
 @dataclass(frozen=True)
 class OwnChoices:
-    """A client's own choices: its update's weight in `examples`, `draws` in place of the seed's, and `changed` settings.
+    """A client's own choices: its update's weight in `examples`, `draws` in place of the seed's,
+    and `changed` settings.
 
     If the trainer counts its examples itself, `accepted` converts their number into that weight.
     """
@@ -95,8 +96,9 @@ def make_update(
 ) -> TrainedUpdate:
     """Train from `base`, the round's global model, and return the update. `deadline` is in seconds of `clock`.
 
-    `state` is what the client has kept for the run's strategy, and `code` the source of a user's own. `note` gets sentences that only the
-    owner of the examples may read. `data_id` is their checksum, by which a learner may keep results for the next round.
+    `state` is what the client has kept for the run's strategy, and `code` the source of a user's own.
+    `note` gets sentences that only the owner of the examples may read.
+    `data_id` is their checksum, by which a learner may keep results for the next round.
 
     Raises:
         DataInvalid: the examples do not match the program.
@@ -174,7 +176,9 @@ def make_update(
 
 
 def _needs_draws(spec: TaskSpec, settings: ClientSettings) -> bool:
-    """Return whether a training may draw random numbers: for its batches, for layers such as Dropout, for images, or in a trainer."""
+    """Return whether a training may draw random numbers: for its batches, for layers such as Dropout, for images,
+    or in a trainer.
+    """
     return not settings.full_batch or bool(spec.noise or settings.views or settings.mirror) or spec.trainer is not None
 
 
@@ -210,7 +214,8 @@ def _unchanged(start: Tensors, trained: Tensors) -> tuple[str, ...]:
     shown = names[0] + (f" and {len(names) - 1:,} other weights" if names[1:] else "")
     more = ", ..." if len(names) > 1 else ""
     return (
-        f"train has not changed {shown}, but a private run adds noise to all weights that travel. If they are frozen, name them in "
+        f"train has not changed {shown}, but a private run adds noise to all weights that travel. "
+        "If they are frozen, name them in "
         f'the trainer\'s file: frozen = ["{glob.escape(names[0])}"{more}]',
     )
 
@@ -223,7 +228,10 @@ def sample_for(terms: RoundTerms, examples: int) -> Rows | None:
 
 
 def empty_update(spec: TaskSpec, assignment: Assignment, state: ClientState | None = None) -> TrainedUpdate:
-    """Return the update of a client without examples: zeros, with the round's noise and masks. Its `state` stays as it is."""
+    """Return the update of a client without examples: zeros, with the round's noise and masks.
+
+    Its `state` stays as it is.
+    """
     zeros = {
         tensor.name: np.zeros(tensor.shape, np.float32) for tensor in spec.exchanged(assignment.terms.settings).weights
     }
@@ -252,12 +260,15 @@ def _encoded(
 
 
 def _check_auxiliary(spec: TaskSpec, terms: RoundTerms, base: Tensors) -> None:
-    """Raise `DataInvalid` if the global model has other auxiliary tensors than the terms ask for, or noise would not cover them."""
+    """Raise `DataInvalid` if the global model has other auxiliary tensors than the terms ask for,
+    or noise would not cover them.
+    """
     found = {name: values.shape for name, values in base.items() if AUXILIARY in name}
     wanted = {tensor.name: tensor.shape for tensor in spec.exchanged(terms.settings).weights[len(spec.weights) :]}
     if found != wanted:
         raise DataInvalid(
-            f"the global model has {len(found)} auxiliary tensors: expected {len(wanted)}, in the shapes of the round's terms"
+            f"the global model has {len(found)} auxiliary tensors: "
+            f"expected {len(wanted)}, in the shapes of the round's terms"
         )
     if wanted and terms.privacy is not None:
         raise DataInvalid("the round has auxiliary tensors, which its privacy does not cover")

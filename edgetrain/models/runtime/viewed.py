@@ -13,8 +13,8 @@ from edgetrain.models.runtime.features import Features, Rows
 class Viewed:
     """A new view for each row of the planned batches, in their order.
 
-    Frozen layers cost the same for a part of their batch as for all of it, so the batch of each thread is filled with the views of later
-    steps.
+    Frozen layers cost the same for a part of their batch as for all of it,
+    so the batch of each thread is filled with the views of later steps.
     """
 
     def __init__(self, views: Views, planned: Iterable[Rows], features: Features, rng: np.random.Generator) -> None:

@@ -26,7 +26,9 @@ class Weighting:
         return np.asarray(self.weights[rows] / np.float32(share or 1), np.float32)
 
     def of_each(self, rows: Array) -> Float32:
-        """Return the weights of examples, each scaled as if it were a batch alone: in DP-SGD no example may affect another."""
+        """Return the weights of examples, each scaled as if it were a batch alone:
+        in DP-SGD no example may affect another.
+        """
         if self.counted is None:
             return self.of(rows)
         shares = self.counted[rows].mean(axis=tuple(range(1, self.counted.ndim)), keepdims=True).astype(np.float32)
@@ -59,7 +61,8 @@ def checked_weights(where: str, weights: Array, examples: int, steps: tuple[int,
     """
     if weights.dtype.kind not in "fiub" or weights.shape not in ((examples,), (examples, 1), (examples, *steps)):
         raise DataFileInvalid(
-            f"{where}: {SAMPLE_WEIGHT} is {weights.dtype} {list(weights.shape)}: expected {examples} numbers, one for each sample"
+            f"{where}: {SAMPLE_WEIGHT} is {weights.dtype} {list(weights.shape)}: expected {examples} numbers, "
+            "one for each sample"
         )
     with np.errstate(over="ignore"):
         numbers = weights.astype(np.float32)

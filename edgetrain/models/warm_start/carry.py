@@ -1,4 +1,7 @@
-"""Plan how the weights of a version become the first weights of a task's current model. Runs and training jobs both use this."""
+"""Plan how the weights of a version become the first weights of a task's current model.
+
+Runs and training jobs both use this.
+"""
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
@@ -20,7 +23,9 @@ from edgetrain.models.warm_start.trees import plan_trees
 
 @dataclass(frozen=True)
 class Carry:
-    """The `changes` that a version's weights need, and `notes` about them for the user. Both are empty if the weights fit as they are."""
+    """The `changes` that a version's weights need, and `notes` about them for the user.
+    Both are empty if the weights fit as they are.
+    """
 
     changes: tuple[Change, ...] = ()
     notes: tuple[str, ...] = ()
@@ -43,7 +48,8 @@ def plan_carry(
 ) -> Carry:
     """Plan the weights with which the new model answers as the old one did, for the classes and inputs that remain.
 
-    `fronts` are the frozen layers of the two, if both have some. The old model may lack statistics and the `optional` weights.
+    `fronts` are the frozen layers of the two, if both have some.
+    The old model may lack statistics and the `optional` weights.
     With `only_old`, the weights are for measuring the old model: they never give a new class.
 
     Raises:

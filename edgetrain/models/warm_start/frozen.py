@@ -19,7 +19,9 @@ LEVELS: Final = (0.0, 2.0**20, -(2.0**20), 2.0**18)
 
 
 def measure_normalization(spec: TaskSpec, front: Front) -> Array | None:
-    """Return the scaling of frozen layers that only scale each input, as an adapted `Normalization` does; otherwise None."""
+    """Return the scaling of frozen layers that only scale each input, as an adapted `Normalization` does;
+    otherwise None.
+    """
     if spec.seen.shape != spec.x.shape or spec.x.dtype != "float32":
         return None
     x = np.outer(LEVELS, np.ones(spec.x.size))

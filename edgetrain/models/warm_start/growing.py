@@ -1,4 +1,7 @@
-"""Put a network of dense layers into a wider or deeper one that gives the same answers. More rows generate such a task."""
+"""Put a network of dense layers into a wider or deeper one that gives the same answers.
+
+More rows generate such a task.
+"""
 
 from collections.abc import Mapping
 
@@ -12,8 +15,8 @@ from edgetrain.models.warm_start.layers import NEUTRAL, Change, Shapes, Weights,
 def plan_growth(old: TaskSpec, new: TaskSpec, shapes: Shapes) -> Change | None:
     """Return the change that fits weights of these `shapes` into the new model, or None if they do not fit.
 
-    A further unit keeps its initial weights, and no old unit reads it yet. A further layer passes the old units on: they are not
-    negative, so its ReLU does not change them.
+    A further unit keeps its initial weights, and no old unit reads it yet. A further layer passes the old units on:
+    they are not negative, so its ReLU does not change them.
     """
     before = _list_dense_layers(old)
     after = _list_dense_layers(new)
@@ -39,7 +42,9 @@ def plan_growth(old: TaskSpec, new: TaskSpec, shapes: Shapes) -> Change | None:
 
 
 def _list_dense_layers(spec: TaskSpec) -> list[tuple[str, str]]:
-    """Return the kernels and biases of a model that is a chain of dense layers with ReLU between them; otherwise none."""
+    """Return the kernels and biases of a model that is a chain of dense layers with ReLU between them;
+    otherwise none.
+    """
     numbers = [number for number, step in enumerate(spec.plan) if step.weights]
     layers = list[tuple[str, str]]()
     for number in range(min(numbers, default=0), max(numbers, default=-1) + 1):

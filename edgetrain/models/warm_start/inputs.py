@@ -147,7 +147,8 @@ def _plan_by_shape(old: TaskSpec, new: TaskSpec, match: InputMatch, shapes: Shap
     names = [name for name, _ in axes]
     if names != [*shapes][: len(names)] or [len(shapes[name]) for name in names] != [*[1] * (len(names) - 1), 2]:
         raise CannotCarry(
-            f"the columns have changed, and the shapes do not show which weights read them ({listed(names) or 'none'} may)",
+            "the columns have changed, and the shapes do not show which weights read them "
+            f"({listed(names) or 'none'} may)",
             RESTORE,
         )
     for name, axis in axes:

@@ -12,7 +12,8 @@ from edgetrain.contracts import PlanStep, TaskSpec
 LINEAR: Final = ("dense", "pointwise", "convolution")
 #: Operators that change no number at inference.
 NEUTRAL: Final = ("flatten", "reshape", "dropout")
-#: A result that only scales the input is an array [height, width, channels, 3]: each number is input PLACE times SCALE plus OFFSET.
+#: A result that only scales the input is an array [height, width, channels, 3]:
+#: each number is input PLACE times SCALE plus OFFSET.
 PLACE, SCALE, OFFSET = range(3)
 
 Weights = dict[str, Array]
@@ -48,7 +49,9 @@ def make_scaling(shape: Sequence[int], scale: Array | float = 1.0, offset: Array
 
 
 def trace_inputs(spec: TaskSpec, start: Array) -> list[tuple[PlanStep, Array]]:
-    """Return the first steps that do more than scale or rearrange the plan's input `start`, each with the scaling that it reads."""
+    """Return the first steps that do more than scale or rearrange the plan's input `start`,
+    each with the scaling that it reads.
+    """
     scalings = {0: start}
     first = list[tuple[PlanStep, Array]]()
     for number, step in enumerate(spec.plan, 1):
@@ -74,7 +77,10 @@ def trace_outputs(spec: TaskSpec) -> tuple[PlanStep, Array, Array]:
 
 
 def find_axes(old: TaskSpec, new: TaskSpec, sizes: tuple[int, int], keras_axis: int) -> list[tuple[str, int]]:
-    """Return each weight and axis that has these two `sizes` in the two models. Of Keras's kernels, only `keras_axis` counts."""
+    """Return each weight and axis that has these two `sizes` in the two models.
+
+    Of Keras's kernels, only `keras_axis` counts.
+    """
     shapes = {tensor.name: tensor.shape for tensor in new.weights}
     return [
         (tensor.name, axis)

@@ -122,7 +122,8 @@ def _find_by_shape(old: TaskSpec, new: TaskSpec, sizes: tuple[int, int], shapes:
         if new.trainer is not None:
             remedy += ", let initial_weights return its downloaded weights in the new order"
         raise CannotCarry(
-            f"the labels have changed, and the shapes do not show which weights belong to them ({listed(names) or 'none'} may)",
+            "the labels have changed, and the shapes do not show which weights belong to them "
+            f"({listed(names) or 'none'} may)",
             remedy,
         )
     return Layer(*names), axes[0][1]

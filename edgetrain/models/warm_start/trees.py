@@ -96,7 +96,8 @@ def _move_splits(
 ) -> dict[int, int]:
     """Point the splits to the new features. `places` has each old input's new position, or -1.
 
-    A new category goes where unknown words go. For a split of a removed feature, return the child that its mean or such a word reaches.
+    A new category goes where unknown words go.
+    For a split of a removed feature, return the child that its mean or such a word reaches.
     """
     owners = _find_owners(after)
     subsets = [weights["subsets"][0]]

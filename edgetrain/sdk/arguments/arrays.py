@@ -69,8 +69,9 @@ def _refuse_tf_data(where: str, data: Any) -> None:
     """Raise `UsageError` for a `tf.data.Dataset`, with the way to its arrays."""
     if hasattr(data, "element_spec"):
         raise UsageError(
-            f"{where} is a tf.data.Dataset, and clients shuffle and batch their examples themselves: expected arrays (x, y). For a "
-            "finite data set of batches: x, y = map(numpy.concatenate, zip(*dataset.as_numpy_iterator()))"
+            f"{where} is a tf.data.Dataset, and clients shuffle and batch their examples themselves: "
+            "expected arrays (x, y). For a finite data set of batches: x, y = map(numpy.concatenate, "
+            "zip(*dataset.as_numpy_iterator()))"
         )
 
 
@@ -115,6 +116,7 @@ def convert_to_pair(where: str, part: Any, given: Given) -> tuple[Any, ...]:
     _refuse_tf_data(where, part)
     if not is_pair(part):
         raise UsageError(
-            f"{where} is {type(part).__name__}: expected (x, y) with arrays, or a DataFrame, as in {RIGHT_DATA}, test=(x, y)"
+            f"{where} is {type(part).__name__}: expected (x, y) with arrays, or a DataFrame, "
+            f"as in {RIGHT_DATA}, test=(x, y)"
         )
     return tuple(part)

@@ -38,7 +38,10 @@ def merge_options(data: Any, keywords: Mapping[str, Any]) -> tuple[Any, DataOpti
 
 
 def attach_options(data: Any, keywords: Mapping[str, Any]) -> Any:
-    """Return the data with these keywords as one `DataOptions`, or as they are without keywords. Raises as `merge_options` does."""
+    """Return the data with these keywords as one `DataOptions`, or as they are without keywords.
+
+    Raises as `merge_options` does.
+    """
     if not keywords:
         return data
     in_memory, options = merge_options(data, keywords)

@@ -54,7 +54,10 @@ def select_arguments(parameters: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def gather_arguments(**arguments: Any) -> Given:
-    """Sort a call's arguments, which may include any data option. Raises `UsageError` for others, and for two test sets."""
+    """Sort a call's arguments, which may include any data option.
+
+    Raises `UsageError` for others, and for two test sets.
+    """
     own = {name: arguments.pop(name) for name in OWN.intersection(arguments)}
     own["data"], options = merge_options(own.get("data"), arguments)
     label: Any = options.label_column
@@ -80,7 +83,10 @@ def refuse_unnamed(arguments: Sequence[object], call: str) -> None:
 
 
 def refuse(given: Given, names: Collection[str], what: str) -> None:
-    """Raise `UsageError` if one of these arguments or data options is set. `what` says with what it cannot be combined."""
+    """Raise `UsageError` if one of these arguments or data options is set.
+
+    `what` says with what it cannot be combined.
+    """
     for name in names:
         if getattr(given if name in OWN else given.options, name) is not None:
             raise UsageError(f"{name}= cannot be combined with {what}")

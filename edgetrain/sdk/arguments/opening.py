@@ -48,7 +48,10 @@ OF_MODELS: Final = ("name", "labels", "kind", "class_weight", "thresholds", "lea
 def open_simulation_inputs(
     given: Given, reporter: Reporter
 ) -> Iterator[tuple[Task, Split | ClientSource | ClientFolders]]:
-    """Do what `task_and_data` does, or yield the clients' folders for a trainer with its own `read`. It raises the same errors."""
+    """Do what `task_and_data` does, or yield the clients' folders for a trainer with its own `read`.
+
+    It raises the same errors.
+    """
     given, options = replace(given, note=reporter.note), given.options
     parts = given.data.values() if isinstance(given.data, Mapping) else [options.files]
     has_paths = any(isinstance(part, str | os.PathLike) for part in parts)

@@ -29,7 +29,10 @@ from edgetrain.tasks.partition import CLIENTS
 
 
 def convert_series(given: Given) -> Given:
-    """Return the arguments with a DataFrame for each Series of a forecast. Its column is named as the one that is forecast."""
+    """Return the arguments with a DataFrame for each Series of a forecast.
+
+    Its column is named as the one that is forecast.
+    """
     parts = {"data": given.data} if is_series(given.data) else name_parts(given.data)
     if not parts or not all(map(is_series, parts.values())) or not _is_one_series(given):
         return given
@@ -45,7 +48,8 @@ def convert_series(given: Given) -> Given:
 
 
 def list_frames(given: Given) -> Mapping[str, Any] | None:
-    """Return DataFrames by name if they are raw rows: for a new task, for one that reads tables, or with options of tables.
+    """Return DataFrames by name if they are raw rows: for a new task, for one that reads tables,
+    or with options of tables.
 
     For trees, `(x, y)` are raw rows, too.
     """
@@ -81,7 +85,10 @@ def name_pair_labels(given: Given, pairs: Sequence[Sequence[Any]]) -> str | None
 
 
 def resolve_frame_options(given: Given) -> DataOptions:
-    """Return the options for DataFrames of raw rows, with their defaults. Raises `UsageError` for one that does not fit."""
+    """Return the options for DataFrames of raw rows, with their defaults.
+
+    Raises `UsageError` for one that does not fit.
+    """
     options = given.options
     check_frame_options(options)
     if given.kind in LEARNED and not is_model(given.task):
@@ -105,7 +112,10 @@ def _is_one_series(given: Given) -> bool:
 
 
 def complete_model(given: Given, frames: Mapping[str, Any] | None) -> Task:
-    """Return the task of a `Task` or a Keras model. A model of plain rows gets its width and its classes from DataFrames."""
+    """Return the task of a `Task` or a Keras model.
+
+    A model of plain rows gets its width and its classes from DataFrames.
+    """
     if frames is None or not is_model(given.task) or given.input_kind is not None or given.options.no_header:
         return resolve_task(given, None)
     ignored = [*list_texts(given.options.ignore_column)]

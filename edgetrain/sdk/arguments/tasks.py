@@ -63,16 +63,19 @@ def resolve_task(given: Given, clients: Mapping[str, Sequence[Any]] | None) -> T
         return model if isinstance(model, Task) else model()
     if hasattr(model, "state_dict") or hasattr(model, "get_params"):
         raise TaskNotFound(
-            f"the task is {type(model).__name__}, which is not a Keras model: expected a file with initial_weights, train and "
+            f"the task is {type(model).__name__}, which is not a Keras model: "
+            "expected a file with initial_weights, train and "
             'evaluate (docs/own_trainer.md), as in edgetrain.simulate("trainer.py", data=parts)'
         )
     if isinstance(model, Trees):
         raise TaskNotFound(
-            'the task is Trees, which belongs into a task\'s file: edgetrain.simulate("NAME", model="trees", data=(x, y)) writes one'
+            'the task is Trees, which belongs into a task\'s file: edgetrain.simulate("NAME", model="trees", data=(x, '
+            "y)) writes one"
         )
     if not callable(model):
         raise TaskNotFound(
-            f'the task is {type(model).__name__}: expected a name, a task\'s file or a Keras model, as in edgetrain.simulate("digits") or '
+            f"the task is {type(model).__name__}: expected a name, a task's file or a Keras model, "
+            'as in edgetrain.simulate("digits") or '
             f"edgetrain.simulate(keras_model, {RIGHT_DATA})"
         )
     if not isinstance(given.learner, Linear | None):
@@ -121,7 +124,9 @@ def resolve_task(given: Given, clients: Mapping[str, Sequence[Any]] | None) -> T
 
 
 def _has_soft_labels(task: Task, ys: Sequence[Any]) -> bool:
-    """Return whether a model with one output is meant for classes, and gets numbers from 0 to 1 of which some are neither."""
+    """Return whether a model with one output is meant for classes,
+    and gets numbers from 0 to 1 of which some are neither.
+    """
     if task.kind == "regression" or not isinstance(task, ShortTask) or task.shapes.outputs:
         return False
     if not all(y.dtype.kind in "fiub" and ((y >= 0) & (y <= 1)).all() for y in ys):
@@ -139,8 +144,8 @@ def _choose_loss_for_soft_labels(task: Task, given: Given) -> str | None:
     ending = task.shapes.ending if isinstance(task, ShortTask) else None
     if ending is None:
         raise UsageError(
-            "some labels lie between 0 and 1, and the model returns logits: expected a final sigmoid or softmax, and a loss "
-            "without from_logits"
+            "some labels lie between 0 and 1, and the model returns logits: expected a final sigmoid or softmax, "
+            "and a loss without from_logits"
         )
     if task.origins.get("loss") == COMPILE:
         return None

@@ -29,7 +29,10 @@ from edgetrain.tasks.partition import Split
 def add_test_set(
     task: Task, data: Split | ClientSource, given: Given, inputs: Inputs | None = None
 ) -> Split | ClientSource:
-    """Add the test set, whose names mean the same as those of the clients' data. `inputs` has converted these, if they are in memory."""
+    """Add the test set, whose names mean the same as those of the clients' data.
+
+    `inputs` has converted these, if they are in memory.
+    """
     if given.test is None:
         return data
     if isinstance(data, Split | PublicSource) or task.kind == "detection":
@@ -52,7 +55,8 @@ def add_test_set(
         inputs = inputs or Inputs(task, data.columns)
     elif is_frame(x) and not (isinstance(data, ArraySource) or columns_of(task) or input_names(task)):
         raise UsageError(
-            "test is a DataFrame, but the data are files: expected test=(x, y) with arrays in the order of their columns"
+            "test is a DataFrame, but the data are files: "
+            "expected test=(x, y) with arrays in the order of their columns"
         )
     return WithTestSet(task, data, (inputs or Inputs(task)).example("test", x, y))
 

@@ -1,4 +1,7 @@
-"""Additional accounts of an embedded cloud, such as a site's or the mask keeper's. `data_dir` is always the first account's."""
+"""Additional accounts of an embedded cloud, such as a site's or the mask keeper's.
+
+`data_dir` is always the first account's.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
@@ -24,7 +27,8 @@ def start_account(data_dir: Path, account: str, *, region: str | None = None) ->
     A new account is created in `region`, by default in the first account's. It stops and starts with the first account.
 
     Raises:
-        UsageError: the id or the region is invalid, the id is the first account's, or the account exists in another region.
+        UsageError: the id or the region is invalid, the id is the first account's,
+            or the account exists in another region.
         CloudDidNotStart: the account's process ended immediately; its log has the reason.
     """
     from edgetrain.deployment import process
@@ -50,8 +54,8 @@ def connect_account(data_dir: Path, account: str) -> Connection:
     known = list(process.additional_accounts(data_dir))
     if account in known:
         raise CloudNotRunning(
-            f"account {account} of the embedded cloud on {data_dir} is not running: start it with `edgetrain up --detach`, "
-            "after `edgetrain down` if the cloud runs"
+            f"account {account} of the embedded cloud on {data_dir} is not running: "
+            "start it with `edgetrain up --detach`, after `edgetrain down` if the cloud runs"
         )
     raise CloudNotRunning(
         f"the embedded cloud on {data_dir} has no account {account}, only {', '.join((FIRST.account, *known))}: "
@@ -62,9 +66,12 @@ def connect_account(data_dir: Path, account: str) -> Connection:
 def deploy_to_account(
     data_dir: Path, account: str, context: Mapping[str, str], stacks: Sequence[str], say: Callable[[str], None]
 ) -> Connection:
-    """Deploy these stacks of the application, and their dependencies, to an additional account. Start the account unless it runs.
+    """Deploy these stacks of the application, and their dependencies, to an additional account.
 
-    The application is synthesised with `context`, unless the cached assembly is current. Several threads may call this at once.
+    Start the account unless it runs.
+
+    The application is synthesised with `context`, unless the cached assembly is current.
+    Several threads may call this at once.
 
     Raises:
         UsageError: the id or a value of the context is invalid.

@@ -67,9 +67,11 @@ class Connection:
         return str(self.client("sts").get_caller_identity()["Account"])
 
     def resolve(self) -> "Connection":
-        """Return the connection with the region and the endpoint of the user's profile, for programs that may read it differently.
+        """Return the connection with the region and the endpoint of the user's profile,
+        for programs that may read it differently.
 
-        If the profile's role needs an MFA code, it also has the session's keys. Otherwise each program would ask for another code.
+        If the profile's role needs an MFA code, it also has the session's keys.
+        Otherwise each program would ask for another code.
         """
         from edgetrain.sdk.cloud.credentials import load_credentials, needs_mfa_code, open_settings
 
@@ -120,7 +122,9 @@ class Connection:
 
 
 def _refuse_page(response_dict: Mapping[str, Any], **_: Any) -> None:
-    """Reject an HTML page as a response. AWS sends JSON or XML, so the page comes from a proxy, and botocore cannot read it.
+    """Reject an HTML page as a response.
+
+    AWS sends JSON or XML, so the page comes from a proxy, and botocore cannot read it.
 
     Raises:
         UsageError: the response is an HTML page.
@@ -129,5 +133,6 @@ def _refuse_page(response_dict: Mapping[str, Any], **_: Any) -> None:
     kind = response_dict["headers"].get("content-type", "")
     if 400 <= status < 500 and kind.startswith("text/html"):
         raise UsageError(
-            f"a proxy answered instead of AWS (status {status}): ask its administrator for access, or add the host to NO_PROXY"
+            f"a proxy answered instead of AWS (status {status}): ask its administrator for access, "
+            "or add the host to NO_PROXY"
         )

@@ -36,15 +36,20 @@ class Problem:
 
 
 def open_settings() -> Any:
-    """Return a botocore session with the profile that the CDK selects. botocore would prefer `AWS_DEFAULT_PROFILE` to `AWS_PROFILE`."""
+    """Return a botocore session with the profile that the CDK selects.
+    botocore would prefer `AWS_DEFAULT_PROFILE` to `AWS_PROFILE`.
+    """
     return Session(session_vars={"profile": (None, ["AWS_PROFILE", "AWS_DEFAULT_PROFILE"], None, None)})
 
 
 def load_credentials(session: Any) -> Any:
-    """Return the current keys of a boto3 session, or None if it has none. This may run a program, or ask for an MFA code.
+    """Return the current keys of a boto3 session, or None if it has none.
+
+    This may run a program, or ask for an MFA code.
 
     Raises:
-        BotoCoreError, ClientError: they cannot be loaded. botocore itself lets Python's errors pass, which do not name the profile.
+        BotoCoreError, ClientError: they cannot be loaded.
+            botocore itself lets Python's errors pass, which do not name the profile.
     """
     try:
         credentials = session.get_credentials()
@@ -69,7 +74,9 @@ def needs_mfa_code() -> bool:
 
 
 def explain_credentials(error: BaseException) -> Problem | None:
-    """Return the cause and the remedy if this is botocore's or AWS's error about the user's settings, and otherwise None."""
+    """Return the cause and the remedy if this is botocore's or AWS's error about the user's settings,
+    and otherwise None.
+    """
     if isinstance(error, exceptions.ClientError):
         return _explain_refusal(error)
     if isinstance(error, exceptions.NoCredentialsError):
@@ -145,7 +152,9 @@ def _has_keys_in_environment() -> bool:
 
 
 def _find_profile(*settings: str) -> str | None:
-    """Return the selected profile, or the nearest one from which it takes its credentials, that has one of these settings."""
+    """Return the selected profile, or the nearest one from which it takes its credentials,
+    that has one of these settings.
+    """
     session = open_settings()
     profiles: dict[str, Mapping[str, Any]] = dict(session.full_config["profiles"])
     name = session.profile or "default"

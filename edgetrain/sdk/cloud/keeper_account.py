@@ -28,9 +28,11 @@ def deploy_keeper(data_dir: Path, account: str, say: Callable[[str], None]) -> s
 
 
 def keeper_context(data_dir: Path, account: str | None, say: Callable[[str], None]) -> dict[str, str]:
-    """Deploy the mask keeper to its own account if it has one, and return the context with which the application uses it.
+    """Deploy the mask keeper to its own account if it has one,
+    and return the context with which the application uses it.
 
-    `account` is remembered: None means the account chosen last. The first account's id moves the keeper back into the application.
+    `account` is remembered: None means the account chosen last.
+    The first account's id moves the keeper back into the application.
 
     Raises:
         UsageError: the id is invalid.

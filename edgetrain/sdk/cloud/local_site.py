@@ -1,4 +1,6 @@
-"""Stands in for CloudFront on the operator's machine: serves the published web app, and passes `/api/` on to the API."""
+"""Stands in for CloudFront on the operator's machine: serves the published web app,
+and passes `/api/` on to the API.
+"""
 
 from collections.abc import Callable, Iterable
 from http import client as http
@@ -47,7 +49,8 @@ def serve_site(connection: Connection, on_ready: Callable[[str], None]) -> None:
         server.prepare()
     except OSError as error:
         raise PortInUse(
-            f"port {port}, to which the sign-in returns, is not free: stop the program that uses it, or deploy with -c web_port=N"
+            f"port {port}, to which the sign-in returns, is not free: stop the program that uses it, "
+            "or deploy with -c web_port=N"
         ) from error
     try:
         on_ready(f"{url}/")

@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 
 #: A stack also lists resources that it has not created yet, or has deleted in a rollback.
 EXISTING = ("CREATE_COMPLETE", "UPDATE_", "IMPORT_", "DELETE_FAILED")
-#: Description of our functions (edgetrain/deployment/constructs/least_privilege_function.py), which ends with the name of their state or
-#: route.
+#: Description of our functions (edgetrain/deployment/constructs/least_privilege_function.py),
+#: which ends with the name of their state or route.
 DESCRIPTION = re.compile(r"^Edgetrain: [a-z ]+ (?P<state>[A-Z]\w*)$")
 #: Lambda's own lines about a call. Those of a crash or a time-out have a status.
 ROUTINE = re.compile(r"(START|END|REPORT) RequestId: (?!.*Status:)", re.DOTALL)

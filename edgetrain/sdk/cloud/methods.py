@@ -64,14 +64,17 @@ class CloudMethods:
         return follow_logs(reader, interval=self._session.poll_interval) if follow else iter(reader.read())
 
     def setup(self, operator: str | None = None, *, coco: bool = True) -> "SetupDocument":
-        """Finish a deployment: serve the pretrained detectors, import the sample digits, publish the web app, and invite an operator.
+        """Finish a deployment: serve the pretrained detectors, import the sample digits, publish the web app,
+        and invite an operator.
 
         It leaves out what is not deployed, and never replaces data, versions or passwords, so it can be repeated.
 
         Args:
-            operator: The name of a person who may manage the deployment in the console. The result has the generated password.
+            operator: The name of a person who may manage the deployment in the console.
+                The result has the generated password.
                 For an e-mail address, Cognito mails it.
-            coco: Whether DETR is downloaded (167 MB) and served as task `coco`. If that fails, the result has a `coco_failure`.
+            coco: Whether DETR is downloaded (167 MB) and served as task `coco`.
+                If that fails, the result has a `coco_failure`.
 
         Raises:
             UsageError: The operator's name is invalid, or belongs to a machine user.
@@ -82,9 +85,11 @@ class CloudMethods:
         return set_up(self._session.connection, self._session.reporter.note, operator, coco=coco)
 
     def doctor(self, on_finding: "Callable[[DoctorFinding], None] | None" = None) -> "DoctorDocument":
-        """Use the deployment as its people and devices do, and return whether it is `healthy`, with the `findings` of all checks.
+        """Use the deployment as its people and devices do, and return whether it is `healthy`,
+        with the `findings` of all checks.
 
-        It deletes the machine user, the device, the image and the run that it needs. The findings contain no account number and no secret.
+        It deletes the machine user, the device, the image and the run that it needs.
+        The findings contain no account number and no secret.
         `release` names the release of Edgetrain that wrote the deployment, and the `steps` of its upgrade.
 
         Args:

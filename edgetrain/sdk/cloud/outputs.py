@@ -53,8 +53,8 @@ OPTIONAL = (
 class Outputs:
     """Physical names of the deployed resources.
 
-    If the stacks of the API are not deployed, their fields are None and `endpoints` (task -> endpoint) is empty; `require` then raises an
-    error with an explanation.
+    If the stacks of the API are not deployed, their fields are None and `endpoints` (task -> endpoint) is empty;
+    `require` then raises an error with an explanation.
     """
 
     data_bucket: str
@@ -147,7 +147,10 @@ def make_deploy_command(stack: str) -> str:
 
 
 def list_later_commands(deployed: Collection[str]) -> dict[str, str]:
-    """Return what an application with these stacks lacks -> the command that adds it. Nothing if they are not the application's."""
+    """Return what an application with these stacks lacks -> the command that adds it.
+
+    Nothing if they are not the application's.
+    """
     prefix = prefix_of()
     if prefix + STACKS[0] not in deployed:
         return {}

@@ -1,4 +1,6 @@
-"""Keep an embedded cloud on its port from one start to the next: devices and sites have stored it with the API's URL."""
+"""Keep an embedded cloud on its port from one start to the next:
+devices and sites have stored it with the API's URL.
+"""
 
 import re
 from collections.abc import Callable
@@ -37,9 +39,9 @@ def start_on_port(
     current = urlsplit(running.endpoint).port
     if last not in {None, current}:
         note(
-            f"Warning: the port has changed from {last} to {current}, so devices and sites that have enrolled no longer reach "
-            f"the API. If there are any, start the cloud on port {last} again, "
-            "or give devices the new URL: `edgetrain device run --api URL`."
+            f"Warning: the port has changed from {last} to {current}, "
+            "so devices and sites that have enrolled no longer reach the API. If there are any, "
+            f"start the cloud on port {last} again, or give devices the new URL: `edgetrain device run --api URL`."
         )
     data_dir.mkdir(parents=True, exist_ok=True)
     replace_file(record, f"{current}\n{place}".encode())

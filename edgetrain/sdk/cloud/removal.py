@@ -1,7 +1,7 @@
 """Deletes the application with the resources that its stacks retain: data, models, accounts and keys.
 
-Nothing is remembered between two calls. CloudFormation lists the resources of a deleted stack for 90 days, so a later call finds
-whatever an interrupted one has left.
+Nothing is remembered between two calls. CloudFormation lists the resources of a deleted stack for 90 days,
+so a later call finds whatever an interrupted one has left.
 """
 
 import time
@@ -71,7 +71,9 @@ def find_leftovers(connection: Connection, prefix: str, of: Sequence[str] = APPL
 
 
 def remove(connection: Connection, prefix: str, say: Say, of: Sequence[str] = APPLICATION) -> list[str]:
-    """Delete the stacks with this prefix and their retained resources. Returns a message for each one that could not be deleted.
+    """Delete the stacks with this prefix and their retained resources.
+
+    Returns a message for each one that could not be deleted.
 
     Can be repeated after an interruption, and works while a stack is being created or deleted.
     """

@@ -1,4 +1,6 @@
-"""Sets a deployment up from this machine, with the steps of `edgetrain.server.setup`, which replace nothing of the user's."""
+"""Sets a deployment up from this machine, with the steps of `edgetrain.server.setup`,
+which replace nothing of the user's.
+"""
 
 from edgetrain.contracts import RunInput
 from edgetrain.contracts.sample_inputs import SAMPLE_TASK, sample_input
@@ -26,9 +28,11 @@ from edgetrain.tasks.registry import get_task
 
 
 def set_up(connection: Connection, say: Say, operator: str | None = None, *, coco: bool = True) -> SetupDocument:
-    """Serve the pretrained detectors, import the sample data, publish the web app and invite the operator, as far as they are deployed.
+    """Serve the pretrained detectors, import the sample data, publish the web app and invite the operator,
+    as far as they are deployed.
 
-    Each step can be repeated. The operator is checked first and invited last, so that no other failure loses the password.
+    Each step can be repeated.
+    The operator is checked first and invited last, so that no other failure loses the password.
     An operator who is given by an e-mail address gets the password by mail.
     With `coco`, DETR is downloaded and served as task `coco`. If that fails, the result has the reason.
 
@@ -80,7 +84,10 @@ def set_up(connection: Connection, say: Say, operator: str | None = None, *, coc
 
 
 def import_sample(federation: Federation, say: Say) -> bool:
-    """Import the sample task's data, unless the task has data, versions or a program of the user's. Returns whether it did."""
+    """Import the sample task's data, unless the task has data, versions or a program of the user's.
+
+    Returns whether it did.
+    """
 
     def load() -> Sample:
         return build_sample(model_in_use(federation, get_task(SAMPLE_TASK)), say)

@@ -1,6 +1,8 @@
-"""Writes one part of a deployment's setup as a zip file: `python -m edgetrain.sdk.cloud.setup_archives PART APPLICATION FOLDER`.
+"""Writes one part of a deployment's setup as a zip file:
+`python -m edgetrain.sdk.cloud.setup_archives PART APPLICATION FOLDER`.
 
-A synthesis runs this in a process of its own, because it must not load TensorFlow. The last line of the output is the file's name.
+A synthesis runs this in a process of its own, because it must not load TensorFlow.
+The last line of the output is the file's name.
 """
 
 import sys

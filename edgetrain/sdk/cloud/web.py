@@ -34,7 +34,8 @@ class Web:
         return publish_site(session.connection, session.reporter.note, None if dist is None else from_home(dist))
 
     def serve(self, on_ready: Callable[[str], None] | None = None) -> None:
-        """Serve the web app of a deployment with `-c cloudfront=no` to this machine's browsers, until it is interrupted.
+        """Serve the web app of a deployment with `-c cloudfront=no` to this machine's browsers,
+        until it is interrupted.
 
         Args:
             on_ready: Is called with the URL as soon as that answers. Default: it is printed as a note.

@@ -78,7 +78,10 @@ def publish_site(connection: "Connection", say: Say, dist: Path | None = None) -
 
 
 def set_up_site(connection: "Connection", say: Say) -> None:
-    """Publish the application's web app, unless the user has published a page of their own. Raises what `publish_site` does."""
+    """Publish the application's web app, unless the user has published a page of their own.
+
+    Raises what `publish_site` does.
+    """
     if not connect_site(connection).publish_unless_custom(lambda: read_bundle(web_bundle(application_dir(), say)), say):
         say(CUSTOM_PAGE_STAYS)
 

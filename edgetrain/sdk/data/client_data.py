@@ -1,4 +1,6 @@
-"""Imports data with one part per client: reads it as a stream, uploads it in several threads, and activates the complete data set."""
+"""Imports data with one part per client: reads it as a stream, uploads it in several threads,
+and activates the complete data set.
+"""
 
 import hashlib
 from collections import deque
@@ -53,8 +55,8 @@ UPLOADS: Final = 8
 #: Maximum size of the test set for each round's model. The clients' own test sets are not limited.
 TEST_EXAMPLES: Final = 10_000
 SMALL_TEST: Final = (
-    "The test set has less than half its share, because the other examples were for training before: for a larger one, give a "
-    "larger --test-share, or import under a new task name"
+    "The test set has less than half its share, because the other examples were for training before: "
+    "for a larger one, give a larger --test-share, or import under a new task name"
 )
 
 
@@ -73,7 +75,8 @@ class _Import:
     client_tests: dict[str, ClientData] = field(default_factory=dict)
     #: Client -> number of its training examples by label.
     labels: dict[str, Counts] = field(default_factory=dict)
-    #: The hashes of the training examples; None for generated data, for forecasts, and for images, whose readers count copies.
+    #: The hashes of the training examples; None for generated data, for forecasts, and for images,
+    #: whose readers count copies.
     trained: list[Keys] | None = None
 
     def put(self, part: ClientPart) -> ClientPart | None:
@@ -144,9 +147,11 @@ def store_clients(
 ) -> DataIndex:
     """Store each client's training and test examples and their index. Runs use them only after `make_current`.
 
-    The id of the data set is a hash of its files and of the task's settings for examples. So a second call stores only what is missing.
+    The id of the data set is a hash of its files and of the task's settings for examples.
+    So a second call stores only what is missing.
     Examples keep the sides that they had in the task's earlier data, which are then part of the id.
-    Each round's model is evaluated on a random sample of at most `test_examples` test examples of all clients, drawn with `seed`.
+    Each round's model is evaluated on a random sample of at most `test_examples` test examples of all clients,
+    drawn with `seed`.
     `progress` receives the number of stored parts and the total.
 
     Raises:

@@ -1,6 +1,8 @@
-"""The clients of a simulation whose trainer has its own `read`: one folder each (docs/own_trainer.md#read-your-own-files).
+"""The clients of a simulation whose trainer has its own `read`:
+one folder each (docs/own_trainer.md#read-your-own-files).
 
-The data stay where they are. In their place, the data set has the calls of `read` and the numbers of the items that are held out.
+The data stay where they are.
+In their place, the data set has the calls of `read` and the numbers of the items that are held out.
 """
 
 import os
@@ -35,7 +37,9 @@ TESTER: Final = "test"
 
 @dataclass(frozen=True)
 class ClientFolders:
-    """Each client's folder by its id, and the folder of a common `test` set. `test_share` is None unless the user has chosen it."""
+    """Each client's folder by its id, and the folder of a common `test` set.
+    `test_share` is None unless the user has chosen it.
+    """
 
     kind: ClassVar[str] = "the clients' own"
 
@@ -46,7 +50,10 @@ class ClientFolders:
 
     @property
     def hold_out(self) -> StableHoldOut:
-        """Return the choice of test examples, which is that of a site or a device. With a common test set, there are none by default."""
+        """Return the choice of test examples, which is that of a site or a device.
+
+        With a common test set, there are none by default.
+        """
         usual = SiteData().test_share if self.test is None else 0
         return StableHoldOut(usual if self.test_share is None else self.test_share)
 
@@ -100,8 +107,8 @@ def _subfolders(root: Path, test: Path | None, remarks: Remarks) -> dict[str, Pa
     if Split.TRAINING in splits and len(splits - {None}) > 1:
         names = " and ".join(name for name in found if name.lower() in SPLIT_NAMES)
         raise UsageError(
-            f"{root} has the subfolders {names}, which are splits and not clients: expected {RIGHT_FOLDERS}. Each client's folder "
-            "may have such splits"
+            f"{root} has the subfolders {names}, which are splits and not clients: expected {RIGHT_FOLDERS}. "
+            "Each client's folder may have such splits"
         )
     return found
 
@@ -109,7 +116,9 @@ def _subfolders(root: Path, test: Path | None, remarks: Remarks) -> dict[str, Pa
 def store_folders(
     data: ObjectStore, built: BuiltProgram, folders: ClientFolders, progress: Callable[[int, int], None] | None
 ) -> DataIndex:
-    """Call the trainer's `read` for each folder to count its examples, and store the index. `progress` gets the clients done and all.
+    """Call the trainer's `read` for each folder to count its examples, and store the index.
+
+    `progress` gets the clients done and all.
 
     Raises:
         TaskInvalid: the trainer cannot be imported from what clients get.
@@ -213,8 +222,8 @@ def _read_test(
 def _remark_on_tests(clients: tuple[ClientData, ...], tests: tuple[ClientData, ...], remarks: Remarks) -> None:
     if not tests:
         remarks.state(
-            "There are no metrics, because no client holds out any examples: expected more of them, a larger --test-share, or a "
-            "common test set (--test DIR)"
+            "There are no metrics, because no client holds out any examples: "
+            "expected more of them, a larger --test-share, or a common test set (--test DIR)"
         )
         return
     for client in sorted({one.client for one in clients} - {one.client for one in tests}):

@@ -50,8 +50,8 @@ def hold_out(
 ) -> DataIndex:
     """Move a `share` of each client's examples (rounded down) to a test set, and make the new data set current.
 
-    Examples on which no model has trained are taken first, in an order that `seed` decides. Repeating the call stores nothing new. The
-    common test set does not change. Writes the objects first, then the index, then the pointer.
+    Examples on which no model has trained are taken first, in an order that `seed` decides. Repeating the call stores
+    nothing new. The common test set does not change. Writes the objects first, then the index, then the pointer.
 
     Raises:
         UsageError: `share` is not between 0 and 1, or the clients already have test sets.
@@ -101,7 +101,10 @@ def hold_out(
 
 
 def hold_out_for_own_models(federation: Federation, run_input: Mapping[str, Any]) -> str | None:
-    """Give the clients test sets if the run is personalised and they have none. Returns a sentence about that, or None."""
+    """Give the clients test sets if the run is personalised and they have none.
+
+    Returns a sentence about that, or None.
+    """
     wanted = parse_input(run_input)
     index = read_index(federation.data, run_input["task"])
     if wanted.personal:
@@ -120,7 +123,10 @@ def hold_out_for_own_models(federation: Federation, run_input: Mapping[str, Any]
     if not settings_of_run(wanted, read_program(federation.models, index)[1], code).is_personal:
         return None
     if index.test_row_clients:
-        return "test clients do not train, so their own models are the global one: use --test-share to measure personal models"
+        return (
+            "test clients do not train, so their own models are the global one: "
+            "use --test-share to measure personal models"
+        )
     hold_out(federation, wanted.task, OWN_MODELS_SHARE, wanted.seed)
     return "each client holds out a tenth of its examples, on which its own model is measured"
 

@@ -37,7 +37,10 @@ def serialise_data_settings(task: Task, encoding: Encoding) -> dict[str, Any]:
 
 
 def count_labels(y: npt.NDArray[Any], encoding: Encoding) -> Counts:
-    """Count the examples of each label; for sequences the steps, for a detector the objects. Regression has no counts."""
+    """Count the examples of each label; for sequences the steps, for a detector the objects.
+
+    Regression has no counts.
+    """
     if encoding.kind == "regression":
         return np.zeros(0, np.int64)
     if encoding.kind == "multilabel":

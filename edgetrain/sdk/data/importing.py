@@ -46,11 +46,12 @@ def import_task(
 ) -> ImportDocument:
     """Build the program, store the data, and make both current when everything is stored.
 
-    `split` is a split of the task's own data, or a source of client data, whose test sample is drawn with `seed`, or the folders of a
-    simulation's clients. `model` defaults to the
-    current one, or to the task's first; for `detection`, to the one that was chosen by name, or else to that of its versions with
-    such classes, or else to the one that suits the data.
-    `stored` receives the number of stored objects and the total; or `counting` gives such a function, and is entered after the build.
+    `split` is a split of the task's own data, or a source of client data, whose test sample is drawn with `seed`,
+    or the folders of a simulation's clients. `model` defaults to the current one, or to the task's first;
+    for `detection`, to the one that was chosen by name, or else to that of its versions with such classes,
+    or else to the one that suits the data.
+    `stored` receives the number of stored objects and the total; or `counting` gives such a function,
+    and is entered after the build.
     `built` is the result of `build_first_program`, if the caller has it. An interrupted
     import does not affect runs.
 
@@ -129,7 +130,9 @@ def build_first_program(
 def fit_task_to_data(
     task: Task, data: Split | ClientSource | ClientFolders | None, model: str | None, progress: Progress
 ) -> Task:
-    """Return the task as the data and the chosen model define it. If the data choose the model, `progress` gets the reason.
+    """Return the task as the data and the chosen model define it.
+
+    If the data choose the model, `progress` gets the reason.
 
     Raises:
         UsageError: the task has no such model, or defines other classes.
@@ -157,8 +160,8 @@ def _note_pretrained_coco(federation: Federation, task: str, progress: Progress)
     live = find_live(federation.models, task) if task == COCO_TASK else None
     if live is not None and is_detr(live):
         progress(
-            f"Version {live.version} of task {task} is the pretrained detector of `edgetrain setup`. Your versions follow it, "
-            "and it answers until you promote one. To serve both, give your task another name."
+            f"Version {live.version} of task {task} is the pretrained detector of `edgetrain setup`. Your versions "
+            "follow it, and it answers until you promote one. To serve both, give your task another name."
         )
 
 
@@ -180,7 +183,9 @@ def program_in_use(federation: Federation, task: str) -> ProgramPointer | None:
 
 
 def model_in_use(federation: Federation, task: Task) -> str | None:
-    """Return the model of the task's current program, or None if there is no program or the task no longer has this model."""
+    """Return the model of the task's current program,
+    or None if there is no program or the task no longer has this model.
+    """
     pointer = current_program(federation.models, task.name)
     if pointer is None:
         return None

@@ -66,7 +66,8 @@ class DataMethods:
     ) -> "ImportDocument":
         """Upload the clients' data and the task's training program. New runs and trainings of the task use them.
 
-        A Keras model needs a `name`, which becomes that of its task. The other arguments are those of `edgetrain.simulate`.
+        A Keras model needs a `name`, which becomes that of its task.
+        The other arguments are those of `edgetrain.simulate`.
 
         Raises:
             UsageError: An argument is invalid; the message shows a right one.
@@ -107,7 +108,9 @@ class DataMethods:
         return document
 
     def task(self, task: str | Path) -> "Task":
-        """Return a task by its name or file, like `edgetrain.get_task`; also one that `import_data` has made in this program."""
+        """Return a task by its name or file, like `edgetrain.get_task`;
+        also one that `import_data` has made in this program.
+        """
         from edgetrain.tasks.files.stand_ins import for_users
 
         return for_users(self._session.find_task(format_task_argument(task)))
@@ -122,9 +125,12 @@ class DataMethods:
         max_objects: int | None = None,
         fresh: bool = False,
     ) -> "BuildDocument":
-        """Build a task's training program with TensorFlow, and upload it for new runs. `import_data` does this if it is missing.
+        """Build a task's training program with TensorFlow, and upload it for new runs.
 
-        If the task no longer fits its imported data, only the files are written, and the result's `not_uploaded` says why.
+        `import_data` does this if it is missing.
+
+        If the task no longer fits its imported data, only the files are written,
+        and the result's `not_uploaded` says why.
 
         Args:
             task: The task's name or file.
@@ -153,7 +159,9 @@ class DataMethods:
         )
 
     def hold_out(self, task: str | Path, share: float = 0.2, *, seed: int = 0) -> "HoldOutDocument":
-        """Give each client its own test set: this `share` of its imported examples. Runs use them with `evaluation_clients`.
+        """Give each client its own test set: this `share` of its imported examples.
+
+        Runs use them with `evaluation_clients`.
 
         Raises:
             UsageError: The share is not between 0 and 1, or the clients have test sets already.
@@ -191,9 +199,12 @@ class DataMethods:
         return tensors["x"], tensors["y"]
 
     def erase(self, task: str | Path, client: str, *, confirm: Callable[[], None] = lambda: None) -> "ErasedDocument":
-        """Delete one client's examples from all data sets of a task, and its updates from all runs. This cannot be undone.
+        """Delete one client's examples from all data sets of a task, and its updates from all runs.
 
-        Models keep what they have learned from the client (docs/privacy.md#erase-a-client). If the call is interrupted, repeat it.
+        This cannot be undone.
+
+        Models keep what they have learned from the client (docs/privacy.md#erase-a-client).
+        If the call is interrupted, repeat it.
 
         Args:
             task: The task's name or file.
@@ -226,16 +237,18 @@ class DataMethods:
         runs: str | Sequence[str] = (),
         confirm: "bool | Callable[[PruneDocument], bool]" = False,
     ) -> "PruneDocument":
-        """Return which old runs, evaluations, trainings, versions and data sets can go, and with `confirm` delete them for good.
+        """Return which old runs, evaluations, trainings, versions and data sets can go,
+        and with `confirm` delete them for good.
 
-        What is in use stays, and so do all records (docs/runbook.md#delete-what-is-old). If the call is interrupted, repeat it.
+        What is in use stays, and so do all records (docs/runbook.md#delete-what-is-old).
+        If the call is interrupted, repeat it.
 
         Args:
             task: The task's name or file; by default all tasks.
             older_than: Delete only what is older than this number of days.
             keep: Keep this number of a task's newest items of each kind.
-            only: Some of `runs`, `evaluations`, `trainings`, `versions` and `datasets`; by default all. Or `stray-files`: files that were
-                uploaded with a task, although its code does not name them.
+            only: Some of `runs`, `evaluations`, `trainings`, `versions` and `datasets`; by default all.
+                Or `stray-files`: files that were uploaded with a task, although its code does not name them.
             runs: Delete only these runs, even if their versions are in use. The versions stay.
             confirm: True to delete, or a function that gets the preview and returns whether to delete.
         """

@@ -31,10 +31,11 @@ def partition(
 
     Args:
         x: The examples: an array, a DataFrame, or a dict of named inputs.
-        y: Their labels. Numbers that are learned count as ten classes of equal size. Of a dict or a list with labels for several
-            heads, the first decides.
+        y: Their labels. Numbers that are learned count as ten classes of equal size.
+            Of a dict or a list with labels for several heads, the first decides.
         clients: The number of clients.
-        method: `dirichlet` draws the clients' shares of each class (Hsu et al. 2019). `iid` gives each client an equal random part.
+        method: `dirichlet` draws the clients' shares of each class (Hsu et al. 2019).
+            `iid` gives each client an equal random part.
             `shards` sorts the examples by class, cuts them into shards, and deals these out (McMahan et al. 2017).
         alpha: For `dirichlet`: small values give each client few classes. Default: 0.3.
         shards_per_client: For `shards`. Default: 2.

@@ -18,17 +18,20 @@ AT_ONCE: Final = 256
 class HeldOutSample:
     """A uniform random sample of at most `most` of the added examples.
 
-    Each example gets a random number from the seed and its client's name, and those with the smallest numbers are kept (bottom-k
-    sampling). So the sample does not depend on the order of the clients, and at most `most` examples are in memory.
+    Each example gets a random number from the seed and its client's name,
+    and those with the smallest numbers are kept (bottom-k sampling).
+    So the sample does not depend on the order of the clients, and at most `most` examples are in memory.
 
-    If they `are_forecasts`, the sample keeps their order, and the first client's part ends with consecutive examples, which reports plot.
+    If they `are_forecasts`, the sample keeps their order, and the first client's part ends with consecutive examples,
+    which reports plot.
     """
 
     def __init__(self, most: int, seed: int, *, are_forecasts: bool = False) -> None:
         self._are_forecasts = are_forecasts
         self._most = most
         self._seed = seed
-        #: A heap of the kept examples, whose first one is dropped next: minus its draw, minus its number, and its row in `_kept`.
+        #: A heap of the kept examples, whose first one is dropped next: minus its draw, minus its number,
+        #: and its row in `_kept`.
         self._heap: list[tuple[float, int, int]] = []
         self._added = 0
         #: The number of added examples after each client.
@@ -101,7 +104,9 @@ def _favour_latest(draws: Array) -> Array:
 
 
 def _reorder(array: Array, order: npt.NDArray[np.int64]) -> None:
-    """Move row `order[i]` to position i in place, along the cycles of the permutation: a copy might not fit in memory."""
+    """Move row `order[i]` to position i in place, along the cycles of the permutation:
+    a copy might not fit in memory.
+    """
     left = order.copy()
     for first in range(len(order)):
         place = first

@@ -37,32 +37,34 @@ FIRST_ID: Final = "first_id"
 #: The entry that says that its files have kept the sides that they had with other input settings.
 TRACED: Final = "traced_sides"
 UNREADABLE: Final = (
-    "An earlier data set of this task can no longer be read, so versions that were trained on it may know test examples: "
-    "compare versions on new files, with `edgetrain evaluate --data`."
+    "An earlier data set of this task can no longer be read, so versions that were trained on it may know test "
+    "examples: compare versions on new files, with `edgetrain evaluate --data`."
 )
 UNCOUNTED: Final = (
-    "Models of other imports may have trained on test examples, which cannot be counted because rows are often equal by chance: "
-    "compare versions on new files, with `edgetrain evaluate --data`."
+    "Models of other imports may have trained on test examples, which cannot be counted because rows are often equal "
+    "by chance: compare versions on new files, with `edgetrain evaluate --data`."
 )
 KEPT: Final = (
     "Examples of earlier imports stay in the training or the test set, whatever the seed, unless the share has changed"
 )
 OTHER_SETTINGS: Final = (
-    "The task's `input_kind` has changed, so recordings may have changed sides, and models of other imports may have trained on test "
-    "examples: compare versions on new files, with `edgetrain evaluate --data`."
+    "The task's `input_kind` has changed, so recordings may have changed sides, and models of other imports may have "
+    "trained on test examples: compare versions on new files, with `edgetrain evaluate --data`."
 )
 LONGER_TEST: Final = (
     "The test period has grown, or has other clients, so models of other imports may have trained on a part of it: "
     "compare versions on new files, with `edgetrain evaluate --data`."
 )
 RESTORED: Final = (
-    "An erased client is back, whose sides are forgotten, so models of other imports may have trained on its test examples: "
-    "compare versions on new files, with `edgetrain evaluate --data`."
+    "An erased client is back, whose sides are forgotten, so models of other imports may have trained on its test "
+    "examples: compare versions on new files, with `edgetrain evaluate --data`."
 )
 
 
 class _Use(NamedTuple):
-    """A version, a run or a training, by the key of its record. `dataset_id` is None unless it trains on data of the task."""
+    """A version, a run or a training, by the key of its record.
+    `dataset_id` is None unless it trains on data of the task.
+    """
 
     created_at: str
     key: str
@@ -72,7 +74,9 @@ class _Use(NamedTuple):
 
 @dataclass(frozen=True)
 class SideHistory:
-    """The `known` sides, the `datasets` from which they were read, in order, and the keys of the records of their `uses`."""
+    """The `known` sides, the `datasets` from which they were read, in order,
+    and the keys of the records of their `uses`.
+    """
 
     known: KnownSides = NOTHING_KNOWN
     datasets: tuple[str, ...] = ()
@@ -83,7 +87,10 @@ class SideHistory:
     def sides_to_keep(
         self, data: ObjectStore, current: DataIndex | None, task: str, wanted: Mapping[str, Any]
     ) -> KnownSides:
-        """Return the sides for an import with the `wanted` hold-out. They move only if the user asks for another share."""
+        """Return the sides for an import with the `wanted` hold-out.
+
+        They move only if the user asks for another share.
+        """
         known = self.known
         latest = find_dataset(data, task, self.datasets[-1]) if self.datasets else None
         if latest is not None:
@@ -143,7 +150,9 @@ class SideHistory:
         return others
 
     def _had_shorter_test(self, data: ObjectStore, index: DataIndex) -> bool:
-        """Return whether a model has trained on a larger share of a tested client's log than a data set of forecasts does."""
+        """Return whether a model has trained on a larger share of a tested client's log than a data set of
+        forecasts does.
+        """
         tested_whole = set(index.source.get("test_clients", ()))
         for dataset_id in set(self.datasets):
             earlier = find_dataset(data, index.task, dataset_id)
@@ -154,7 +163,9 @@ class SideHistory:
         return False
 
     def _had_other_settings(self, data: ObjectStore, index: DataIndex) -> bool:
-        """Return whether a model has trained on a tested client's files with other input settings, which give other examples."""
+        """Return whether a model has trained on a tested client's files with other input settings,
+        which give other examples.
+        """
         settings = index.encoding.input_settings if index.encoding else {}
         return bool(self.list_other_settings(data, index.task, settings, {one.client for one in index.client_tests}))
 
@@ -180,7 +191,9 @@ class SideHistory:
         )
 
     def mark_overlap(self, data: ObjectStore, index: DataIndex, *, is_excluded: bool = False) -> DataIndex:
-        """Return a stored data set; or, if earlier models have trained on its test examples, one with the same objects that says so."""
+        """Return a stored data set; or, if earlier models have trained on its test examples,
+        one with the same objects that says so.
+        """
         if not (caveats := self.describe_overlap(data, index, is_excluded=is_excluded)):
             return index
         changes = {
@@ -197,8 +210,9 @@ def describe_trained(trained: int, tested: int, what: str) -> list[str]:
     """Return the caveat for test examples of which earlier models have trained on some."""
     if trained:
         return [
-            f"Models of other imports have trained on {trained:,} of the {tested:,} {what}, so they and models that continue "
-            "them look better than they are: compare versions on new files, with `edgetrain evaluate --data`."
+            f"Models of other imports have trained on {trained:,} of the {tested:,} {what}, "
+            "so they and models that continue them look better than they are: compare versions on new files, "
+            "with `edgetrain evaluate --data`."
         ]
     return []
 
@@ -263,7 +277,9 @@ def _has_settings(index: DataIndex, wanted: Mapping[str, Any], *names: str) -> b
 
 
 def _list_new_uses(federation: Federation, task: str, seen: Collection[str]) -> Iterator[_Use]:
-    """Yield versions, which outlive their runs' records, and runs and trainings, which may publish later or without naming their data."""
+    """Yield versions, which outlive their runs' records, and runs and trainings,
+    which may publish later or without naming their data.
+    """
     for key in federation.models.keys(keys.models_prefix(task)):
         if key.endswith(f"/{keys.MANIFEST_FILE}") and key not in seen:
             version = read_record(federation.models, key, Manifest)

@@ -1,4 +1,6 @@
-"""Stores original images in DataBucket for central training, named by their content, with COCO files for each data set."""
+"""Stores original images in DataBucket for central training, named by their content,
+with COCO files for each data set.
+"""
 
 import hashlib
 from threading import Lock

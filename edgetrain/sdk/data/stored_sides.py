@@ -27,7 +27,8 @@ from edgetrain.storage.base import ObjectStore, find_record, read_verified
 from edgetrain.tasks.example_identity import Keys, RowIdentifier, hash_rows
 
 DOWNLOADS: Final = 8
-#: A client's name, its examples' keys, the same for `KnownSides.owned`, their sides, and their fingerprints if they are photographs.
+#: A client's name, its examples' keys, the same for `KnownSides.owned`, their sides,
+#: and their fingerprints if they are photographs.
 Part = tuple[str, Keys, Keys, Array, list[bytes]]
 
 
@@ -40,7 +41,10 @@ def find_dataset(data: ObjectStore, task: str, dataset_id: str) -> DataIndex | N
 
 
 def find_sides(data: ObjectStore, index: DataIndex, known: KnownSides, *, is_trained: bool) -> KnownSides | None:
-    """Return a data set's sides for `KnownSides.merge`, or None if it is damaged. Image files that are `known` are not read again."""
+    """Return a data set's sides for `KnownSides.merge`, or None if it is damaged.
+
+    Image files that are `known` are not read again.
+    """
     entries = [KnownSides().entries]
     owned = [KnownSides().owned]
     fingerprints = dict[int, bytes]()
@@ -55,7 +59,8 @@ def find_sides(data: ObjectStore, index: DataIndex, known: KnownSides, *, is_tra
 
 
 def store_sides(data: ObjectStore, index: DataIndex) -> None:
-    """Store what `find_sides` needs after a data set's deletion, with an object for each client, which an erasure can delete.
+    """Store what `find_sides` needs after a data set's deletion, with an object for each client,
+    which an erasure can delete.
 
     The object of the examples without a client is last. A damaged data set gets none, and so stays unreadable.
     """
@@ -73,7 +78,10 @@ def store_sides(data: ObjectStore, index: DataIndex) -> None:
 
 
 def count_trained_tests(data: ObjectStore, index: DataIndex, known: KnownSides) -> tuple[int, int] | None:
-    """Return how many test examples of a data set a model has trained on, and the number of all. None: they cannot be counted."""
+    """Return how many test examples of a data set a model has trained on, and the number of all.
+
+    None: they cannot be counted.
+    """
     if index.pictures is not None:
         found, _, fingerprints = _identify_images(data, index, index.pictures.test, known)
         return int(known.find(found, fingerprints)["trained"].sum()), len(found)

@@ -67,8 +67,8 @@ def store_split(
 ) -> DataIndex:
     """Store the task's data, one object per client, and their index. Runs use them only after `make_current`.
 
-    The same data with the same split have the same id and keys, so importing them twice stores nothing new. `progress` receives the
-    number of stored objects and the total.
+    The same data with the same split have the same id and keys, so importing them twice stores nothing new.
+    `progress` receives the number of stored objects and the total.
 
     Raises:
         UsageError: the number of clients or alpha is invalid.
@@ -134,7 +134,8 @@ def _keep_sides(examples: Examples, known: KnownSides) -> Examples:
 
 
 def encode_examples(x: Rows, y: npt.NDArray[Any], sample_weight: Rows | None = None) -> bytes:
-    """Encode examples for DataBucket: safetensors `x` [n, ...], float32 or uint8 for images, and `y` [n, ...], int32 or float32.
+    """Encode examples for DataBucket: safetensors `x` [n, ...], float32 or uint8 for images, and `y` [n, ...],
+    int32 or float32.
 
     The examples' weights, if they have any, follow as float32.
     """
@@ -197,7 +198,9 @@ def store_examples(
 
 
 def is_small(x: Rows) -> bool:
-    """Return whether examples are in memory, and so few that the effort for each object counts more than their bytes."""
+    """Return whether examples are in memory, and so few that the effort for each object counts more
+    than their bytes.
+    """
     return isinstance(x, np.ndarray) and x.nbytes < SMALL_BYTES
 
 

@@ -96,7 +96,8 @@ class DetectionApi:
     def _labels(self, task: str, version: int | None) -> tuple[str, ...]:
         """Return the labels of the version that detected. During a promotion, that may not be the live one.
 
-        The live version's labels are requested first, because the API of an earlier release refuses the parameter `version`.
+        The live version's labels are requested first,
+        because the API of an earlier release refuses the parameter `version`.
         """
         path = f"/labels/{quote(task, safe='')}"
         live = self._read_labels(path)
@@ -134,8 +135,8 @@ class DetectionApi:
             )
         if reply.status == 403:
             return ApiRefused(
-                "the token lacks the scope edgetrain/detect (403): create a machine user with it (`edgetrain users add NAME "
-                "--scopes detect`)"
+                "the token lacks the scope edgetrain/detect (403): "
+                "create a machine user with it (`edgetrain users add NAME --scopes detect`)"
             )
         if reply.status == 429 or reply.status >= 500:
             after = reply.headers.get("retry-after")
@@ -172,7 +173,10 @@ def _parse_detection(row: tuple[int, float, float, float, float, float], labels:
 
 
 def http_send() -> Send:
-    """Return a function that sends requests over the network. It does not follow redirects, which could leak the token."""
+    """Return a function that sends requests over the network.
+
+    It does not follow redirects, which could leak the token.
+    """
     import urllib3
 
     timeout = urllib3.Timeout(connect=CONNECT_SECONDS, read=READ_SECONDS)

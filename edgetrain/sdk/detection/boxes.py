@@ -33,7 +33,9 @@ def annotated(picture: "AnnotatedImage", labels: "Sequence[str]") -> tuple[Objec
 def detected(
     detector: "Detector | OnnxDetector", rgb: "Rgb", min_score: float | None = None
 ) -> tuple[DetectedDocument, ...]:
-    """Run a detector in this process on an upright image (uint8 [height, width, 3]). Returns the detections, best first.
+    """Run a detector in this process on an upright image (uint8 [height, width, 3]).
+
+    Returns the detections, best first.
 
     Raises:
         ModelDiverged: the model's outputs are NaN or infinite.

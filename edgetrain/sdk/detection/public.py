@@ -35,13 +35,15 @@ class LocalDetector:
         is_described = any((from_home(folder) / name).is_file() for name in (keys.DETECTOR_FILE, keys.ONNX_SPEC_FILE))
         if not is_described or (predictor := Predictor(from_home(folder))).detector is None:
             raise UsageError(
-                f'{folder} has no {keys.DETECTOR_FILE}: expected the folder of deployment.models.download("detection", folder)'
+                f"{folder} has no {keys.DETECTOR_FILE}: "
+                'expected the folder of deployment.models.download("detection", folder)'
             )
         self._predictor = predictor
         self._labels = predictor.detector.labels
 
     def detect(self, image: Any, *, min_score: float | None = None) -> Sequence[DetectedDocument]:
-        """Return the objects in an image, best first: a file, its bytes, a Pillow image, or an array uint8 [height, width, 3].
+        """Return the objects in an image, best first: a file, its bytes, a Pillow image,
+        or an array uint8 [height, width, 3].
 
         An image far outside the training data gives a `UserWarning`.
         """
@@ -59,9 +61,11 @@ def draw(image: Any, detections: Sequence[DetectedDocument | ObjectDocument]) ->
 
 
 def generate_scene(seed: int, number: int, *, night: bool = False) -> tuple[bytes, Sequence[ObjectDocument]]:
-    """Return a JPEG file with handwritten digits on a photograph, as `DataOptions(generate=...)` makes them, and its true boxes.
+    """Return a JPEG file with handwritten digits on a photograph, as `DataOptions(generate=...)` makes them,
+    and its true boxes.
 
-    No training image has the digits of a scene by day. With `night`, the scene is green and noisy, with light and dark swapped.
+    No training image has the digits of a scene by day.
+    With `night`, the scene is green and noisy, with light and dark swapped.
 
     Examples:
         >>> image, boxes = edgetrain.generate_scene(seed=0, number=1)
@@ -106,7 +110,8 @@ def read_image_bytes(image: Any) -> bytes:
         image = Image.fromarray(image)
     if not isinstance(image, Image.Image):
         raise UsageError(
-            f'the image is {type(image).__name__}: expected a file, as in detect("cat.jpg"), or an array uint8 [height, width, 3]'
+            f'the image is {type(image).__name__}: expected a file, as in detect("cat.jpg"), '
+            "or an array uint8 [height, width, 3]"
         )
     file = io.BytesIO()
     image.convert("RGB").save(file, "PNG", compress_level=1, exif=image.getexif())

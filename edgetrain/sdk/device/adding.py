@@ -1,4 +1,7 @@
-"""Add examples to a device's training data. Training's own readers check them first, because one bad file would stop it."""
+"""Add examples to a device's training data.
+
+Training's own readers check them first, because one bad file would stop it.
+"""
 
 import fcntl
 import filecmp
@@ -41,7 +44,10 @@ class ExampleFolder:
     def add(
         self, data: Path, settings: SiteData, predictor: Predictor | None, rows: Any, labels: Any
     ) -> tuple[Path, ...]:
-        """Do what `Device.add` says. `predictor` is that of the running version; without one, only the form is checked."""
+        """Do what `Device.add` says.
+
+        `predictor` is that of the running version; without one, only the form is checked.
+        """
         spec = None if predictor is None else predictor.spec
         if spec is not None and spec.reads_own_data:
             raise UsageError(f"the trainer of task {spec.task} reads its own files: write them to {data} in its format")
@@ -52,7 +58,8 @@ class ExampleFolder:
                 return _store(data, self._prepare_files(data, settings, predictor, rows, labels))
         except OSError as error:
             raise UsageError(
-                f"the examples cannot be stored in {data} ({error.strerror or error}): expected a writable folder with free space"
+                f"the examples cannot be stored in {data} ({error.strerror or error}): "
+                "expected a writable folder with free space"
             ) from error
 
     def _prepare_files(
@@ -93,8 +100,8 @@ def _lock_folder(folder: Path) -> Iterator[None]:
 def _require_format(data: Path, present: str | None, new: ExampleFiles) -> None:
     if present not in (None, new.format):
         raise InputInvalid(
-            f"the examples in {data} have the format {present}, and the new ones {new.format}: training reads only one, so give "
-            "them in that form"
+            f"the examples in {data} have the format {present}, and the new ones {new.format}: "
+            "training reads only one, so give them in that form"
         )
 
 
@@ -106,7 +113,10 @@ def _choose_place(data: Path, classes: tuple[str, ...]) -> str:
 
 @contextmanager
 def _open_trial(files: Mapping[str, bytes], earlier: Path | None = None) -> Iterator[Path]:
-    """Yield a temporary folder with new files, and with links to those of an `earlier` folder. Messages do not name it."""
+    """Yield a temporary folder with new files, and with links to those of an `earlier` folder.
+
+    Messages do not name it.
+    """
     with tempfile.TemporaryDirectory(prefix="edgetrain-") as temporary:
         trial = Path(temporary).resolve()
         links = {} if earlier is None else {str(file.relative_to(earlier)): file for file in files_below(earlier)}
@@ -141,7 +151,10 @@ def _check_alone(new: ExampleFiles, settings: SiteData, spec: TaskSpec | None) -
 
 
 def _check_together(data: Path, files: Mapping[str, bytes], settings: SiteData, spec: TaskSpec) -> None:
-    """Raise `InputInvalid` unless training takes both the new files and those that it took before. Their layouts may differ."""
+    """Raise `InputInvalid` unless training takes both the new files and those that it took before.
+
+    Their layouts may differ.
+    """
     if not any(files_below(data)):
         return
     before = [file.relative_to(data) for file in _list_used_files(data, settings, spec)]
@@ -151,8 +164,8 @@ def _check_together(data: Path, files: Mapping[str, bytes], settings: SiteData, 
         lost = [file for file in skipped if not any(filecmp.cmp(file, other, shallow=False) for other in used)]
         if lost and not _joins_files(spec):
             raise DataFileInvalid(
-                f"{data} has another layout, so training would skip {listed(sorted(file.name for file in lost))}: write the files "
-                "in that layout, or keep one folder for each class"
+                f"{data} has another layout, so training would skip {listed(sorted(file.name for file in lost))}: "
+                "write the files in that layout, or keep one folder for each class"
             )
 
 

@@ -40,7 +40,10 @@ def answer_personally(personal: PersonalStore, running: Running, rows: Any) -> P
 
 
 def answer_or_fall_back(device: Device, running: Running, rows: Any, say: Callable[[str], None]) -> Predictions:
-    """Do the same as `answer_rows`, and record the device's health. If only the previous version answers, it takes over."""
+    """Do the same as `answer_rows`, and record the device's health.
+
+    If only the previous version answers, it takes over.
+    """
     try:
         found = answer_rows(running, rows, device)
     except (InputInvalid, PictureInvalid, ModelDiverged) as error:

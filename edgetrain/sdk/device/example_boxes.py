@@ -31,7 +31,10 @@ def _is_box(one: Any) -> bool:
 
 
 def convert_boxes(image: Any, boxes: Any, data: Path, known: Sequence[str]) -> ExampleFiles:
-    """Return the files to add to the folder `data`, with the image last. `known` are the classes of the running version, if any."""
+    """Return the files to add to the folder `data`, with the image last.
+
+    `known` are the classes of the running version, if any.
+    """
     if not are_boxes(boxes):
         raise InputInvalid(f"the labels are not the objects of one image: expected {EXPECTED}")
     try:
@@ -62,8 +65,8 @@ def _read_classes(data: Path, known: Sequence[str]) -> list[str]:
     for file in files:
         if file.parent != data or file.suffix.lower() in CONFIGS or (is_list_of_classes(file) and file != own):
             raise UsageError(
-                f"{data} has {file.relative_to(data)}: boxes are only added to a folder with NAME.jpg, NAME.txt and {CLASSES_FILE} "
-                "next to each other. Train on such a folder, or write the files in your layout"
+                f"{data} has {file.relative_to(data)}: boxes are only added to a folder with NAME.jpg, NAME.txt and "
+                f"{CLASSES_FILE} next to each other. Train on such a folder, or write the files in your layout"
             )
     if own in files:
         return decode(own.read_bytes(), str(own)).rstrip().splitlines()

@@ -60,7 +60,10 @@ class ExampleFiles:
 def convert_examples(
     rows: Any, labels: Any, predictor: Predictor | None, settings: SiteData, present: str | None
 ) -> ExampleFiles:
-    """Return the files for the arguments of `Device.add`. `present` is the format of the folder's examples, if it has any."""
+    """Return the files for the arguments of `Device.add`.
+
+    `present` is the format of the folder's examples, if it has any.
+    """
     log = None if predictor is None else find_served_settings(predictor.interface)
     if isinstance(log, Windows) and (log.is_forecast or is_frame(rows)):
         if log.is_forecast and labels is not None:
@@ -103,7 +106,10 @@ def name_by_content(body: bytes) -> str:
 
 
 def name_typed_csv(header: bytes, suffix: str) -> str:
-    """Return the name by which readers recognise a file of rows with this header. The `suffix` distinguishes several."""
+    """Return the name by which readers recognise a file of rows with this header.
+
+    The `suffix` distinguishes several.
+    """
     return f"added{make_tag(header)}{suffix}.csv"
 
 
@@ -258,7 +264,8 @@ def _write_table(table: Table, labels: Any, predictor: Predictor | None, setting
 def _name_label_column(predictor: Predictor | None) -> str:
     if predictor is None:
         raise InputInvalid(
-            "no version has arrived yet, so the name of the label column is unknown: put the labels into the rows, under that name"
+            "no version has arrived yet, so the name of the label column is unknown: put the labels into the rows, "
+            "under that name"
         )
     learned = (predictor.label_column,) if predictor.form is None else predictor.form.learned
     if len(learned) > 1:

@@ -54,10 +54,12 @@ class Device:
     Args:
         task: The task's name.
         folder: That of `edgetrain device enrol`. The default is `EDGETRAIN_DEVICE_DIR`, or else `~/.edgetrain-device`.
-        train: Take part in the task's runs in the background, with the examples in this folder. It is created if it is missing.
-        personal: Continue each version on the device's labelled examples in the background, and answer with the result if it is
-            clearly better. That model never leaves the device.
-        examples: The folder for `personal` and `add` on a device that takes no part in runs. It is created if it is missing.
+        train: Take part in the task's runs in the background, with the examples in this folder.
+            It is created if it is missing.
+        personal: Continue each version on the device's labelled examples in the background,
+            and answer with the result if it is clearly better. That model never leaves the device.
+        examples: The folder for `personal` and `add` on a device that takes no part in runs.
+            It is created if it is missing.
         policy: Only train and share counts within this policy (docs/site_policy.md).
         share_counts: Send histograms of the input and the answers to the operator.
         updates: If False, only read the versions that `edgetrain device run` installs, and never take its place.
@@ -149,7 +151,9 @@ class Device:
         return None if running is None else running.version
 
     def predict(self, rows: "RowsLike", **options: "Unpack[PredictOptions]") -> Predictions:
-        """Answer whatever `edgetrain.predict` takes, with its options, by the version that is rolled out. This needs no network.
+        """Answer whatever `edgetrain.predict` takes, with its options, by the version that is rolled out.
+
+        This needs no network.
 
         The result's `model` says whether the shared model has answered, or the device's personal one.
 
@@ -174,7 +178,9 @@ class Device:
             return shared if own is None else own
 
     def update(self) -> int | None:
-        """Ask for a new version now, and return `version`. Without a network, it prints a warning and keeps its version.
+        """Ask for a new version now, and return `version`.
+
+        Without a network, it prints a warning and keeps its version.
 
         Raises:
             DeviceRefused: The device was revoked.
@@ -190,14 +196,14 @@ class Device:
     def add(self, rows: "RowsLike", labels: Any = None) -> tuple[Path, ...]:
         """Store labelled examples for training, and return the files that have them. They never leave the device.
 
-        They go to the folder on which the device trains the task, or last did: that of `train`, or of a command. Without
-        training, they go to `examples`.
+        They go to the folder on which the device trains the task, or last did: that of `train`, or of a command.
+        Without training, they go to `examples`.
 
         Args:
-            rows: Rows by column name, which for a task of logs are one recording; the file of a table or a log; arrays; or the
-                files or bytes of images or sounds.
-            labels: One for each example, or one for all. Rows may have theirs in the task's columns instead. For a detector, give
-                one image, and its objects as `(class, xmin, ymin, xmax, ymax)` in fractions of its size.
+            rows: Rows by column name, which for a task of logs are one recording; the file of a table or a log; arrays;
+                or the files or bytes of images or sounds.
+            labels: One for each example, or one for all. Rows may have theirs in the task's columns instead. For a
+                detector, give one image, and its objects as `(class, xmin, ymin, xmax, ymax)` in fractions of its size.
 
         Raises:
             UsageError: There is no such folder, or training could not use all of the examples. None is stored then.
@@ -282,8 +288,8 @@ def _check_personal(personal: object, examples: object, *, updates: bool) -> Non
         raise UsageError("examples is for a personal model: add personal=True, or use train to take part in runs")
     if personal and not updates:
         raise UsageError(
-            "with updates=False, this object answers with the personal model of the process that runs the task, if that makes "
-            "one: leave out personal=True"
+            "with updates=False, this object answers with the personal model of the process that runs the task, "
+            "if that makes one: leave out personal=True"
         )
 
 

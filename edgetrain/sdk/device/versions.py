@@ -19,7 +19,9 @@ from edgetrain.models.inference.self_test import load_tested
 
 
 class Versions:
-    """The versions in a task's folder `own`. `device` is None unless this object runs the task, which `open_device` starts."""
+    """The versions in a task's folder `own`. `device` is None unless this object runs the task,
+    which `open_device` starts.
+    """
 
     def __init__(
         self,

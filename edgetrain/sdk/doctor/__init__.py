@@ -1,1 +1,3 @@
-"""`edgetrain doctor --deployed`: use a deployment as its people and devices do, and report what fails (docs/adr/0011)."""
+"""`edgetrain doctor --deployed`: use a deployment as its people and devices do,
+and report what fails (docs/adr/0011).
+"""

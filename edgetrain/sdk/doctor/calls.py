@@ -15,7 +15,8 @@ from edgetrain.server.api.routes import ROUTES
 
 #: The API's codes while an endpoint starts.
 STARTING: Final = frozenset({"endpoint_busy", "too_slow"})
-#: API Gateway's own statuses while its authoriser does not know a new app client, and while a route or a function is throttled.
+#: API Gateway's own statuses while its authoriser does not know a new app client,
+#: and while a route or a function is throttled.
 UNKNOWN_CLIENT = 401
 THROTTLED = (429, 503)
 

@@ -62,7 +62,10 @@ class ConsoleChecks:
         return getattr(self.bodies[route], items) if route in self.bodies else ()
 
     def read(self, name: str) -> str:
-        """Call a reading route. If there is no item for its path, the route has to look for one and answer that it is missing."""
+        """Call a reading route.
+
+        If there is no item for its path, the route has to look for one and answer that it is missing.
+        """
         route = ROUTES[name]
         path = defaultdict[str, object](lambda: self.name, version=1)
         if runs := self.list_items("ListRuns", "runs"):
@@ -116,7 +119,9 @@ class ConsoleChecks:
 
 
 class DeviceChecks:
-    """The life of a device. It polls for a task that does not exist, so that it takes no seat in a round and no part in a roll-out."""
+    """The life of a device.
+    It polls for a task that does not exist, so that it takes no seat in a round and no part in a roll-out.
+    """
 
     def __init__(self, operator: Caller, api_url: str, name: str, key: PrivateKey) -> None:
         self._operator = operator

@@ -35,9 +35,13 @@ DENIED: Final = "AccessDenied|not authorized"
 #: Pattern in a route's failure -> remedy. The first match counts.
 REMEDIES: Final = {
     "InvalidSignature|SignatureDoesNotMatch|IncompleteSignature": (
-        "the function signs its requests wrongly: upgrade Edgetrain and run `{deploy}`; if that does not help, report a bug"
+        "the function signs its requests wrongly: upgrade Edgetrain and run `{deploy}`; "
+        "if that does not help, report a bug"
     ),
-    DENIED: "the function is denied this: check its role, your key's policy and your organisation's service control policies",
+    DENIED: (
+        "the function is denied this: "
+        "check its role, your key's policy and your organisation's service control policies"
+    ),
     "^503 (endpoint_busy|too_slow)": "the endpoint may still be starting: try again in a few minutes",
     "^503 endpoint_": "check the endpoint's status in SageMaker, and its log group below /aws/sagemaker/Endpoints",
     "^429|^503 Service Unavailable|Throttl|TooManyRequests": (
@@ -99,7 +103,9 @@ class Diagnosis:
 
 
 def find_error(messages: Iterable[str], route: str = "") -> str | None:
-    """Return the error in a function's log with which it has answered a route such as `GET /runs`; or else its first crash."""
+    """Return the error in a function's log with which it has answered a route such as `GET /runs`;
+    or else its first crash.
+    """
     causes: dict[str | None, str] = {}
     crash = None
     for message in messages:

@@ -53,7 +53,10 @@ HEALTHY_STACK: Final = ("CREATE_COMPLETE", "UPDATE_COMPLETE", "IMPORT_COMPLETE")
 def examine(
     connection: Connection, on_finding: Callable[[DoctorFinding], None] | None, say: Callable[[str], None]
 ) -> DoctorDocument:
-    """Check a deployment, and return the redacted findings. `on_finding` gets each at once, and `say` the reasons for long waits."""
+    """Check a deployment, and return the redacted findings.
+
+    `on_finding` gets each at once, and `say` the reasons for long waits.
+    """
     findings = []
     raw_findings = []
 
@@ -127,7 +130,10 @@ class _Examination:
                     self._report(finding)
 
     def _sign_in(self, pool: ThreadPoolExecutor, outputs: Outputs) -> Caller:
-        """Return a caller with a new machine user's token. It goes through CloudFront, as the web app does, if that is deployed."""
+        """Return a caller with a new machine user's token.
+
+        It goes through CloudFront, as the web app does, if that is deployed.
+        """
         sign_in = connect_sign_in(self._connection)
         self._deadline = time.monotonic() + PATIENCE_SECONDS
         token = pool.submit(self._fetch_token, sign_in).result()
@@ -156,7 +162,10 @@ class _Examination:
                     raise
 
     def _check_api(self, pool: ThreadPoolExecutor, caller: Caller, outputs: Outputs) -> None:
-        """Call the routes that list items, then those that need one. Endpoints may be cold, so they are called early and awaited last."""
+        """Call the routes that list items, then those that need one.
+
+        Endpoints may be cold, so they are called early and awaited last.
+        """
         console = self._console = ConsoleChecks(caller, self._name, self._image)
         routes = {ROUTES[name].key: name for name in list_reading_routes()}
         lists = {key: pool.submit(console.read, name) for key, name in routes.items() if "{" not in key}
@@ -185,7 +194,10 @@ class _Examination:
 
     @contextmanager
     def _hold_lease(self, federation: Federation) -> Iterator[ThreadPoolExecutor]:
-        """Hold the lease, and yield the threads for requests. Ctrl-C does not reach them, so no function writes after the clean-up."""
+        """Hold the lease, and yield the threads for requests.
+
+        Ctrl-C does not reach them, so no function writes after the clean-up.
+        """
         rows = TableRows(self._connection.client("dynamodb"), federation.outputs.ledger_table)
         delete = partial(delete_leftovers, self._connection, federation)
         device = fingerprint(self._key.public_key()).hex()[:ID_DIGITS]

@@ -1,4 +1,6 @@
-"""The row that lets one check run at a time, and names what it creates, so that the next one can clean up after a kill."""
+"""The row that lets one check run at a time, and names what it creates,
+so that the next one can clean up after a kill.
+"""
 
 import threading
 import time

@@ -1,4 +1,7 @@
-"""Delete what a check has created, with the account's rights. No route can do that, and the record of changes is not touched."""
+"""Delete what a check has created, with the account's rights.
+
+No route can do that, and the record of changes is not touched.
+"""
 
 from collections.abc import Sequence
 from contextlib import ExitStack
@@ -19,7 +22,10 @@ from edgetrain.storage.s3 import S3ObjectStore
 def delete_leftovers(
     connection: Connection, federation: Federation, lease: Lease, images: Sequence[str] | None = None
 ) -> None:
-    """Delete a check's user, device, images and round, each even if another fails. Without their keys, `images` are searched for."""
+    """Delete a check's user, device, images and round, each even if another fails.
+
+    Without their keys, `images` are searched for.
+    """
     outputs = federation.outputs
     rows = TableRows(connection.client("dynamodb"), outputs.ledger_table)
     with ExitStack() as steps:

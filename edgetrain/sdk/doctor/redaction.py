@@ -13,7 +13,10 @@ HIDDEN: Final = {
     r"(https?://)[^/\s]*@": r"\1",
     r"(https?://[^\s?]*)\?\S*": r"\1",
     r"eyJ[\w-]+\.[\w-]+\.[\w-]*": "<secret>",
-    r"(?i)((?:(?:security|session)[-_]?token|secret\w*|password)['\"]? ?[=:] ?['\"]?|(?:signature|credential)=)[^\s,&'\"]+": r"\1<secret>",
+    (
+        r"(?i)((?:(?:security|session)[-_]?token|secret\w*|password)['\"]? ?[=:] ?['\"]?|"
+        r"(?:signature|credential)=)[^\s,&'\"]+"
+    ): r"\1<secret>",
     r"((?:Bearer|Basic) )\S{16,}": r"\1<secret>",
     # The id of an access key or a role encodes the account's number.
     r"(?:AKIA|ASIA|AROA|AIDA)[A-Z0-9]{12,}": "<key>",

@@ -1,4 +1,7 @@
-"""Train one small round on a temporary task, and delete all that it has stored. The task and the run have the check's name."""
+"""Train one small round on a temporary task, and delete all that it has stored.
+
+The task and the run have the check's name.
+"""
 
 import json
 import time
@@ -34,7 +37,9 @@ RUN_SECONDS: Final = 600
 
 
 def check_round(federation: Federation, name: str) -> Finding:
-    """Import the sample digits as the task `name`, run one round through the state machine, and judge the version that it publishes."""
+    """Import the sample digits as the task `name`, run one round through the state machine,
+    and judge the version that it publishes.
+    """
     try:
         _import_digits(federation, name)
     except (ExtraMissing, ModuleNotFoundError):
@@ -63,7 +68,10 @@ def check_round(federation: Federation, name: str) -> Finding:
 
 
 def _import_digits(federation: Federation, name: str) -> None:
-    """Store the data and the program of the sample task under another name. `edgetrain setup` has usually cached the program."""
+    """Store the data and the program of the sample task under another name.
+
+    `edgetrain setup` has usually cached the program.
+    """
     built = load_or_build(Digits())
     spec = built.spec.model_copy(update={"task": name})
     files = {**built.files, keys.SPEC_FILE: spec.model_dump_json().encode()}
@@ -83,7 +91,10 @@ def _await_end(federation: Federation, name: str) -> Execution | None:
 
 
 def delete_round(federation: Federation, rows: TableRows, name: str) -> None:
-    """Delete the task and the run of a check. A running execution is awaited, because a stop would not keep its functions from writing."""
+    """Delete the task and the run of a check.
+
+    A running execution is awaited, because a stop would not keep its functions from writing.
+    """
     execution = _await_end(federation, name)
     if execution is not None and execution.status == "RUNNING":
         federation.executions.stop(execution.arn, "the check has ended")

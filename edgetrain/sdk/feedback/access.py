@@ -43,7 +43,9 @@ def read_boxes(file: Path, labels: Sequence[str]) -> tuple[ObjectRow, ...]:
 
 
 def parse_boxes(boxes: Any, labels: Sequence[str]) -> tuple[ObjectRow, ...]:
-    """Check rows `[class, xmin, ymin, xmax, ymax]`, given as lists, tuples or an array. A class is an index into `labels`, or a label.
+    """Check rows `[class, xmin, ymin, xmax, ymax]`, given as lists, tuples or an array.
+
+    A class is an index into `labels`, or a label.
 
     Raises:
         ObjectsInvalid: a row is invalid.

@@ -50,7 +50,9 @@ class FeedbackDocument(Document):
 
 
 class FeedbackListDocument(Document):
-    """`edgetrain feedback list --json`, oldest first; `feedback accept` and `feedback reject`, in the order of the command line."""
+    """`edgetrain feedback list --json`, oldest first; `feedback accept` and `feedback reject`,
+    in the order of the command line.
+    """
 
     feedback: tuple[FeedbackDocument, ...]
 

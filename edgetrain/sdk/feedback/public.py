@@ -43,7 +43,8 @@ class CorrectedImage:
 
 @word_for_python()
 class Feedback:
-    """Images whose detections people or devices have corrected (docs/central.md#feedback). `Deployment.train` uses the accepted ones.
+    """Images whose detections people or devices have corrected (docs/central.md#feedback).
+    `Deployment.train` uses the accepted ones.
 
     `task` is the name or file of the task whose detections were corrected. An unknown id raises `FeedbackNotFound`.
     """
@@ -83,8 +84,8 @@ class Feedback:
         Args:
             feedback_id: Its `id`.
             task: The task's name or file.
-            boxes: The boxes to train on instead: rows `[class or label, xmin, ymin, xmax, ymax]`, or a JSON file with them. Edges
-                are fractions of the upright image's width and height.
+            boxes: The boxes to train on instead: rows `[class or label, xmin, ymin, xmax, ymax]`,
+                or a JSON file with them. Edges are fractions of the upright image's width and height.
 
         Raises:
             FeedbackReviewed: Another decision was made before.
@@ -118,7 +119,10 @@ class Feedback:
         return FeedbackDocument.of(self._store.review(task, feedback_id, status, objects=objects, reviewed_at=now))
 
     def _resolve_task_name(self, task: str | Path) -> str:
-        """Return the name of a task that exists. Unlike `Session.resolve_task_name`, this needs no federation for an installed task."""
+        """Return the name of a task that exists.
+
+        Unlike `Session.resolve_task_name`, this needs no federation for an installed task.
+        """
         from edgetrain.tasks.registry import read_task_name
 
         self._session.check_task(format_task_argument(task))

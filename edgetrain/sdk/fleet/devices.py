@@ -96,7 +96,8 @@ def suspend(devices: DeviceStore, named: str, now: datetime) -> None:
 
 
 def accept_drift(devices: DeviceStore, task: str, named: str | None) -> None:
-    """Delete the counts of one device for a task, or of all sources along with what needs attention about the task's versions.
+    """Delete the counts of one device for a task, or of all sources along with what needs attention about the
+    task's versions.
 
     Raises:
         DeviceNotFound: no enrolled device has this id or name.
@@ -111,7 +112,8 @@ def accept_drift(devices: DeviceStore, task: str, named: str | None) -> None:
         entries = []
     if not sources and not entries:
         raise DataNotFound(
-            f"task {task!r} has no counts of {named or 'any device or endpoint'}: `edgetrain devices list` shows who shares them"
+            f"task {task!r} has no counts of {named or 'any device or endpoint'}: "
+            "`edgetrain devices list` shows who shares them"
         )
     for source in sources:
         monitoring.forget(source, task)

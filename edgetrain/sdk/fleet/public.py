@@ -28,7 +28,9 @@ class Devices:
         self._session = session
 
     def enrol(self, name: str, *, count: int | None = None, task: str | Path | None = None) -> "EnrolmentDocument":
-        """Return the `code` with which one device can enrol under this name within an hour, and the `api`. It cancels earlier codes.
+        """Return the `code` with which one device can enrol under this name within an hour, and the `api`.
+
+        It cancels earlier codes.
 
         With a `count`, that many devices can use it. Each gets the name, followed by the beginning of its id.
         A `task` must exist, and restricts nothing: an enrolled device may run and train every task.
@@ -44,7 +46,9 @@ class Devices:
         return enrol(fleet, publisher, name, api, datetime.now(UTC), count)
 
     def list(self) -> "DevicesDocument":
-        """Return the `devices` with their last reports: for each task, the `version`, `assigned_version`, `health` and `reasons`."""
+        """Return the `devices` with their last reports: for each task, the `version`, `assigned_version`,
+        `health` and `reasons`.
+        """
         from edgetrain.sdk.fleet import devices
         from edgetrain.server.state.rejections import add_still_served
 
@@ -60,7 +64,8 @@ class Devices:
         devices.rename(self._fleet(), device, name, datetime.now(UTC))
 
     def revoke(self, device: str, *, fleet: bool = False) -> "RevokedDocument":
-        """Refuse a device, by its name or id, from the next minute on, and cancel the codes of its name and of its fleet.
+        """Refuse a device, by its name or id, from the next minute on,
+        and cancel the codes of its name and of its fleet.
 
         With `fleet`, the name is a fleet's, and all its devices are revoked.
         """
@@ -69,7 +74,9 @@ class Devices:
         return (whole_fleets.revoke_fleet if fleet else devices.revoke)(self._fleet(), device, datetime.now(UTC))
 
     def suspend(self, device: str, *, fleet: bool = False) -> None:
-        """Keep a device, by its name or id, from training and from sending images until `restore`. It still gets models.
+        """Keep a device, by its name or id, from training and from sending images until `restore`.
+
+        It still gets models.
 
         With `fleet`, the name is a fleet's: all its devices are suspended, and its code is cancelled.
         """
@@ -84,7 +91,9 @@ class Devices:
         return participants.list_clients(*self._registry(task))
 
     def restore(self, client: str, task: str | None = None, *, fleet: bool = False) -> "RestoredDocument":
-        """Lift the suspension of a client, or of a `fleet`'s devices: that by `suspend`, or after too many refused updates."""
+        """Lift the suspension of a client, or of a `fleet`'s devices:
+        that by `suspend`, or after too many refused updates.
+        """
         from edgetrain.sdk.fleet import participants, whole_fleets
 
         return (whole_fleets.restore_fleet if fleet else participants.restore)(*self._registry(task), client)

@@ -49,7 +49,8 @@ def follow_stages(
         row = devices.rollout(begun.task)
         if row is None or row.stages is None or row.number != begun.sequence:
             raise RolloutChanged(
-                f"another roll-out or a rollback has ended the stages of version {begun.version}: see `edgetrain devices list`"
+                f"another roll-out or a rollback has ended the stages of version {begun.version}: "
+                "see `edgetrain devices list`"
             )
         latest = RolloutDocument.of(row)
         if not row.is_staged:

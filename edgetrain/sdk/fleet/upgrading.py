@@ -14,7 +14,9 @@ from edgetrain.storage.s3 import S3ObjectStore
 
 
 def upgrade_versions(connection: Connection, say: Callable[[str], None]) -> None:
-    """Remove single examples' values from earlier references, and sign what devices get of earlier versions from sites."""
+    """Remove single examples' values from earlier references,
+    and sign what devices get of earlier versions from sites.
+    """
     flat = read_outputs(connection)
     if "ModelsBucket" not in flat:
         return

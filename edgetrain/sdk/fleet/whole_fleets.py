@@ -48,7 +48,8 @@ def refuse_fleet(devices: DeviceStore, name: str) -> None:
     """Raise `DeviceNotFound` with advice, if a name that should be a device's is a fleet's."""
     if is_fleet(devices, name):
         raise DeviceNotFound(
-            f"{name} is a fleet, not a device: name one of its devices. To suspend, restore or revoke all, add `--fleet`"
+            f"{name} is a fleet, not a device: name one of its devices. "
+            "To suspend, restore or revoke all, add `--fleet`"
         )
 
 

@@ -17,7 +17,8 @@ ARRAY_ATTRIBUTES: Final = frozenset(
 class ArrayOperations(NDArrayOperatorsMixin):
     """Lets an object compute as its read-only array of answers does."""
 
-    #: Above that of a DataFrame, so that pandas leaves `column == answers` to this class, and does not take it for one cell.
+    #: Above that of a DataFrame, so that pandas leaves `column == answers` to this class,
+    #: and does not take it for one cell.
     __pandas_priority__ = 5000
     # Like an array, it has no hash.
     __hash__ = None  # type: ignore[assignment]

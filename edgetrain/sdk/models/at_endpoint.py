@@ -1,7 +1,7 @@
 """Ask a task's endpoint for predictions, with the caller's own AWS permissions.
 
-The input is read and encoded here as a whole, by the predictor's own code, and sent as arrays in as many requests as it takes. So a file is
-read in one way however it is divided, and messages name its own lines.
+The input is read and encoded here as a whole, by the predictor's own code, and sent as arrays in as many requests as it
+takes. So a file is read in one way however it is divided, and messages name its own lines.
 """
 
 import io
@@ -58,7 +58,9 @@ class _OtherVersion(Exception):
 def predict_at_endpoint(
     models: ObjectStore, endpoints: SageMakerEndpoints, task: str, data: Any, thresholds: Any = None
 ) -> Predictions:
-    """Return the answers of a task's live version. They all come from one version. The caller's `thresholds` are applied here.
+    """Return the answers of a task's live version.
+
+    They all come from one version. The caller's `thresholds` are applied here.
 
     Raises:
         ModelNotFound: no version has been promoted.
@@ -91,7 +93,9 @@ def predict_at_endpoint(
 
 
 def read_served_description(models: ObjectStore, task: str, version: int) -> DetectorSpec | TaskSpec:
-    """Return a version's `detector.json`, or else its `task.json`. The first detector is served before it is registered.
+    """Return a version's `detector.json`, or else its `task.json`.
+
+    The first detector is served before it is registered.
 
     Raises:
         ModelNotFound: the version has neither.
@@ -128,7 +132,9 @@ def _answers(
 
 
 def _in_whole(message: str, examples: EncodedInputs, first: int) -> str:
-    """Return the endpoint's message about a request that began with example `first`, with the row's name in the whole input."""
+    """Return the endpoint's message about a request that began with example `first`,
+    with the row's name in the whole input.
+    """
     return ROW.sub(lambda row: examples.name_row(first + int(row[1])), message)
 
 
@@ -146,8 +152,8 @@ def _batches(examples: EncodedInputs, most: int) -> Iterator[Array]:
             batch = []
         if not _fits(1, example):
             raise InputInvalid(
-                f"{examples.name_row(row)} has {example.nbytes:,} bytes, and an endpoint takes {limits.PREDICTION_BYTES:,}: "
-                "use `deployment.models.predict`, which runs the model on this machine",
+                f"{examples.name_row(row)} has {example.nbytes:,} bytes, and an endpoint takes "
+                f"{limits.PREDICTION_BYTES:,}: use `deployment.models.predict`, which runs the model on this machine",
                 code="input_too_large",
             )
         batch.append(example)

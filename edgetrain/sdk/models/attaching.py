@@ -24,8 +24,8 @@ def attach_onnx(
 ) -> Manifest:
     """Export and attach the version's `model.onnx` unless it has one, and return its manifest with the attached files.
 
-    With `compare`, a model that is attached already has to answer as that of the current `export`, if that can be called. It is checked
-    for endpoints, or with `on_devices` for those.
+    With `compare`, a model that is attached already has to answer as that of the current `export`,
+    if that can be called. It is checked for endpoints, or with `on_devices` for those.
 
     Raises:
         ModelNotFound: it has none, and there is no `export` here that writes one.
@@ -55,9 +55,9 @@ def attach_onnx(
         task = manifest.task
         version = manifest.version
         raise UsageError(
-            f"version {version} has the {keys.ONNX_FILE} of an earlier export, which answers differently and cannot be replaced: "
-            f"serve that with `edgetrain models promote {task} --version {version}`, or publish a new version, as by a run with "
-            f"--base-version {version}"
+            f"version {version} has the {keys.ONNX_FILE} of an earlier export, which answers differently "
+            f"and cannot be replaced: serve that with `edgetrain models promote {task} --version {version}`, "
+            f"or publish a new version, as by a run with --base-version {version}"
         )
     if is_attached:
         measure_once(federation, manifest, exporter, exporter.attached(), weights)
@@ -78,13 +78,16 @@ def _check_size(described: OnnxSpec, size: int, *, on_devices: bool) -> None:
         )
     if not on_devices and not answer_fits(interface):
         raise UsageError(
-            f"one answer of {keys.ONNX_FILE} has {[*interface.steps, len(interface.labels)]} numbers, and an endpoint's reply at most "
-            f"{limits.PREDICTION_BYTES:,} bytes: export a model with a smaller output, {here}"
+            f"one answer of {keys.ONNX_FILE} has {[*interface.steps, len(interface.labels)]} numbers, and an "
+            f"endpoint's reply at most {limits.PREDICTION_BYTES:,} bytes: export a model with a smaller output, {here}"
         )
 
 
 def _store(models: ObjectStore, manifest: Manifest, files: Mapping[str, bytes]) -> None:
-    """Store the files by their content, and last the record that names them. So an attempt that fails leaves no half of a model."""
+    """Store the files by their content, and last the record that names them.
+
+    So an attempt that fails leaves no half of a model.
+    """
     entries = []
     for name in (keys.ONNX_FILE, keys.SELF_TEST_FILE):
         digest = hashlib.sha256(files[name]).hexdigest()
@@ -96,7 +99,10 @@ def _store(models: ObjectStore, manifest: Manifest, files: Mapping[str, bytes]) 
 
 
 def _answer_alike(one: Mapping[str, bytes], other: Mapping[str, bytes]) -> bool:
-    """Return whether two exports have the same meaning and the same self-test. Their bytes may differ by the code's line numbers."""
+    """Return whether two exports have the same meaning and the same self-test.
+
+    Their bytes may differ by the code's line numbers.
+    """
     meant = [_parse_onnx_spec(files).model_dump(exclude={"files", "largest_tensor"}) for files in (one, other)]
     first, second = (SelfTest.model_validate_json(files[keys.SELF_TEST_FILE]) for files in (one, other))
     return (

@@ -1,4 +1,6 @@
-"""`Models.choose_thresholds`: publish a version's weights with other thresholds, and measure these wherever that costs no privacy."""
+"""`Models.choose_thresholds`: publish a version's weights with other thresholds,
+and measure these wherever that costs no privacy.
+"""
 
 from collections.abc import Mapping
 from datetime import UTC, datetime
@@ -20,7 +22,9 @@ from edgetrain.storage.executions import fresh_run_id
 
 
 def publish_thresholds(session: Session, base: Manifest, given: Any, where: Mapping[str, Any]) -> Manifest:
-    """Publish a version with the weights of `base` and the `given` thresholds. `where` names the sites or devices that measure them.
+    """Publish a version with the weights of `base` and the `given` thresholds.
+
+    `where` names the sites or devices that measure them.
 
     Raises:
         UsageError: they do not fit the version, or it has them already.

@@ -23,7 +23,8 @@ def compare_on_same_data(
 ) -> Comparison:
     """Compare two versions. If their metrics are from different data, both are measured on one's test set, if possible.
 
-    That is the test set of the new one; after a change of interface, that of the later one, which has today's classes and columns.
+    That is the test set of the new one; after a change of interface, that of the later one,
+    which has today's classes and columns.
     """
     published = read_comparison(federation.models.get, new, old)
     change = published.interface_change
@@ -48,8 +49,8 @@ def compare_on_same_data(
         return published
     if measured.obstacle is not None:
         note(
-            f"Version {other.version} is not measured on the test set of version {owner.version}, because {measured.obstacle}: "
-            "compare them on files, with `edgetrain evaluate --data`."
+            f"Version {other.version} is not measured on the test set of version {owner.version}, "
+            f"because {measured.obstacle}: compare them on files, with `edgetrain evaluate --data`."
         )
         return published
     of_other = measured.metrics
@@ -71,7 +72,10 @@ def announce_change(
     confirm: Callable[[InterfaceChange], bool | None] | None,
     note: Callable[[str], None],
 ) -> dict[str, Any]:
-    """Name the change of interface that a run or a training with this input would bring. Return the input with `confirm`'s answer."""
+    """Name the change of interface that a run or a training with this input would bring.
+
+    Return the input with `confirm`'s answer.
+    """
     task = given["task"]
     models = federation.models
     answer = given.get("accept_interface_change")

@@ -24,7 +24,9 @@ def export(
     task: str | Path | None = None,
     progress: bool | Reporter = True,
 ) -> DownloadDocument:
-    """Add a format to a saved model, as `Result.save` would have. This needs no cloud, and runs no code from the folder.
+    """Add a format to a saved model, as `Result.save` would have.
+
+    This needs no cloud, and runs no code from the folder.
 
     Args:
         model: The folder of `Result.save`, of a simulation, or of a downloaded version.

@@ -1,4 +1,6 @@
-"""Remove each column's smallest and largest test value from the references that earlier releases have published (ADR 69)."""
+"""Remove each column's smallest and largest test value from the references that earlier releases have
+published (ADR 69).
+"""
 
 from functools import partial
 
@@ -17,7 +19,9 @@ def list_versions_with_references(models: ObjectStore, task: str | None = None) 
 
 
 def remove_extremes(models: ObjectStore, task: str, version: int, get_publisher: GetPublisher | None) -> bool:
-    """Give a version's reference the ranges of its histograms, and return whether it had others. The model does not change.
+    """Give a version's reference the ranges of its histograms, and return whether it had others.
+
+    The model does not change.
 
     Raises:
         DataInvalid: the version is damaged.

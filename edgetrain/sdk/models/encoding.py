@@ -24,7 +24,8 @@ if TYPE_CHECKING:
 
 @word_for_python()
 def encode(model: str | Path, rows: "RowsLike", **options: "Unpack[PredictOptions]") -> npt.NDArray[np.float32]:
-    """Return the examples that `predict` gives to a model: the input of its `model.tflite`, its `model.keras`, or an ONNX `input`.
+    """Return the examples that `predict` gives to a model: the input of its `model.tflite`, its `model.keras`,
+    or an ONNX `input`.
 
     There is one for each of `predict`'s answers, in their order: for each row of a table, or each window of a log.
 
@@ -34,7 +35,8 @@ def encode(model: str | Path, rows: "RowsLike", **options: "Unpack[PredictOption
         **options: As for `predict`.
 
     Raises:
-        UsageError: The folder has no model, the model does not take such input, or a column is missing or has an invalid cell.
+        UsageError: The folder has no model, the model does not take such input,
+            or a column is missing or has an invalid cell.
     """
     return _encode(open_predictor(model)[0], attach_options(rows, options))
 
@@ -45,8 +47,8 @@ def encode_columns(
 ) -> dict[str, npt.NDArray[Any]]:
     """Return the inputs of a `model.onnx` that takes a table's columns, by name: for `session.run(None, inputs)`.
 
-    Dates and text are encoded. Numbers and categories are read as by `predict`, whatever their spelling. The arguments are those of
-    `encode`.
+    Dates and text are encoded. Numbers and categories are read as by `predict`, whatever their spelling.
+    The arguments are those of `encode`.
 
     Raises:
         UsageError: As for `encode`, or the model has no columns.

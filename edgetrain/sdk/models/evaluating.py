@@ -92,10 +92,12 @@ def evaluate(
     """Measure a model on labelled data, on this machine. If the files have their own test part, only that is used.
 
     Args:
-        model: The folder of a downloaded version, or that of a simulation. A trainer's file has to be in the current folder.
+        model: The folder of a downloaded version, or that of a simulation.
+            A trainer's file has to be in the current folder.
         data: A folder or a file in any format of an import, a DataFrame or one for each client, or `DataOptions`.
         thresholds: As in `edgetrain.predict`.
-        **options: Those of `DataOptions` that name the data or say how to read them, such as `label_column` and `labels_from`.
+        **options: Those of `DataOptions` that name the data or say how to read them,
+            such as `label_column` and `labels_from`.
 
     Raises:
         UsageError: The folder has no model, or the files do not fit it.
@@ -120,7 +122,8 @@ def evaluate_folder(
 ) -> tuple[Evaluation, OnnxCheck | None]:
     """Measure the version whose files are in a folder, and also return the finding about a trainer's `model.onnx`.
 
-    `exported` is the folder that may have this graph, or the exporter of a deployment's version. `trained` has its training data.
+    `exported` is the folder that may have this graph, or the exporter of a deployment's version.
+    `trained` has its training data.
     The files are labelled as for the first of the `related` models, and may also have classes of the others.
     `thresholds` replace the version's own.
     """
@@ -219,7 +222,8 @@ def _refuse_other_labels(version: int | None) -> Iterator[None]:
         yield
     except NotComparable as reason:
         raise UsageError(
-            f"version {version} cannot be measured by other labels, because {reason}: measure it alone, on files with its own"
+            f"version {version} cannot be measured by other labels, because {reason}: "
+            "measure it alone, on files with its own"
         ) from reason
 
 
@@ -233,14 +237,18 @@ def _summarize(measured: Measured, spec: TaskSpec, y: Array, clients: list[str])
 
 
 def _describe_own_labels(own: TaskSpec, version: int | None, related: Sequence[TaskSpec]) -> list[str]:
-    """Return the caveat for a trainer that labels the files itself, and lacks classes of the version that it is compared with."""
+    """Return the caveat for a trainer that labels the files itself,
+    and lacks classes of the version that it is compared with.
+    """
     if not (own.reads_own_data and own.labels and related and (added := match_classes(own, related[0]).added)):
         return []
     return [f"Version {version} lacks {listed(added)}, and its own `read` decides what becomes of such examples."]
 
 
 def _merge_labels(own: TaskSpec, first: TaskSpec, others: Sequence[TaskSpec]) -> TaskSpec:
-    """Return a spec with its `own` inputs, the labels and metrics of the `first` model, and further classes of the `others`."""
+    """Return a spec with its `own` inputs, the labels and metrics of the `first` model,
+    and further classes of the `others`.
+    """
     labels = first.labels
     for other in others if own.kind in ("classification", "detection") else ():
         labels += match_names(labels, other.labels).added
@@ -315,7 +323,9 @@ def _read_onnx(exported: Path | Exporter, weights: Mapping[str, Array]) -> Mappi
 def _read_for_program(
     program: Program, related: Sequence[TaskSpec], data: LabelledLike, read: list[ClientPart]
 ) -> tuple[TaskSpec, Examples, list[str], list[str]]:
-    """Return the spec of the labels, the examples as the program takes them, the reader's notes, and their clients if there are several."""
+    """Return the spec of the labels, the examples as the program takes them, the reader's notes,
+    and their clients if there are several.
+    """
     spec = program.spec
     if not (isinstance(program, SelfTrainingProgram) and spec.reads_own_data):
         labelled, x, y, notes, clients = _read_with_related_labels(spec, related, data, read)
@@ -335,7 +345,10 @@ def _read_for_program(
 def _read_examples(
     spec: TaskSpec, data: LabelledLike, read: list[ClientPart]
 ) -> tuple[Array, Array, list[str], list[str]]:
-    """Return the examples, encoded as the version's training data were, their labels, notes and clients. `read` gets their parts."""
+    """Return the examples, encoded as the version's training data were, their labels, notes and clients.
+
+    `read` gets their parts.
+    """
     folder = _open(data, make_reader_task(spec))
     with _explain_new_classes(folder, make_reader_task(spec)):
         source = folder.source(make_reader_task(spec).changed(validation_share=0.0))
@@ -367,8 +380,8 @@ def _explain_new_classes(folder: Folder, task: Task) -> Iterator[None]:
         with suppress(UsageError):  # the first refusal is raised below
             if classes := load_source_module(folder.choose_kind(task)).find_growth(task, folder).classes:
                 error.args = (
-                    f"{error}. The model does not know {listed([*classes])}: leave out those examples; or add them to the task with "
-                    "`edgetrain tasks update`, and train again",
+                    f"{error}. The model does not know {listed([*classes])}: leave out those examples; "
+                    "or add them to the task with `edgetrain tasks update`, and train again",
                 )
         raise
 
@@ -403,7 +416,9 @@ def _open(data: LabelledLike, task: Task) -> Folder:
 
 
 def _load_changed_trainer(spec: TaskSpec, file: Path | None, exported: Path | Exporter) -> TrainerProgram | None:
-    """Return the program of a named file that has changed only as an export allows. None: the version's own program may run.
+    """Return the program of a named file that has changed only as an export allows.
+
+    None: the version's own program may run.
 
     Raises:
         UsageError: the user has neither such a file, nor one with the version's code, there or in a subfolder.
@@ -421,8 +436,8 @@ def _load_changed_trainer(spec: TaskSpec, file: Path | None, exported: Path | Ex
         return None
     state = "has changed since the version was trained" if found.is_file() else "is not in this folder"
     raise UsageError(
-        f"stored code is never run, and {found} {state}: take the code from the version's {keys.TRAINER_FILE}, read it, and "
-        f"save it as {found.parent / 'earlier' / found.name}"
+        f"stored code is never run, and {found} {state}: take the code from the version's {keys.TRAINER_FILE}, "
+        f"read it, and save it as {found.parent / 'earlier' / found.name}"
     )
 
 

@@ -19,7 +19,8 @@ from edgetrain.models.runtime.trainers.boxes import read_predictions
 
 #: The made-up examples of a comparison.
 EXAMPLES: Final = 4
-#: The share of the largest answer by which the two may differ, which leaves room for a quantised graph; and the least tolerance.
+#: The share of the largest answer by which the two may differ, which leaves room for a quantised graph;
+#: and the least tolerance.
 SHARE = 0.1
 MIN_TOLERANCE = 1e-3
 #: Smaller probabilities count as this one, because float32 rounds their complement to 1.
@@ -31,7 +32,9 @@ BOX_TOLERANCE: Final = 0.05
 
 
 def compare_with_predict(files: Mapping[str, bytes], spec: TaskSpec, predict: Callable[[Array], Any]) -> str | None:
-    """Return how the graph in `files` differs from the trainer's `predict` on a few made-up examples, or None if they agree."""
+    """Return how the graph in `files` differs from the trainer's `predict` on a few made-up examples,
+    or None if they agree.
+    """
     described = OnnxSpec.model_validate_json(files[keys.ONNX_SPEC_FILE])
     x = _make_up_examples(files, spec)
     model = load_onnx(files[keys.ONNX_FILE], described)
@@ -49,14 +52,16 @@ def compare_with_predict(files: Mapping[str, bytes], spec: TaskSpec, predict: Ca
         return None
     row, label = divmod(int(differences.argmax()), differences.shape[1])
     return (
-        f"{keys.ONNX_FILE} does not answer as predict does: for a made-up example it gives {exported[row, label]:.4g} for "
-        f"{spec.labels[label]}, and predict {own[row, label]:.4g}. Check that export loads its argument `weights`, and that the graph "
-        "scales its input as predict does"
+        f"{keys.ONNX_FILE} does not answer as predict does: for a made-up "
+        f"example it gives {exported[row, label]:.4g} for {spec.labels[label]}, and predict {own[row, label]:.4g}. "
+        "Check that export loads its argument `weights`, and that the graph scales its input as predict does"
     )
 
 
 def compare_boxes(files: Mapping[str, bytes], spec: TaskSpec, predict: Callable[[Array], Any]) -> str | None:
-    """Return a sentence if the graph in `files` lacks the best box that the trainer's `predict` finds in a made-up image."""
+    """Return a sentence if the graph in `files` lacks the best box that the trainer's `predict` finds in a
+    made-up image.
+    """
     model = load_onnx(files[keys.ONNX_FILE], OnnxSpec.model_validate_json(files[keys.ONNX_SPEC_FILE]))
     assert isinstance(model, OnnxDetector), "the task is a detector"  # noqa: S101
     x = _make_up_examples(files, spec).round().astype(np.uint8)
@@ -71,9 +76,9 @@ def compare_boxes(files: Mapping[str, bytes], spec: TaskSpec, predict: Callable[
             )
             if not is_same.any() and (score >= SURE_SCORE or exported.scores.any()):
                 return (
-                    f"{keys.ONNX_FILE} does not answer as predict does: in a made-up image it lacks {spec.labels[best.label]} with the "
-                    f"score {score:.3g} at {box}. Check that export loads its argument `weights`, and that image_input scales an image "
-                    "as predict does"
+                    f"{keys.ONNX_FILE} does not answer as predict does: "
+                    f"in a made-up image it lacks {spec.labels[best.label]} with the score {score:.3g} at {box}. Check "
+                    "that export loads its argument `weights`, and that image_input scales an image as predict does"
                 )
     return None
 
@@ -95,13 +100,16 @@ def check_uses_weights(files: Mapping[str, bytes], with_other_weights: Mapping[s
     is_same_graph = files[keys.ONNX_FILE] == with_other_weights[keys.ONNX_FILE]
     if is_same_graph or (one.answer == other.answer and not may_be_saturated):
         raise ProgramInvalid(
-            f"{keys.ONNX_FILE} gives the same answers whatever weights export gets: expected export to load its argument `weights`, "
-            "as by net.load_state_dict(...)"
+            f"{keys.ONNX_FILE} gives the same answers whatever weights export gets: "
+            "expected export to load its argument `weights`, as by net.load_state_dict(...)"
         )
 
 
 def _to_log_odds(shares: Array) -> Array:
-    """Return probabilities on a scale on which near-equal ones and near-certain ones can be told apart. Equal ones are 0."""
+    """Return probabilities on a scale on which near-equal ones and near-certain ones can be told apart.
+
+    Equal ones are 0.
+    """
     clipped = shares.clip(MIN_PROBABILITY, 1 - MIN_PROBABILITY)
     odds = np.log(clipped / (1 - clipped))
     return np.asarray(odds + np.log(max(shares.shape[-1] - 1, 1)))

@@ -68,7 +68,8 @@ def make_served_files(
     is_training = any(one.name == "training_mode" and one.i for node in graph.graph.node for one in node.attribute)
     if is_training or not np.allclose(answer.ravel(), found[1], rtol=1e-4, atol=1e-6):
         raise ProgramInvalid(
-            f"{keys.ONNX_FILE} has dropout, random numbers or the statistics of a batch, as in training: export net.eval()"
+            f"{keys.ONNX_FILE} has dropout, random numbers or the statistics of a batch, as in training: "
+            "export net.eval()"
         )
     classes_first = False
     are_probabilities = spec.kind != "regression" and output.startswith(PROBABILITIES)
@@ -95,7 +96,10 @@ def make_served_files(
 
 
 def hash_export(files: Mapping[str, bytes]) -> str:
-    """Return a hash of what an export computes. It leaves out the graph's metadata, which have the code's paths and line numbers."""
+    """Return a hash of what an export computes.
+
+    It leaves out the graph's metadata, which have the code's paths and line numbers.
+    """
     described = OnnxSpec.model_validate_json(files[keys.ONNX_SPEC_FILE])
     digest = hashlib.sha256(described.model_dump_json(exclude={"files", "largest_tensor"}).encode())
     graph = onnx.load_model_from_string(files[keys.ONNX_FILE]).graph
@@ -115,13 +119,16 @@ def _choose_output(model: OnnxModel, spec: TaskSpec) -> str:
         if name in model.outputs:
             return name
     raise ProgramInvalid(
-        f"{keys.ONNX_FILE} has the output {listed(model.outputs)}: expected one named {' or '.join(names)}, which says what its "
+        f"{keys.ONNX_FILE} has the output {listed(model.outputs)}: expected one named {' or '.join(names)}, "
+        "which says what its "
         f'numbers are, as by torch.onnx.export(..., output_names=["{names[0]}"])'
     )
 
 
 def _by_class(answer: Array, output: str, spec: TaskSpec) -> tuple[Array, bool]:
-    """Return an example's answer as [*steps, labels], and whether the graph has the classes before the steps, as PyTorch does."""
+    """Return an example's answer as [*steps, labels], and whether the graph has the classes before the steps,
+    as PyTorch does.
+    """
     count = len(spec.labels)
     shown = f"{keys.ONNX_FILE} answers an example with {[*answer.shape]} numbers"
     if spec.kind != "classification":
@@ -145,14 +152,16 @@ def _by_class(answer: Array, output: str, spec: TaskSpec) -> tuple[Array, bool]:
         raise ProgramInvalid(f"{shown}: expected {[*spec.steps, count]}, with a number for each of the labels")
     if len(fitting) > 1:
         raise ProgramInvalid(
-            f"{shown}, of which the first or the last axis may be the classes: move them to the last, as by movedim(1, -1), and "
-            f"name the output {output}{CLASSES_LAST}"
+            f"{shown}, of which the first or the last axis may be the classes: move them to the last, as by movedim(1, "
+            f"-1), and name the output {output}{CLASSES_LAST}"
         )
     return fitting[0]
 
 
 def _check_meaning(answer: Array, operator: str, spec: TaskSpec, *, are_probabilities: bool) -> None:
-    """Check an answer, [*steps, labels], and the `operator` that has computed it, against what the output's name says."""
+    """Check an answer, [*steps, labels], and the `operator` that has computed it,
+    against what the output's name says.
+    """
     are_exclusive = spec.kind == "classification" and answer.shape[-1] > 1
     in_range = answer.min() >= -ROUNDING and answer.max() <= 1 + ROUNDING
     add_up = in_range and np.abs(answer.sum(-1) - 1).max() <= ROUNDING
@@ -163,7 +172,8 @@ def _check_meaning(answer: Array, operator: str, spec: TaskSpec, *, are_probabil
         )
     if not are_probabilities and operator in SQUASHING:
         raise ProgramInvalid(
-            f"{keys.ONNX_FILE} has {LOGITS} that come from a {operator}: leave that out, or name the output {PROBABILITIES}"
+            f"{keys.ONNX_FILE} has {LOGITS} that come from a {operator}: "
+            f"leave that out, or name the output {PROBABILITIES}"
         )
 
 
@@ -177,7 +187,10 @@ def _last_operator(model: onnx.ModelProto, output: str) -> str:
 
 
 def _with_shapes(spec: TaskSpec, example: tuple[int, ...], answer: tuple[int, ...]) -> TaskSpec:
-    """Return the description of a task that reads its own data, with what only its graph says. Only `x_range` shows pixels."""
+    """Return the description of a task that reads its own data, with what only its graph says.
+
+    Only `x_range` shows pixels.
+    """
     count = max(answer[-1], 2) if spec.kind == "classification" else answer[-1]
     return spec.model_copy(
         update={

@@ -49,7 +49,9 @@ LIBRARIES: Final = frozenset({"torch", "jax", "transformers", "optimum"})
 
 
 class NoExport(UsageError):
-    """A version's `export` cannot be called here. `is_expected` is set if there is one, so that the user should hear why."""
+    """A version's `export` cannot be called here.
+    `is_expected` is set if there is one, so that the user should hear why.
+    """
 
     def __init__(self, message: str, *, is_expected: bool = True) -> None:
         super().__init__(message)
@@ -93,7 +95,8 @@ class Exporter:
         """Let the trainer's `export` write into an empty folder.
 
         Raises:
-            NoExport: there is none here; or one fails that has no parameter `folder`, and so may be meant for something else.
+            NoExport: there is none here; or one fails that has no parameter `folder`,
+                and so may be meant for something else.
             TaskInvalid: it fails, or writes nothing.
         """
         task = self.task()
@@ -129,7 +132,8 @@ class Exporter:
             return self._check_onnx(fresh, weights)
 
     def runnable(self, weights: Callable[[], Weights]) -> dict[str, bytes]:
-        """Return the files from which a predictor is loaded: with the attached `model.onnx`, or else with that of `export`.
+        """Return the files from which a predictor is loaded: with the attached `model.onnx`,
+        or else with that of `export`.
 
         Raises:
             UsageError: there is neither.
@@ -149,10 +153,11 @@ class Exporter:
         return without_onnx(task, f"give its file {self.trainer.file} as the task")
 
     def stage(self, weights: Weights, staged: Path, folder: Path, *, needs_onnx: bool = False) -> TaskInvalid | None:
-        """Write the `state_dict` into `staged`, which will become `folder`, and the trainer's own form as its subfolder.
+        """Write the `state_dict` into `staged`, which will become `folder`,
+        and the trainer's own form as its subfolder.
 
-        If there is a `model.onnx`, attached or exported, `staged` also gets the `ONNX_FILES`. If `export` fails, its error is
-        returned, for the caller to raise once the weights are in the folder.
+        If there is a `model.onnx`, attached or exported, `staged` also gets the `ONNX_FILES`.
+        If `export` fails, its error is returned, for the caller to raise once the weights are in the folder.
 
         Raises:
             UsageError: the caller `needs_onnx`, and there is none that fits the task.
@@ -187,7 +192,9 @@ class Exporter:
             self.note(f"Edgetrain cannot run the exported model: {error}")
 
     def _check_onnx(self, folder: Path, weights: Weights) -> dict[str, bytes]:
-        """Return the `ONNX_FILES` of an export, if its graph answers as `predict` does, or at least depends on the weights."""
+        """Return the `ONNX_FILES` of an export, if its graph answers as `predict` does,
+        or at least depends on the weights.
+        """
         from edgetrain.sdk.models.export_checks import check_uses_weights
 
         files = self._read_onnx_files(folder)
@@ -201,7 +208,10 @@ class Exporter:
         return files
 
     def _compare_with_predict(self, files: Mapping[str, bytes], weights: Weights) -> bool:
-        """Return whether `predict` confirms the graph on made-up arrays. Raises `ProgramInvalid` if the graph differs."""
+        """Return whether `predict` confirms the graph on made-up arrays.
+
+        Raises `ProgramInvalid` if the graph differs.
+        """
         from edgetrain.sdk.models.export_checks import compare_boxes, compare_with_predict
 
         task = self.task()
@@ -233,7 +243,10 @@ class Exporter:
 
 
 def open_exporter(session: "Session", manifest: Manifest, typed: str) -> Exporter | None:
-    """Return the exporter of a version, or None if it has no trainer. `typed` is the task's name or file, as the user gave it."""
+    """Return the exporter of a version, or None if it has no trainer.
+
+    `typed` is the task's name or file, as the user gave it.
+    """
     files = fetch_version_files(session.federation, manifest, (keys.SPEC_FILE, keys.TRAINER_FILE))
     spec = parse_record(files[keys.SPEC_FILE], keys.SPEC_FILE, TaskSpec)
     if (trainer := spec.trainer) is None:
@@ -250,7 +263,10 @@ def open_exporter(session: "Session", manifest: Manifest, typed: str) -> Exporte
 
 
 def open_saved_exporter(session: "Session", model: StagedModel, folder: Path, typed: str) -> Exporter | None:
-    """Return the exporter of a `model` that is saved in `folder`, or None if it has no trainer. `typed` is the trainer's file."""
+    """Return the exporter of a `model` that is saved in `folder`, or None if it has no trainer.
+
+    `typed` is the trainer's file.
+    """
     trainer = model.spec.trainer
     archive = model.read(keys.TRAINER_FILE)
     if trainer is None or archive is None:
@@ -262,15 +278,18 @@ def open_saved_exporter(session: "Session", model: StagedModel, folder: Path, ty
 
 
 def _own_task(session: "Session", typed: str, trainer: TrainerSpec, archive: bytes) -> Task:
-    """Return this machine's task for a version. A file that the user has not named is executed only if it has the version's hash."""
+    """Return this machine's task for a version.
+
+    A file that the user has not named is executed only if it has the version's hash.
+    """
     trained = Code.of_archive(archive, trainer.file).files
     if not is_file(typed) and typed not in session.imported:
         if not has_export(trained[trainer.file]):
             raise _without_export(trainer)
         if (file := find_file_in_current_folder(typed)) is None or code_of(file).sha256 != trainer.code:
             raise NoExport(
-                f"stored code is never run, and this folder has no {typed}.py with the version's hash: give the trainer's file "
-                f"{trainer.file} in place of the name {typed}"
+                f"stored code is never run, and this folder has no {typed}.py with the version's hash: "
+                f"give the trainer's file {trainer.file} in place of the name {typed}"
             )
     task = session.find_task(typed)
     if not isinstance(task, TrainerTask) or task.export is None:
@@ -281,8 +300,8 @@ def _own_task(session: "Session", typed: str, trainer: TrainerSpec, archive: byt
     changed = (path for path, file in trainer.files.items() if task.code.named.get(path) != file)
     if (place := model_change(trained, now) or next(changed, None)) is not None:
         raise NoExport(
-            f"the model's code has changed since this version was trained ({place}): undo that, or take the code from the "
-            f"version's {keys.TRAINER_FILE}. You may add export to it, and whatever that needs"
+            f"the model's code has changed since this version was trained ({place}): undo that, or take the code from "
+            f"the version's {keys.TRAINER_FILE}. You may add export to it, and whatever that needs"
         )
     return task
 

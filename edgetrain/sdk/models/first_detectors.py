@@ -1,4 +1,6 @@
-"""Makes the pretrained detectors of a new deployment live from this machine (see `edgetrain.server.setup.detectors`)."""
+"""Makes the pretrained detectors of a new deployment live from this machine (see
+`edgetrain.server.setup.detectors`).
+"""
 
 from dataclasses import dataclass
 

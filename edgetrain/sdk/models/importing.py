@@ -38,7 +38,9 @@ EPSILONS: Final = ("epsilon", "cohort_epsilon", "delta", "example_epsilon", "exa
 
 
 def import_simulation(session: Session, folder: Path, name: str | None) -> PretrainedDocument:
-    """Check a saved simulation, and publish it as the next version of its task, or of the task `name`. A repeated call adds none.
+    """Check a saved simulation, and publish it as the next version of its task, or of the task `name`.
+
+    A repeated call adds none.
 
     Raises:
         UsageError: the folder is not a simulation's, or has changed since it was saved.
@@ -84,17 +86,21 @@ def import_simulation(session: Session, folder: Path, name: str | None) -> Pretr
 
 
 def _check_simulation(model: StagedModel, folder: Path) -> Manifest:
-    """Return the manifest of a staged simulation, whose weights have to fit its task, and whose model has to pass its self-test."""
+    """Return the manifest of a staged simulation, whose weights have to fit its task,
+    and whose model has to pass its self-test.
+    """
     manifest = model.manifest
     if manifest is None:
         raise UsageError(
-            f"{folder} has no {keys.MANIFEST_FILE}, so nothing says how good its model is: expected a simulation's shared model"
+            f"{folder} has no {keys.MANIFEST_FILE}, so nothing says how good its model is: "
+            "expected a simulation's shared model"
         )
     lineage = manifest.lineage
     # A simulation has no execution, and puts its own id in that place.
     if "run_id" not in lineage or lineage.get("execution_arn") != lineage["run_id"]:
         raise UsageError(
-            f"{folder} has a version of a deployment, whose rules of access a copy would lose: expected the folder of a simulation"
+            f"{folder} has a version of a deployment, whose rules of access a copy would lose: "
+            "expected the folder of a simulation"
         )
     if "format" in lineage:
         raise UsageError(f"{folder} has the format {lineage['format']}: expected the folder that it was made from")
@@ -125,7 +131,9 @@ def _choose_task(name: str) -> str:
 
 
 def _describe_origin(saved: Manifest) -> dict[str, Any]:
-    """Return the lineage of an imported simulation: it names no run of the deployment, and claims no privacy that was not charged here."""
+    """Return the lineage of an imported simulation: it names no run of the deployment,
+    and claims no privacy that was not charged here.
+    """
     dropped = {*RUN_ENTRIES, *EPSILONS, PRIVACY, EXAMPLE_USES}
     lineage = {name: value for name, value in saved.lineage.items() if name not in dropped}
     lineage["architecture"] = "simulated"

@@ -126,7 +126,8 @@ def _in_memory(encoder: InputEncoder, data: Any, items: Sequence[Any]) -> Inputs
         if array.ndim == 2 and are_positions(column.name for column in interface.columns):
             return convert_to_table("the array", name_by_position(array.T), interface.missing)
         raise UsageError(
-            f"the rows are {type(data).__name__}: expected {describe_expected_instance(interface)}, several of them, or their file"
+            f"the rows are {type(data).__name__}: expected {describe_expected_instance(interface)}, "
+            "several of them, or their file"
         )
     return ensure_batch_axis(interface, array)
 
@@ -169,7 +170,8 @@ def _choose_files(encoder: InputEncoder, folder: Path) -> tuple[list[Path], list
     found = next(filter(None, encoder.group_files(files)), None)
     if found is None:
         raise UsageError(
-            f"{folder} has no files with {name_instances(interface)}: task {interface.task} takes {describe_expected_instance(interface)}"
+            f"{folder} has no files with {name_instances(interface)}: "
+            f"task {interface.task} takes {describe_expected_instance(interface)}"
         )
     taken = {*found}
     return found, [file.relative_to(folder).as_posix() for file in files if file not in taken]

@@ -1,4 +1,6 @@
-"""The format int8 of a detector: convert its `model.tflite`, measure both files, and stage a folder that devices can run."""
+"""The format int8 of a detector: convert its `model.tflite`, measure both files,
+and stage a folder that devices can run.
+"""
 
 import shutil
 import tempfile
@@ -23,7 +25,8 @@ from edgetrain.tasks.pretrained.detr import description as detr
 
 #: The version's files that are needed, or passed on.
 FILES: Final = (keys.MODEL_FILE, keys.DETECTOR_FILE, keys.SPEC_FILE, keys.LICENSE_FILE, keys.REFERENCE_FILE)
-#: The self-test's tolerance, as a share of the largest number: kernels for int8 round differently, by whole steps in each layer.
+#: The self-test's tolerance, as a share of the largest number: kernels for int8 round differently,
+#: by whole steps in each layer.
 #: LiteRT's own two differ by up to 0.11.
 SELF_TEST_SHARE: Final = 0.4
 
@@ -31,7 +34,9 @@ SELF_TEST_SHARE: Final = 0.4
 def convert_to_int8(
     model: StagedModel, source: ModelSource, images: Path | None
 ) -> tuple[tuple[FileEntry, ...], Int8Document]:
-    """Replace a staged detector by its int8 form. It is calibrated on the folder `images`, or else on the data of its `source`.
+    """Replace a staged detector by its int8 form.
+
+    It is calibrated on the folder `images`, or else on the data of its `source`.
 
     Returns its files, and how good it is.
 
@@ -83,11 +88,13 @@ def _check_detector(model: StagedModel) -> None:
     name = f"task {model.spec.task}" if manifest is None else f"version {manifest.version} of task {manifest.task}"
     if manifest is not None and (manifest.task == PRETRAINED_TASK or detr.is_detr(manifest)):
         raise UsageError(
-            f"the format int8 is for trained detectors, and {name} is pretrained: train one with `edgetrain train --task detection`"
+            f"the format int8 is for trained detectors, and {name} is pretrained: "
+            "train one with `edgetrain train --task detection`"
         )
     if model.frozen is None or model.read(keys.DETECTOR_FILE) is None:
         raise UsageError(
-            f"the format int8 is for detectors with a {keys.MODEL_FILE}, and {name} is not one: download it in another format"
+            f"the format int8 is for detectors with a {keys.MODEL_FILE}, and {name} is not one: "
+            "download it in another format"
         )
 
 

@@ -1,4 +1,6 @@
-"""Choose the images on which a detector is calibrated for int8, and others on which it is measured: the task's, or those of a folder."""
+"""Choose the images on which a detector is calibrated for int8, and others on which it is measured:
+the task's, or those of a folder.
+"""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -29,7 +31,9 @@ REMEDY: Final = "name a folder of typical images with --pictures DIR"
 
 @dataclass(frozen=True)
 class Images:
-    """Images for `calibration` in the model's size, and a `test` set with its objects, if any are known. `notes` are the reader's."""
+    """Images for `calibration` in the model's size, and a `test` set with its objects, if any are known.
+    `notes` are the reader's.
+    """
 
     calibration: Sequence[Array]
     test: tuple[Array, Array] | None
@@ -37,7 +41,8 @@ class Images:
 
 
 def fetch_imported_images(data: ObjectStore, manifest: Manifest, spec: TaskSpec) -> Images:
-    """Return training images of all clients, and the test set: of the version's data, or else of the task's current ones.
+    """Return training images of all clients, and the test set:
+    of the version's data, or else of the task's current ones.
 
     Raises:
         UsageError: the version is from a private run.
@@ -47,7 +52,8 @@ def fetch_imported_images(data: ObjectStore, manifest: Manifest, spec: TaskSpec)
     lineage = manifest.lineage
     if PRIVACY in lineage or "epsilon" in lineage:
         raise UsageError(
-            f"{name} is from a private run, and its epsilon would not cover a calibration on the clients' images: {REMEDY}"
+            f"{name} is from a private run, and its epsilon would not cover a calibration on the clients' "
+            f"images: {REMEDY}"
         )
     own = lineage.get("dataset_id")
     indices = (
@@ -65,7 +71,9 @@ def fetch_imported_images(data: ObjectStore, manifest: Manifest, spec: TaskSpec)
 
 
 def own_images(path: Path, spec: TaskSpec) -> Images:
-    """Return the images of a folder. If they have boxes, the test set is the folder's own, or else those not used for calibration.
+    """Return the images of a folder.
+
+    If they have boxes, the test set is the folder's own, or else those not used for calibration.
 
     Raises:
         DataFileInvalid: it has no images, or a file is invalid.

@@ -45,7 +45,9 @@ class PredictionMethods:
     def detect_with_details(
         self, image: Any, task: str = "objects", *, min_score: float | None = None, max_detections: int | None = None
     ) -> "DetectionsDocument":
-        """Do what `detect` does, and return the `detections` with the `model_version`, the image's size, and `notes` on outliers."""
+        """Do what `detect` does, and return the `detections` with the `model_version`, the image's size,
+        and `notes` on outliers.
+        """
         from edgetrain.sdk.detection.endpoint import detect_at_endpoint
         from edgetrain.sdk.detection.public import read_image_bytes
 
@@ -62,11 +64,13 @@ class PredictionMethods:
     ) -> "Predictions":
         """Return the answers of a task's live version, as `edgetrain.predict` does on this machine, and its `version`.
 
-        This calls the endpoint with your AWS permissions, so it needs no user of the API. A large input is sent in several requests.
+        This calls the endpoint with your AWS permissions, so it needs no user of the API.
+        A large input is sent in several requests.
 
         Args:
             task: The task's name or file.
-            data: A table's file, a DataFrame, a dict of columns, a list of dicts, an array, images' files or bytes, or a folder.
+            data: A table's file, a DataFrame, a dict of columns, a list of dicts, an array,
+                images' files or bytes, or a folder.
             thresholds: As in `edgetrain.predict`.
             **options: The data options of `edgetrain.predict`.
 

@@ -27,8 +27,10 @@ class ClientModel(Document):
 class ModelSource:
     """A model that can be saved. `stage` writes its files into an empty folder.
 
-    `task` returns the task with the Keras model, if this machine may know it. `trainer` converts the weights of an own trainer.
-    `images` returns the task's images for int8. A personal model has its `client`, and the `shared_manifest` of its version.
+    `task` returns the task with the Keras model, if this machine may know it.
+    `trainer` converts the weights of an own trainer.
+    `images` returns the task's images for int8.
+    A personal model has its `client`, and the `shared_manifest` of its version.
     `clients` are the personal models that are saved with it, in the subfolder `clients`.
     """
 

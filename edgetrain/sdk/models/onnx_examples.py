@@ -1,4 +1,6 @@
-"""Find labelled examples in two forms: as a trainer gets them, and as a request would bring them to its `model.onnx`."""
+"""Find labelled examples in two forms:
+as a trainer gets them, and as a request would bring them to its `model.onnx`.
+"""
 
 import math
 from collections import Counter
@@ -79,7 +81,10 @@ def _pair_rows(x: Array, y: Mapping[str, Array], rows: Array) -> Paired:
 
 
 def _pair_items(program: TrainerProgram, interface: ModelInterface, data: OwnData, rows: Array) -> Paired:
-    """Pair the items of a trainer's `read`. A caller has to prepare an array as `read` does, so their inputs are the requests."""
+    """Pair the items of a trainer's `read`.
+
+    A caller has to prepare an array as `read` does, so their inputs are the requests.
+    """
     if data.numbers is not None:  # an object that the trainer gets whole has to stay whole
         data = data[rows]
     return Paired([(data, {})], partial(_request_items, program, interface, data))
@@ -95,7 +100,10 @@ def _request_items(program: TrainerProgram, interface: ModelInterface, data: Own
 
 
 def _pair_images(program: TrainerProgram, interface: ModelInterface, data: OwnData) -> Paired:
-    """Pair all items that `read` finds in a folder with its image files. Nothing shows which file is behind a held-out item."""
+    """Pair all items that `read` finds in a folder with its image files.
+
+    Nothing shows which file is behind a held-out item.
+    """
     folder = data.reading.folder
     whole = replace(data, numbers=None)
     classes = _find_classes(folder, interface.labels) if interface.kind == "classification" else {}
@@ -110,7 +118,8 @@ def _pair_images(program: TrainerProgram, interface: ModelInterface, data: OwnDa
             if sum(map(len, parts)) == len(chosen):
                 return Paired([(part, {}) for part in parts], partial(_request_images, chosen, classes))
     raise DataInvalid(
-        f"read returns {len(whole):,} items for {folder}, whose class folders have {len(classes):,} images: expected one for each"
+        f"read returns {len(whole):,} items for {folder}, whose class folders have {len(classes):,} images: "
+        "expected one for each"
     )
 
 
@@ -123,7 +132,10 @@ def _is_in_split(file: Path, split: Split) -> bool:
 
 
 def _find_classes(folder: Path, labels: Sequence[str]) -> dict[Path, int]:
-    """Return the class of each image that is in a folder with a label's name, at any depth. The layout is otherwise up to `read`."""
+    """Return the class of each image that is in a folder with a label's name, at any depth.
+
+    The layout is otherwise up to `read`.
+    """
     numbers = {plain(label): at for at, label in enumerate(labels)} | {label: at for at, label in enumerate(labels)}
     found = {}
     for file in filter(is_image_file, files_below(folder)):

@@ -1,4 +1,6 @@
-"""Write a staged model's `model.onnx`: with the one `input` of its other files, or with an input for each column of a table."""
+"""Write a staged model's `model.onnx`: with the one `input` of its other files,
+or with an input for each column of a table.
+"""
 
 from edgetrain import keys
 from edgetrain.common.quiet import quiet

@@ -1,4 +1,6 @@
-"""Measure a trainer's `model.onnx` with the predictor that answers requests, and the trainer on the same examples (ADR 34)."""
+"""Measure a trainer's `model.onnx` with the predictor that answers requests,
+and the trainer on the same examples (ADR 34).
+"""
 
 import math
 import tempfile
@@ -34,7 +36,8 @@ from edgetrain.sdk.models.registry import stage_files
 MSE = "mean_squared_error"
 R2 = "r2_score"
 BALANCED = "balanced_accuracy"
-#: The metrics that are compared if the trainer has a `predict`. The second of each kind shows a rare class that is lost.
+#: The metrics that are compared if the trainer has a `predict`.
+#: The second of each kind shows a rare class that is lost.
 COMPARED: Final = {
     "classification": ("accuracy", BALANCED),
     "multilabel": ("binary_accuracy", "f1_score"),
@@ -49,8 +52,8 @@ UNAMBIGUOUS: Final = {
 #: A score may differ by this much, as that of a quantised graph does; and by one answer, but not by two.
 SCORE_TOLERANCE = 0.02
 ANSWERS_TOLERANCE = 1.5
-#: Another resizing changes some close answers, for better and worse. If it changes 4 %, this over the root of the number of examples
-#: is three standard deviations of the difference.
+#: Another resizing changes some close answers, for better and worse.
+#: If it changes 4 %, this over the root of the number of examples is three standard deviations of the difference.
 RESIZING_TOLERANCE: Final = 0.6
 #: An error may differ by this share of itself, plus this share of the labels' standard deviation.
 ERROR_TOLERANCE = 0.05
@@ -71,9 +74,12 @@ def measure_onnx(
     sets: Iterable[Examples],
     note: Callable[[str], None],
 ) -> OnnxCheck | None:
-    """Compare the `ONNX_FILES` that `export` returns with their trainer on labelled examples. None: they could not be measured.
+    """Compare the `ONNX_FILES` that `export` returns with their trainer on labelled examples.
 
-    `note` gets the reason for that, unless the trainer exports no graph at all; or that the two agree. A difference is left to the caller.
+    None: they could not be measured.
+
+    `note` gets the reason for that, unless the trainer exports no graph at all; or that the two agree.
+    A difference is left to the caller.
     """
     try:
         files = export()
@@ -108,7 +114,10 @@ def _select_differing(compared: Iterable[Compared]) -> list[OnnxScores]:
 def _compare_boxes(
     predictor: Predictor, program: TrainerProgram, weights: Weights, pairs: Sequence[Paired]
 ) -> list[Compared]:
-    """Compare the AP50 of the boxes that a request gets. Those with lower scores do not count, because a graph may drop them."""
+    """Compare the AP50 of the boxes that a request gets.
+
+    Those with lower scores do not count, because a graph may drop them.
+    """
     assert predictor.detector is not None  # noqa: S101
     spec = program.spec
     threshold = max(0.0, predictor.detector.min_score - SCORE_ROUNDING)
@@ -171,7 +180,10 @@ def _compare_answers(
 
 
 def _describe_comparison(spec: TaskSpec, labels: tuple[str, ...]) -> TaskSpec:
-    """Return a task's description with the metrics to compare, all computed from answers. `labels` are those of the graph."""
+    """Return a task's description with the metrics to compare, all computed from answers.
+
+    `labels` are those of the graph.
+    """
     assert spec.trainer is not None  # noqa: S101
     known = UNAMBIGUOUS[spec.kind]
     usable = tuple(name for name in spec.metrics if SHORT_METRICS.get(name, name) in known)

@@ -28,7 +28,10 @@ def measure_on_test_set(
     export: Callable[[], Mapping[str, bytes]],
     weights: Weights,
 ) -> OnnxCheck | None:
-    """Measure the files that `export` returns on the task's imported test set, and store the finding. See `measure_onnx`."""
+    """Measure the files that `export` returns on the task's imported test set, and store the finding.
+
+    See `measure_onnx`.
+    """
     sets = _read_test_sets(federation.data, manifest, exporter.spec)
     if (check := measure_onnx(export, exporter.load_trainer, weights, sets, exporter.note)) is not None:
         store_onnx_check(federation.models, manifest, check)
@@ -38,7 +41,10 @@ def measure_on_test_set(
 def measure_once(
     federation: Federation, manifest: Manifest, exporter: Exporter, files: Mapping[str, bytes], weights: Weights
 ) -> None:
-    """Measure the export that a version serves on the imported test set, unless it was measured. A finding about another export goes."""
+    """Measure the export that a version serves on the imported test set, unless it was measured.
+
+    A finding about another export goes.
+    """
     from edgetrain.sdk.models.exported_onnx import hash_export  # imports onnx, which only a graph needs
 
     earlier = read_onnx_check(manifest, federation.models.get)
@@ -60,7 +66,10 @@ def store_onnx_check(models: ObjectStore, manifest: Manifest, check: OnnxCheck) 
 
 
 def _read_test_sets(data: ObjectStore, manifest: Manifest, spec: TaskSpec) -> Iterator[Examples]:
-    """Yield the task's test set; for a simulated trainer with `read`, those of its clients. Raises `DataInvalid` if none may be used."""
+    """Yield the task's test set; for a simulated trainer with `read`, those of its clients.
+
+    Raises `DataInvalid` if none may be used.
+    """
     index = find_index(data, manifest.task)
     if index is None or not index.test_examples:
         raise DataInvalid("the task has no test set here")

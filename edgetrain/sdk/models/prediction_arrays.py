@@ -25,7 +25,9 @@ PROBABILITY: Final = "probability_"
 
 
 def parse_labels(labels: Sequence[str]) -> Array:
-    """Return classes as the integers, booleans or numbers that all their names spell, as pandas reads such a column; or else as text."""
+    """Return classes as the integers, booleans or numbers that all their names spell, as pandas reads such a column;
+    or else as text.
+    """
     readings = (
         (INTEGER.fullmatch, int),
         (DECIMAL.fullmatch, float),
@@ -38,7 +40,10 @@ def parse_labels(labels: Sequence[str]) -> Array:
 
 
 def make_array(predictions: "Predictions", *, as_text: bool = False) -> Array:
-    """Return one answer for each row: a class, a row of classes or numbers, or a detector's objects. `as_text`: the classes' names."""
+    """Return one answer for each row: a class, a row of classes or numbers, or a detector's objects.
+
+    `as_text`: the classes' names.
+    """
     values = predictions.values
     labels = predictions.labels
     if predictions.heads:  # a column for each head's class, and for each of its labels or numbers

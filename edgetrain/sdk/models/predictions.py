@@ -59,28 +59,35 @@ BOX: Final = ("xmin", "ymin", "xmax", "ymax")
 class Predictions(ArrayOperations):
     """A model's answers for rows, arrays, images, or the windows of logs and sounds, in their order.
 
-    They behave like an array with one answer for each row: `len`, `np.asarray`, `frame["p"] = ...` and scikit-learn's metrics take them.
+    They behave like an array with one answer for each row:
+    `len`, `np.asarray`, `frame["p"] = ...` and scikit-learn's metrics take them.
     Operators, and methods such as `mean` and `astype`, work as in NumPy. Only pandas' `groupby` needs `to_numpy()`.
-    Classes whose names are all integers, numbers or booleans have that type there. Several labels are 0 or 1, and silence is None.
+    Classes whose names are all integers, numbers or booleans have that type there.
+    Several labels are 0 or 1, and silence is None.
 
     Attributes:
         labels: The task's classes, labels or numbers.
-        values: For each row and each of `labels`, the probability, the predicted number, or the score of the best object. If each step
-            has its own: [rows, *steps, labels].
+        values: For each row and each of `labels`, the probability, the predicted number,
+            or the score of the best object. If each step has its own: [rows, *steps, labels].
         classes: The predicted class of each row; None if a row has no single class. It is empty for silence.
         lines: The number of each row in its table's file; otherwise counted from 0.
-        notes: The rows, columns and files that were left out, the gaps that were filled, unknown categories, and outliers;
-            and the rule of the thresholds, if a class has reached its own and was not answered.
-        files: The file of each row, if they are images' files or in several files. Several recordings' bytes are numbered from 0.
-        objects: A detector's objects in each image, best first: `label` (a position in `labels`), `score`, `xmin` to `ymax`.
+        notes: The rows, columns and files that were left out, the gaps that were filled, unknown categories,
+            and outliers; and the rule of the thresholds, if a class has reached its own and was not answered.
+        files: The file of each row, if they are images' files or in several files.
+            Several recordings' bytes are numbered from 0.
+        objects: A detector's objects in each image, best first: `label` (a position in `labels`), `score`,
+            `xmin` to `ymax`.
         version: The version that answered, unless the model was a downloaded folder or a simulation's.
-        starts: Where each window begins: in its log's own time (a number, or a date in ISO 8601), or in seconds of its sound.
+        starts: Where each window begins: in its log's own time (a number, or a date in ISO 8601),
+            or in seconds of its sound.
         ends: Where it ends. For a forecast, this is the time of its last reading.
         at: The time that each forecast is for.
         thresholds: Those of the `labels` that have decided the classes; None if the most likely class has won.
         kind: What the model has learned, such as `classification`.
-        outputs: The description of each head, if the model has several. `values` then has their numbers in one row, as Keras returns them.
-        series: For a long table, the series of each window: its value in the column that names it, or several joined by `/`.
+        outputs: The description of each head, if the model has several.
+            `values` then has their numbers in one row, as Keras returns them.
+        series: For a long table, the series of each window: its value in the column that names it,
+            or several joined by `/`.
         row_index: The labels of the answered rows in the DataFrame that was given, if each row has one answer.
         model: On a device, whether the version's `shared` model has answered, or the device's `personal` one.
     """
@@ -133,7 +140,10 @@ class Predictions(ArrayOperations):
 
     @cached_property
     def heads(self) -> dict[str, "Predictions"]:
-        """The predictions of each head of a model with several outputs, by its name. `predictions["NAME"]` returns one of them."""
+        """The predictions of each head of a model with several outputs, by its name.
+
+        `predictions["NAME"]` returns one of them.
+        """
         return split_predictions(self)
 
     @cached_property
@@ -152,8 +162,9 @@ class Predictions(ArrayOperations):
     def to_frame(self) -> Any:
         """Return a DataFrame with the column `prediction`, and `probability_CLASS` for each class.
 
-        It has the index of the DataFrame that was given, so `frame.join(...)` is right even if rows were left out. The rows of a file have
-        their `line`. Images and windows have columns for their files, series and times. Several numbers are in `prediction_LABEL`.
+        It has the index of the DataFrame that was given, so `frame.join(...)` is right even if rows were left out.
+        The rows of a file have their `line`. Images and windows have columns for their files, series and times.
+        Several numbers are in `prediction_LABEL`.
 
         Raises:
             ExtraMissing: pandas is not installed.
@@ -161,9 +172,11 @@ class Predictions(ArrayOperations):
         return make_frame(self)
 
     def write(self, file: TextIO, *, header: bool = True) -> None:
-        """Write them as CSV: the file and the series, if any, the line or a window's times, the class, and a column for each label.
+        """Write them as CSV: the file and the series, if any, the line or a window's times, the class,
+        and a column for each label.
 
-        If each step has a class or numbers, it has a row. A detector has a row for each object, or an empty one for an image without any.
+        If each step has a class or numbers, it has a row.
+        A detector has a row for each object, or an empty one for an image without any.
         A forecast's column is called `prediction` if its label is the name of an earlier column.
         """
         rows = self._list_rows()
@@ -223,18 +236,24 @@ def predict(
     thresholds: "ThresholdsLike | None" = None,
     **options: "Unpack[PredictOptions]",
 ) -> Predictions:
-    """Apply a model to new rows, arrays, images, logs or sounds, on this machine. They are read and encoded as its training data were.
+    """Apply a model to new rows, arrays, images, logs or sounds, on this machine.
+
+    They are read and encoded as its training data were.
 
     Args:
-        model: The folder of a downloaded version, of a simulation, or of a device. If a device runs several tasks, add `/tasks/TASK`.
-        rows: A table's file, a DataFrame, a dict of columns, a list of dicts, or `DataOptions(csv=FILE, ...)`; an array, or its `.npy` or
-            `.npz` file; the file or the bytes of an image or a sound, or a list of them; or a folder of such files. It needs no labels.
-        thresholds: A classifier's, in place of its own: `{"fails": 0.1}`, or only `0.1` for the rare one of two classes. The classes that
-            are left out share the rest of 1 in their present proportions. The largest probability / threshold wins.
+        model: The folder of a downloaded version, of a simulation, or of a device.
+            If a device runs several tasks, add `/tasks/TASK`.
+        rows: A table's file, a DataFrame, a dict of columns, a list of dicts, or `DataOptions(csv=FILE, ...)`;
+            an array, or its `.npy` or `.npz` file; the file or the bytes of an image or a sound, or a list of them;
+            or a folder of such files. It needs no labels.
+        thresholds: A classifier's, in place of its own: `{"fails": 0.1}`, or only `0.1` for
+            the rare one of two classes. The classes that are left out share the rest of 1 in their present proportions.
+            The largest probability / threshold wins.
         **options: Those of `DataOptions` that say how a table or a log is read, such as `missing` and `rate`.
 
     Raises:
-        UsageError: The folder has no model, the model does not take such input, or a column is missing or has an invalid cell.
+        UsageError: The folder has no model, the model does not take such input,
+            or a column is missing or has an invalid cell.
     """
     return join_predictions(predict_in_batches(model, attach_options(rows, options), thresholds))
 
@@ -304,7 +323,8 @@ def replace_answers_thresholds(
     thresholds: "ThresholdsLike | None",
     rare: str | None,
 ) -> Callable[[EncodedInputs], Answers]:
-    """Return a function that gives the answers of `answer`, but decides their classes by the caller's `thresholds`, if there are any.
+    """Return a function that gives the answers of `answer`, but decides their classes by the caller's `thresholds`,
+    if there are any.
 
     Raises:
         UsageError: they do not fit the model with this `interface`.
@@ -316,7 +336,9 @@ def replace_answers_thresholds(
 
 
 def _find_device_version(model: str | Path) -> tuple[Path, int] | None:
-    """Return the folder and the number of the version that a device runs, or None if `model` is not a device's folder."""
+    """Return the folder and the number of the version that a device runs,
+    or None if `model` is not a device's folder.
+    """
     path = from_home(model)
     if not belongs_to_device(path):
         return None
@@ -335,8 +357,8 @@ def _find_model_folder(model: str | Path) -> Path:
     found = found or sorted(folder.glob(f"models/*/*/*/{keys.MODEL_FILE}"))
     if not found and (folder / "export" / keys.ONNX_FILE).is_file():
         raise UsageError(
-            f"the {keys.ONNX_FILE} in {folder / 'export'} has failed its check when it was exported: correct what that message "
-            "named in the trainer's export, and download or simulate it again"
+            f"the {keys.ONNX_FILE} in {folder / 'export'} has failed its check when it was exported: "
+            "correct what that message named in the trainer's export, and download or simulate it again"
         )
     if not found and any(
         any(folder.glob(name))
@@ -430,7 +452,9 @@ def _collect_span_fields(spans: Sequence[Span]) -> dict[str, tuple[Any, ...]]:
 
 
 def _explain_outweighed_classes(answers: Answers) -> tuple[str, ...]:
-    """Return the rule of the thresholds if several of three or more classes reach theirs in one answer, which only one can win."""
+    """Return the rule of the thresholds if several of three or more classes reach theirs in one answer,
+    which only one can win.
+    """
     thresholds = answers.interface.thresholds
     if thresholds is None or len(thresholds) < 3:
         return ()

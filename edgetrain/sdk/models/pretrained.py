@@ -1,4 +1,6 @@
-"""Registers the pretrained detectors: the small one as version 1 of task `objects`, and DETR as a version of a given task."""
+"""Registers the pretrained detectors: the small one as version 1 of task `objects`,
+and DETR as a version of a given task.
+"""
 
 import time
 from collections.abc import Callable, Mapping
@@ -74,7 +76,10 @@ def import_detr(federation: Federation, load: Load, *, clock: Clock = time.time)
 
 
 def register_first_detector(federation: Federation, say: Callable[[str], None]) -> bool:
-    """Register the small detector, unless the deployment has a version of its task. Returns whether it was registered."""
+    """Register the small detector, unless the deployment has a version of its task.
+
+    Returns whether it was registered.
+    """
     return register_small_detector(federation.models, federation.state_table, describe_small_detector(), say)
 
 

@@ -62,7 +62,9 @@ class Models:
         return describe_model(federation, manifest).model_copy(update={"monitoring": monitoring})
 
     def accept_drift(self, task: str | Path, *, device: str | None = None) -> None:
-        """Accept a harmless, lasting change: the next days of all devices and the endpoint, or of one `device`, become the usual ones."""
+        """Accept a harmless, lasting change: the next days of all devices and the endpoint, or of one `device`,
+        become the usual ones.
+        """
         from edgetrain.sdk.fleet.devices import accept_drift
         from edgetrain.sdk.fleet.publisher import connect_publisher
 
@@ -80,17 +82,21 @@ class Models:
         pictures: str | Path | None = None,
         columns: bool = False,
     ) -> "DownloadDocument":
-        """Download a version's files into a folder, by default `models/TASK/VERSION`, and check them against its manifest.
+        """Download a version's files into a folder, by default `models/TASK/VERSION`,
+        and check them against its manifest.
 
-        The formats `keras` and `onnx` add `model.keras` or `model.onnx`, as `Result.save` does. With `columns`, that has one input for
-        each column of a table, in place of `input`. With `client`, the files have this client's own weights of a personalised run,
-        and the default folder is `models/TASK/VERSION-CLIENT`.
+        The formats `keras` and `onnx` add `model.keras` or `model.onnx`, as `Result.save` does.
+        With `columns`, that has one input for each column of a table, in place of `input`. With `client`, the files
+        have this client's own weights of a personalised run, and the default folder is `models/TASK/VERSION-CLIENT`.
 
-        A version with its own trainer also gets `state_dict.safetensors`. If `task` is the trainer's file, its `export` writes the
-        subfolder `export`. Its `model.onnx` is the one that was promoted, or else the one that `export` writes.
+        A version with its own trainer also gets `state_dict.safetensors`.
+        If `task` is the trainer's file, its `export` writes the subfolder `export`.
+        Its `model.onnx` is the one that was promoted, or else the one that `export` writes.
 
-        The format `int8` writes a detector whose `model.tflite` computes only with integers, by default into `models/TASK/VERSION-int8`.
-        It is calibrated on the task's training images, or on the folder `pictures`. The result's `int8` has its AP next to float's.
+        The format `int8` writes a detector whose `model.tflite` computes only with integers,
+        by default into `models/TASK/VERSION-int8`.
+        It is calibrated on the task's training images, or on the folder `pictures`.
+        The result's `int8` has its AP next to float's.
         """
         from edgetrain.datasets.owners import client_id
         from edgetrain.models.inference.versions import add_attached_onnx
@@ -177,10 +183,13 @@ class Models:
         sites: str | Sequence[str] | None = None,
         devices: int | None = None,
     ) -> "ModelVersion":
-        """Publish a classifier's weights with other thresholds, as a new version that can be promoted or rolled out. Nothing is trained.
+        """Publish a classifier's weights with other thresholds, as a new version that can be promoted or rolled out.
 
-        `thresholds` are as in `edgetrain.predict`. They are measured on the imported test set, or at the `sites`, or on so many
-        `devices`. If that is impossible or would cost privacy, the new version keeps only the metrics that need no thresholds.
+        Nothing is trained.
+
+        `thresholds` are as in `edgetrain.predict`.
+        They are measured on the imported test set, or at the `sites`, or on so many `devices`.
+        If that is impossible or would cost privacy, the new version keeps only the metrics that need no thresholds.
         """
         from edgetrain.sdk.models.choosing_thresholds import publish_thresholds
         from edgetrain.sdk.models.registry import describe_model
@@ -203,8 +212,8 @@ class Models:
     def access(self, task: str | Path, version: int, *, is_open: bool | None = None) -> "AccessDocument":
         """Return whether everybody who can sign in may download a version through the API. `is_open` changes that.
 
-        A version that sites or devices have trained without noise is closed until it is opened or rolled out. Operators can always
-        download it.
+        A version that sites or devices have trained without noise is closed until it is opened or rolled out.
+        Operators can always download it.
         """
         from datetime import UTC, datetime
 
@@ -233,10 +242,13 @@ class Models:
         *,
         task: str | None = None,
     ) -> "PretrainedDocument":
-        """Register a saved simulation, or a pretrained detector, as a version, unless it is registered. `promote` makes it live.
+        """Register a saved simulation, or a pretrained detector, as a version, unless it is registered.
+
+        `promote` makes it live.
 
         Args:
-            model: The folder of `Result.save` or `simulate(save=...)`, which is checked first. Or a detector for the task `objects`:
+            model: The folder of `Result.save` or `simulate(save=...)`, which is checked first.
+                Or a detector for the task `objects`:
                 `ssd-mobilenet-v2` becomes version 1, and `detr-resnet-50` is downloaded from the Hugging Face hub.
             task: For a folder: the task that gets the version. Default: the simulation's.
         """
@@ -266,13 +278,15 @@ class Models:
         force: bool = False,
         confirm: "Callable[[Comparison], None] | None" = None,
     ) -> "PromoteDocument":
-        """Test a version at the task's endpoint, and wait until it is live. A detector worse than a constant box needs `force`.
+        """Test a version at the task's endpoint, and wait until it is live.
 
-        The first promotion of a trainer's version needs the trainer's file as `task`: the `model.onnx` of its `export` is then checked,
-        and attached to the version.
+        A detector worse than a constant box needs `force`.
 
-        The result's `comparison` is with the version that was live. If that is better or has another interface, `confirm` is called
-        first, and may raise to keep it.
+        The first promotion of a trainer's version needs the trainer's file as `task`:
+        the `model.onnx` of its `export` is then checked, and attached to the version.
+
+        The result's `comparison` is with the version that was live.
+        If that is better or has another interface, `confirm` is called first, and may raise to keep it.
         """
         from edgetrain.federated.privacy.audience import describe_api_audience
         from edgetrain.models.detection.baselines import worse_than_constant
@@ -296,7 +310,8 @@ class Models:
         models = session.federation.models
         if outputs.shared_endpoint is None and outputs.endpoints:
             raise NotDeployed(
-                "the endpoints are of an earlier release, and would not notice a promotion: run `edgetrain up` or `edgetrain deploy` first"
+                "the endpoints are of an earlier release, and would not notice a promotion: "
+                "run `edgetrain up` or `edgetrain deploy` first"
             )
         if outputs.shared_endpoint is None:
             raise NotDeployed(
@@ -336,14 +351,19 @@ class Models:
         follow: bool = False,
         confirm: "Callable[[Comparison], None] | None" = None,
     ) -> "RolloutDocument":
-        """Let `percent` of the devices run a version, by default all. The roll-out halts if it fails on too many of them.
+        """Let `percent` of the devices run a version, by default all.
 
-        With `stages`, such as `[10, 50, 100]`, it advances by itself after each `wait` (default: `"1d"`) while its devices run, answer,
-        and look like the others. `needs_counts=False` leaves out the last test. With `follow`, the call returns at the end: check `state`.
+        The roll-out halts if it fails on too many of them.
 
-        A trainer's version goes to the devices that have ONNX Runtime. Unless it was promoted, `task` has to be its file, as for `promote`.
+        With `stages`, such as `[10, 50, 100]`, it advances by itself after each `wait` (default:
+        `"1d"`) while its devices run, answer, and look like the others. `needs_counts=False` leaves out the last test.
+        With `follow`, the call returns at the end: check `state`.
 
-        If the version that it replaces is better or has another interface, `confirm` is called first, and may raise to keep that one.
+        A trainer's version goes to the devices that have ONNX Runtime.
+        Unless it was promoted, `task` has to be its file, as for `promote`.
+
+        If the version that it replaces is better or has another interface, `confirm` is called first,
+        and may raise to keep that one.
         """
         from edgetrain.federated.fleet.stage_plans import parse_stage_plan
         from edgetrain.sdk.fleet.stages import check_stages, follow_stages
@@ -373,7 +393,10 @@ class Models:
         return add_still_served(rollouts.models, rollouts.devices, ended)
 
     def rollback(self, task: str | Path) -> "RolloutDocument":
-        """Return all devices to the version before the last roll-out. A schedule pauses, and undoes its own promotion."""
+        """Return all devices to the version before the last roll-out.
+
+        A schedule pauses, and undoes its own promotion.
+        """
         name = self._session.resolve_task_name(task)
         return self._report_remarks(self._rollouts().roll_back(name))
 
@@ -417,7 +440,9 @@ class Models:
         return open_exporter(self._session, manifest, format_task_argument(task))
 
     def _attach(self, task: str | Path, manifest: "Manifest", *, on_devices: bool) -> "Manifest":
-        """Return the manifest; for a trainer's version with its `model.onnx`, which is exported and attached unless it has one."""
+        """Return the manifest; for a trainer's version with its `model.onnx`,
+        which is exported and attached unless it has one.
+        """
         if (exporter := self._exporter(task, manifest)) is None:
             return manifest
         from edgetrain.sdk.models.attaching import attach_onnx

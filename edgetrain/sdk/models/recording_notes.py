@@ -13,14 +13,19 @@ COUNTED: Final = re.compile(r"(.+): ([0-9][0-9,]*)")
 
 
 class RecordingNotes:
-    """The `remarks` have each count with its files. `first_refusal` says why the first skipped recording has no window."""
+    """The `remarks` have each count with its files.
+    `first_refusal` says why the first skipped recording has no window.
+    """
 
     def __init__(self) -> None:
         self.remarks = Remarks()
         self.first_refusal: NoWindow | None = None
 
     def watch(self, batches: Iterable[EncodedInputs], file: str) -> Iterator[EncodedInputs]:
-        """Yield a file's batches without the notes that are added up. A recording without a window is skipped, as in training."""
+        """Yield a file's batches without the notes that are added up.
+
+        A recording without a window is skipped, as in training.
+        """
         try:
             for batch in batches:
                 others = []

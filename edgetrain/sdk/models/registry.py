@@ -86,12 +86,18 @@ def _describe_input(federation: Federation, manifest: Manifest) -> str | None:
 
 
 def stage_version(federation: Federation, manifest: Manifest, folder: Path) -> Path:
-    """Write a version's files and its manifest into a staged or temporary folder. Raises `DataInvalid` if one does not match."""
+    """Write a version's files and its manifest into a staged or temporary folder.
+
+    Raises `DataInvalid` if one does not match.
+    """
     return stage_files(folder, ((entry.name, _fetch_file(federation, entry)) for entry in manifest.files), manifest)
 
 
 def stage_files(folder: Path, files: Iterable[tuple[str, bytes]], manifest: Manifest | None = None) -> Path:
-    """Write files by name, and their manifest, into a staged or temporary folder. Only one of them is in memory at a time."""
+    """Write files by name, and their manifest, into a staged or temporary folder.
+
+    Only one of them is in memory at a time.
+    """
     for name, body in files:
         write_files(folder, {name: body})
     if manifest is not None:

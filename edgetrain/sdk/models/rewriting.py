@@ -80,7 +80,10 @@ def read_archive(models: ObjectStore, key: str) -> tuple[TrainedModel, dict[str,
 
 
 def pack_archive(listed: TrainedModel, files: Mapping[str, bytes]) -> bytes:
-    """Return a training job's archive of these files. Its manifest gets their checksums, and loses the files that are gone."""
+    """Return a training job's archive of these files.
+
+    Its manifest gets their checksums, and loses the files that are gone.
+    """
     entries = tuple(
         TrainedFile(name=one.name, sha256=compute_sha256(files[one.name]), size=len(files[one.name]))
         for one in listed.files

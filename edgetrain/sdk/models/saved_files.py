@@ -1,4 +1,5 @@
-"""Write a model into a user's folder, and replace or remove only what Edgetrain has written there and the user has not changed.
+"""Write a model into a user's folder, and replace or remove only what Edgetrain has written there and the user
+has not changed.
 
 A hidden record in the folder has the checksums of those files. It is exchanged together with them.
 """
@@ -64,7 +65,8 @@ def update_model_folder(folder: Path, *, is_placeholder: bool = False) -> Iterat
 
 
 def check_replaceable(folder: Path, names: Collection[str]) -> None:
-    """Refuse a folder before the work, if saving a model with the further files `names` would replace a file of the user's.
+    """Refuse a folder before the work, if saving a model with the further files `names` would replace a file
+    of the user's.
 
     Raises:
         UsageError: it would.
@@ -75,7 +77,9 @@ def check_replaceable(folder: Path, names: Collection[str]) -> None:
 
 
 def find_version_folder(folder: Path) -> Path:
-    """Return the folder with a saved model's own files. Some simulations of earlier releases have them only among their versions.
+    """Return the folder with a saved model's own files.
+
+    Some simulations of earlier releases have them only among their versions.
 
     Raises:
         UsageError: there is no model.
@@ -87,7 +91,8 @@ def find_version_folder(folder: Path) -> Path:
     ]
     if len(found) != 1:
         raise UsageError(
-            f"{folder} has no {keys.SPEC_FILE}: expected the folder of `edgetrain models download` or `edgetrain simulate --save`"
+            f"{folder} has no {keys.SPEC_FILE}: "
+            "expected the folder of `edgetrain models download` or `edgetrain simulate --save`"
         )
     return found[0].parent
 
@@ -133,7 +138,10 @@ def read_checksums(folder: Path) -> dict[str, str] | None:
 
 
 def _spare_users_files(folder: Path, update: FolderUpdate) -> None:
-    """Decide what an update removes, or refuse it. This runs while the folder is locked, so another saver cannot come between."""
+    """Decide what an update removes, or refuse it.
+
+    This runs while the folder is locked, so another saver cannot come between.
+    """
     staged = read_checksums(update.staged) or {}
     own = find_own_files(folder)
     if read_checksums(folder) is None and read_task_name(folder) is not None:

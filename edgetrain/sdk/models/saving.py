@@ -1,4 +1,5 @@
-"""The one exporter: write a simulation's model, a published version or a saved folder into a user's folder, in any format.
+"""The one exporter: write a simulation's model, a published version or a saved folder into a user's folder,
+in any format.
 
 A `ModelSource` stages its files. Each format is then made from the `StagedModel`, whatever its source was.
 """
@@ -54,7 +55,8 @@ class Format:
             raise UsageError(f'format is {self.name!r}: expected files, keras, onnx or int8, as in format="onnx"')
         if self.images is not None and self.name != "int8":
             raise UsageError(
-                f"images are for calibrating the format int8, and the format is {self.name}: leave them out, or choose int8"
+                f"images are for calibrating the format int8, and the format is {self.name}: "
+                "leave them out, or choose int8"
             )
         if self.columns and self.name != "onnx":
             raise UsageError(f"--columns is for the format onnx, and the format is {self.name}: choose onnx")
@@ -106,7 +108,10 @@ def check_folder_name(folder: Path) -> None:
 
 
 def stage_model(source: ModelSource, staged: Path, folder: Path, wanted: Format) -> Saved:
-    """Write a model in a format into `staged`, which will become `folder`. Its clients' models get only their own files."""
+    """Write a model in a format into `staged`, which will become `folder`.
+
+    Its clients' models get only their own files.
+    """
     source.stage(staged)
     model = StagedModel(staged, source.task, source.note)
     files = model.list_own_files()

@@ -63,7 +63,10 @@ def open_version(session: "Session", manifest: Manifest, typed: str) -> ModelSou
 
 
 def download_model(federation: "Federation", manifest: Manifest, folder: Path) -> Path:
-    """Write a version's own files into a user's folder, and return it, for a caller without a session. Raises as `save_model` does."""
+    """Write a version's own files into a user's folder, and return it, for a caller without a session.
+
+    Raises as `save_model` does.
+    """
     save_model(ModelSource(partial(_stage_published, federation, manifest), lambda _note: None), folder, Format())
     return folder
 
@@ -75,7 +78,10 @@ def _stage_published(federation: "Federation", manifest: Manifest, folder: Path)
 
 
 def find_architecture(models: ObjectStore, manifest: Manifest) -> bytes | None:
-    """Return the architecture that is stored with a version's program. None: there is none, or the version has its own model."""
+    """Return the architecture that is stored with a version's program.
+
+    None: there is none, or the version has its own model.
+    """
     program_id = manifest.lineage.get("program_id")
     if program_id is None or any(file.name in (keys.ARCHITECTURE_FILE, keys.KERAS_FILE) for file in manifest.files):
         return None
@@ -84,7 +90,10 @@ def find_architecture(models: ObjectStore, manifest: Manifest) -> bytes | None:
 
 
 def remake_model_file(shared: bytes, spec: TaskSpec, weights: Weights) -> bytes:
-    """Return a version's `model.tflite` with other weights. Trees are exported anew, because their number can differ."""
+    """Return a version's `model.tflite` with other weights.
+
+    Trees are exported anew, because their number can differ.
+    """
     if spec.is_standalone:
         from edgetrain.models.runtime.learners import StandaloneProgram
 
@@ -141,12 +150,15 @@ def stage_named_files(folder: Path, spec: TaskSpec, delivery: Delivery, note: Ca
         except TaskChanged as error:
             path.unlink()
             note(
-                f"The folder lacks {name}, so `edgetrain evaluate` cannot use it: {error}. Restore the file, and save again."
+                f"The folder lacks {name}, so `edgetrain evaluate` cannot use it: {error}. "
+                "Restore the file, and save again."
             )
 
 
 def open_saved_folder(session: "Session", folder: Path, typed: str | None) -> ModelSource:
-    """Return the model in a saved or downloaded folder. `typed` is its task's file, if the user has named one. No cloud is needed.
+    """Return the model in a saved or downloaded folder.
+
+    `typed` is its task's file, if the user has named one. No cloud is needed.
 
     Raises:
         UsageError: the folder has no model.
@@ -176,7 +188,10 @@ def open_saved_folder(session: "Session", folder: Path, typed: str | None) -> Mo
 
 
 def _list_saved_files(folder: Path, version: Path) -> dict[str, tuple[Path, str | None]]:
-    """Return the files that belong to a saved model by name, with the checksums that they have to have. The user's files are left out."""
+    """Return the files that belong to a saved model by name, with the checksums that they have to have.
+
+    The user's files are left out.
+    """
     checksums: dict[str, str | None] = {**find_own_files(folder)}
     checksums |= {name: sha256 for name, sha256 in (read_checksums(folder) or {}).items() if name in PARTS}
     files = {name: (folder / name, sha256) for name, sha256 in checksums.items()}

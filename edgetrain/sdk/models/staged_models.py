@@ -65,7 +65,8 @@ class StagedModel:
         """Return the Keras model with the trained weights: that of the task if it is at hand, or else the stored one.
 
         Raises:
-            UsageError, TaskNotFound, TaskInvalid: only the task's code can build it, and that is missing or has changed.
+            UsageError, TaskNotFound, TaskInvalid: only the task's code can build it,
+                and that is missing or has changed.
         """
         with quiet(), random_state_kept():
             from edgetrain.tasks.export.architectures import NeedsCode

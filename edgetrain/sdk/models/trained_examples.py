@@ -30,7 +30,10 @@ class TrainingData:
     models: ObjectStore
 
     def describe_overlap(self, version: Manifest, parts: Sequence[ClientPart]) -> list[str] | None:
-        """Return the caveat if a version, or one that it continues, was trained on some of these examples. None: that is unknown."""
+        """Return the caveat if a version, or one that it continues, was trained on some of these examples.
+
+        None: that is unknown.
+        """
         try:
             known, is_complete = self._read_sides(version)
         except ClientError as error:
@@ -39,8 +42,8 @@ class TrainingData:
             return None
         if trained := sum(_count_trained(known, part) for part in parts if len(known)):
             return [
-                f"Version {version.version} was trained on {trained:,} of these {sum(len(part.y) for part in parts):,} examples, so it "
-                "looks better than it is: measure it on new files."
+                f"Version {version.version} was trained on {trained:,} of these {sum(len(part.y) for part in parts):,} "
+                "examples, so it looks better than it is: measure it on new files."
             ]
         are_telling = (part.pictures or len(list_telling_keys(part.x[:], len(known))) for part in parts)
         return [] if is_complete and all(are_telling) else None

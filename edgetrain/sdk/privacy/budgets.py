@@ -51,7 +51,9 @@ def set_lost_epsilon(federation: Federation, task: str, epsilon: float) -> Priva
 
 
 def open_seeds(connection: Connection) -> ObjectStore:
-    """Open RunsBucket in a session of the only role that may read the secrets of private runs. AWS denies it to users without permission.
+    """Open RunsBucket in a session of the only role that may read the secrets of private runs.
+
+    AWS denies it to users without permission.
 
     Raises:
         CloudNotRunning: the endpoint does not respond.
@@ -107,7 +109,9 @@ def _document(federation: Federation, budget: PrivacyBudget) -> PrivacyDocument:
 
 
 def _without_privacy(federation: Federation, budget: PrivacyBudget) -> Iterator[PlainUse]:
-    """Yield the programs, runs, evaluations, comparisons and central trainings that have used the task's data without privacy."""
+    """Yield the programs, runs, evaluations, comparisons and central trainings that have used the task's data
+    without privacy.
+    """
     for program in budget.exposing_programs:
         yield PlainUse(kind="task", id=program)
     private = {share.run_id for share in budget.runs}

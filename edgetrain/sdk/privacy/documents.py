@@ -23,7 +23,10 @@ class PrivateRun(Document):
         description="Further rounds for which the budget keeps room while the run is in progress."
     )
     is_earlier: bool = Field(
-        description="True if an earlier version began the run. It has published more than its epsilon covers (docs/upgrading.md)."
+        description=(
+            "True if an earlier version began the run. "
+            "It has published more than its epsilon covers (docs/upgrading.md)."
+        )
     )
 
 
@@ -39,14 +42,18 @@ class PlainUse(Document):
     """A use of the data without privacy."""
 
     kind: Literal["task", "run", "training", "evaluation", "comparison"] = Field(
-        description="A task's program with values from the data, a federated run, a central training, an evaluation on clients' "
-        "examples, or `edgetrain compare` of the private run `id`."
+        description=(
+            "A task's program with values from the data, a federated run, a central training, "
+            "an evaluation on clients' examples, or `edgetrain compare` of the private run `id`."
+        )
     )
     id: str
 
 
 class PrivacyDocument(Document):
-    """`edgetrain privacy show --json`, `edgetrain privacy budget --json`: the privacy loss of a task's data in all private runs."""
+    """`edgetrain privacy show --json`, `edgetrain privacy budget --json`:
+    the privacy loss of a task's data in all private runs.
+    """
 
     task: str
     budget: float | None = Field(description="Maximum epsilon of all runs together; null if there is no budget.")

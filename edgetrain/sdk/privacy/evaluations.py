@@ -25,7 +25,10 @@ def has_measured_clients(federation: Federation, run_id: str) -> bool:
 
 
 def warn_of_evaluation(federation: Federation, run_input: Mapping[str, Any]) -> list[str]:
-    """Return a warning if a run would evaluate a private version on clients' examples. For any other version no epsilon holds already."""
+    """Return a warning if a run would evaluate a private version on clients' examples.
+
+    For any other version no epsilon holds already.
+    """
     wanted = parse_input(dict(run_input))
     if not wanted.is_evaluation or wanted.base_version is None:
         return []
@@ -36,8 +39,8 @@ def warn_of_evaluation(federation: Federation, run_input: Mapping[str, Any]) -> 
         return []
     warning = (
         f"Version {version.version} is private, but its epsilon does not cover an evaluation on the clients' examples: "
-        f"`edgetrain privacy show {task}` lists that as a use without privacy. A privacy budget refuses such evaluations, and "
-        "`edgetrain evaluate --data` publishes nothing."
+        f"`edgetrain privacy show {task}` lists that as a use without privacy. "
+        "A privacy budget refuses such evaluations, and `edgetrain evaluate --data` publishes nothing."
     )
     return [warning] if _measures_clients(wanted, find_index(federation.data, task)) else []
 

@@ -26,14 +26,20 @@ class Privacy:
         return read_privacy(self._session.federation, self._session.resolve_task_name(task))
 
     def set_budget(self, task: str | Path, epsilon: float | None, delta: float | None = None) -> "PrivacyDocument":
-        """Limit the epsilon of all runs together; from then on only private runs can use the data. None lifts the limit."""
+        """Limit the epsilon of all runs together; from then on only private runs can use the data.
+
+        None lifts the limit.
+        """
         from edgetrain.sdk.privacy.budgets import set_budget
 
         check_budget(epsilon, delta)
         return set_budget(self._session.federation, self._session.resolve_task_name(task), epsilon, delta)
 
     def set_lost_epsilon(self, task: str | Path, epsilon: float) -> "PrivacyDocument":
-        """Record the total epsilon of the runs that restores have lost. It counts as spent, and replaces an earlier such entry."""
+        """Record the total epsilon of the runs that restores have lost.
+
+        It counts as spent, and replaces an earlier such entry.
+        """
         from edgetrain.sdk.privacy.budgets import set_lost_epsilon
 
         if not (isinstance(epsilon, int | float) and 0 <= epsilon < inf):

@@ -18,7 +18,9 @@ MAX_IMPORT_PAUSE: Final = timedelta(days=1)
 
 
 class StoredDatasets:
-    """A listing of a task's data sets, with an item for each. One that an erasure has replaced goes with its successor."""
+    """A listing of a task's data sets, with an item for each.
+    One that an erasure has replaced goes with its successor.
+    """
 
     def __init__(self, data: ObjectStore, task: str, now: datetime) -> None:
         self._data = data
@@ -43,7 +45,10 @@ class StoredDatasets:
         return dataset_id in self._indexes and all(key in self._versions for key in self._indexes[dataset_id].file_keys)
 
     def assign_objects(self) -> dict[str, list[list[StoredVersion]]]:
-        """Return the images and the files to delete for each item that has no reason to stay. A shared object is listed once."""
+        """Return the images and the files to delete for each item that has no reason to stay.
+
+        A shared object is listed once.
+        """
         going = [item.id for item in self.items if item.why is None]
         taken = {key for item in self.items if item.why is not None for key in self._list_files(item.id)}
         taken |= list_images(self._data, self._task, taken if going else ())

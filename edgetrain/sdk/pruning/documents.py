@@ -10,7 +10,9 @@ Kind = Literal["run", "evaluation", "training", "version", "dataset", "stray-fil
 
 
 class PrunedItem(Document):
-    """A run, an evaluation, a central training, a version, a data set, or a stray file, whose id is its path in the task's folder."""
+    """A run, an evaluation, a central training, a version, a data set, or a stray file,
+    whose id is its path in the task's folder.
+    """
 
     task: str
     kind: Kind

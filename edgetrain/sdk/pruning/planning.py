@@ -99,7 +99,9 @@ class TaskPlan:
             item.why = why
 
     def _keep_released(self, versions: Sequence[Item], list_released: ListReleased) -> None:
-        """Keep the versions that are in use with their runs, which prove them, and those that commands take by default."""
+        """Keep the versions that are in use with their runs, which prove them,
+        and those that commands take by default.
+        """
         numbers = [int(item.id) for item in versions]
         for number, why in list_released(self._task, numbers):
             self._keep("version", number, why)
@@ -112,7 +114,9 @@ class TaskPlan:
         self._keep("version", max(numbers, default=None), "the newest")
 
     def _keep_own_models(self, version: Item, run: RunRecord) -> None:
-        """Keep what the clients' own models of a version are made from: a strategy's states, and the local step's examples."""
+        """Keep what the clients' own models of a version are made from:
+        a strategy's states, and the local step's examples.
+        """
         if run.client.is_personal:
             self._keep("run", run.run_id, f"has the clients' own models of version {version.id}")
         if run.input.personal and run.input.functions:

@@ -33,7 +33,10 @@ def prune(
     confirm: Callable[[PruneDocument], bool],
     sleep: Callable[[float], None] = time.sleep,
 ) -> PruneDocument:
-    """Prune a task, or all, if `confirm` accepts the preview; otherwise return that. The next call completes an interrupted one."""
+    """Prune a task, or all, if `confirm` accepts the preview; otherwise return that.
+
+    The next call completes an interrupted one.
+    """
     tasks = _list_tasks(federation, task, selection)
     if STRAY_FILES in selection.only:
         return _prune_stray_files(federation.models, tasks, selection, confirm)
@@ -56,7 +59,10 @@ def prune(
 def _prune_stray_files(
     models: ObjectStore, tasks: Sequence[str], selection: Selection, confirm: Callable[[PruneDocument], bool]
 ) -> PruneDocument:
-    """Remove the stray files from the tasks' archives, if `confirm` accepts the preview. Nothing uses them, so they need no mark."""
+    """Remove the stray files from the tasks' archives, if `confirm` accepts the preview.
+
+    Nothing uses them, so they need no mark.
+    """
     planned = [item for task in tasks for item in _merge_copies(task, list_stray_files(models, task))]
     if not confirm(preview := _build_document(planned, selection, is_done=False)):
         return preview

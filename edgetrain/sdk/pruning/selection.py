@@ -19,7 +19,9 @@ Name = tuple[str, Kind, str]
 
 @dataclass
 class Item:
-    """Something that can be pruned. `is_marked`: its deletion has begun or ended. `why` is the reason for which it stays."""
+    """Something that can be pruned. `is_marked`: its deletion has begun or ended.
+    `why` is the reason for which it stays.
+    """
 
     task: str
     kind: Kind

@@ -7,7 +7,8 @@ from edgetrain.contracts.upgrades import Upgrade
 from edgetrain.sdk.documents import DeployedRelease
 from edgetrain.sdk.releases.steps import list_steps, parse_release
 
-#: The releases that recorded no number -> texts that first appeared in their templates for storage and rounds, with any settings.
+#: The releases that recorded no number -> texts that first appeared in their templates for storage and rounds,
+#: with any settings.
 MARKS: Final = {
     "0.1": ("SealRound",),
     "0.2": ("NoiseRoleArn",),
@@ -19,7 +20,10 @@ MARKS: Final = {
 
 
 def identify_by_record(release: str, upgrade: Upgrade | None) -> DeployedRelease:
-    """Describe a deployment that has recorded its release. An `upgrade` to another release has failed or is out of date."""
+    """Describe a deployment that has recorded its release.
+
+    An `upgrade` to another release has failed or is out of date.
+    """
     upgraded_from = None
     is_unfinished = False
     if upgrade is not None and upgrade.after == release:

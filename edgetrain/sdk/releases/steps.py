@@ -20,7 +20,10 @@ def parse_release(release: str) -> tuple[int, ...]:
 
 
 def list_steps(release: str) -> tuple[UpgradeStep, ...]:
-    """Return the steps that an upgrade from a release needs, as plain text. Raise `UsageError` if the page is missing."""
+    """Return the steps that an upgrade from a release needs, as plain text.
+
+    Raise `UsageError` if the page is missing.
+    """
     try:
         page = PAGE.read_text(encoding="utf-8")
     except OSError as error:

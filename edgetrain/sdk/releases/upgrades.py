@@ -1,4 +1,6 @@
-"""Refuse a downgrade, record the release whose templates are about to be replaced, and record the end of the upgrade."""
+"""Refuse a downgrade, record the release whose templates are about to be replaced,
+and record the end of the upgrade.
+"""
 
 from dataclasses import dataclass
 
@@ -32,7 +34,10 @@ class PlannedUpgrade:
 
 
 def plan_upgrade(connection: Connection) -> PlannedUpgrade | None:
-    """Return the upgrade that deploying would be, or None if no earlier release is deployed. Raise `UsageError` for a later one."""
+    """Return the upgrade that deploying would be, or None if no earlier release is deployed.
+
+    Raise `UsageError` for a later one.
+    """
     outputs = read_outputs(connection)
     if outputs.get(RELEASE_OUTPUT) == __version__:
         return None

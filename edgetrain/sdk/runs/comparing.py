@@ -1,7 +1,7 @@
 """Compares three ways to train a model: centrally, centrally with large batches, and by a federation.
 
-Central training runs the federation's own training program, in one process and one thread, on all clients' examples. It starts from the
-same weights and by default uses the same number of examples.
+Central training runs the federation's own training program, in one process and one thread, on all clients' examples.
+It starts from the same weights and by default uses the same number of examples.
 """
 
 from collections.abc import Callable, Sequence
@@ -42,8 +42,8 @@ SECONDS_PER_HOUR: Final = 3_600
 class Settings:
     """Settings of a comparison.
 
-    Large batches have `times` the clients' batch size, and reach their learning rate after `warm_up_epochs`. The cost of central training
-    is that of the SageMaker `instance`. `epochs` of central training; None: the same as the run.
+    Large batches have `times` the clients' batch size, and reach their learning rate after `warm_up_epochs`. The cost
+    of central training is that of the SageMaker `instance`. `epochs` of central training; None: the same as the run.
     """
 
     times: int = 4
@@ -91,18 +91,20 @@ def compare(federation: Federation, run_id: str, settings: Settings, progress: P
     record = read_run_record(federation.runs, run_id)
     if record.learner is not None:
         raise UsageError(
-            f"run {run_id!r} has the learner {record.method}, which gives the same model on pooled data if all clients take part: "
-            "expected a network's run; `edgetrain simulate --baselines` compares it with clients alone"
+            f"run {run_id!r} has the learner {record.method}, which gives the same model on pooled data if all clients "
+            "take part: expected a network's run; `edgetrain simulate --baselines` compares it with clients alone"
         )
     if record.trainer is not None:
         raise UsageError(without_central(run.input.task))
     if run.input.sites:
         raise UsageError(f"the data of run {run_id!r} are at its sites: expected a run on imported data")
-    # The clients' optimiser alone would make central training look bad, unless the task has settings for local training.
+    # The clients' optimiser alone would make central training look bad,
+    # unless the task has settings for local training.
     has_fedsgd = record.defaults is not None and record.defaults.fedsgd is not None
     if run.input.strategy.name == "fedmuon" and not has_fedsgd:
         raise UsageError(
-            f"run {run_id!r} has the strategy fedmuon: expected another, or compare it with `edgetrain train --optimizer muon`"
+            f"run {run_id!r} has the strategy fedmuon: "
+            "expected another, or compare it with `edgetrain train --optimizer muon`"
         )
     rounds = tuple(round_ for round_ in run.rounds if round_.metrics)
     if not rounds:
@@ -208,7 +210,9 @@ def _central(
     hours = curve[-1].seconds / SECONDS_PER_HOUR
     cost = CostItem(
         what=f"SageMaker, {instance}",
-        arithmetic=f"{curve[-1].seconds:,.1f} s / 3,600 x {price.dollars} dollars per hour, without the start of the instance",
+        arithmetic=(
+            f"{curve[-1].seconds:,.1f} s / 3,600 x {price.dollars} dollars per hour, without the start of the instance"
+        ),
         dollars=price.of(hours),
     )
     return WayDocument(

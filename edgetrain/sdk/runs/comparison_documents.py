@@ -37,8 +37,10 @@ class WayDocument(Document):
     score: float | None = Field(description="Score at the last point.")
     loss: float = Field(description="Loss at the last point.")
     seconds: float = Field(
-        description="Central: time of the training steps in one process with one thread. Federated: time of the rounds, from the selection "
-        "of clients to the evaluated model."
+        description=(
+            "Central: time of the training steps in one process with one thread. "
+            "Federated: time of the rounds, from the selection of clients to the evaluated model."
+        )
     )
     bytes_from_owners: int = Field(
         description="Bytes that data owners send. Central: all clients' data, once. Federated: the accepted updates."

@@ -35,7 +35,9 @@ class UpdateDocument(Document):
 
     client: str
     key: str = Field(
-        description="Key in RunsBucket. The object has safetensors: deltas in the run's format (docs/reference/protocol.md)."
+        description=(
+            "Key in RunsBucket. The object has safetensors: deltas in the run's format (docs/reference/protocol.md)."
+        )
     )
     version_id: str = Field(description="S3 version of the object that was aggregated.")
     num_examples: int
@@ -83,16 +85,24 @@ class RoundDocument(Document):
     client_learning_rate: float = Field(description="Learning rate of the clients in this round.")
     server_learning_rate: float = Field(description="Learning rate of the server in this round.")
     state: tuple[StatePointer, ...] = Field(
-        description="State of the strategy after the round, in RunsBucket, as raw little-endian float64; empty for fedavg."
+        description=(
+            "State of the strategy after the round, in RunsBucket, as raw little-endian float64; empty for fedavg."
+        )
     )
     updates: tuple[UpdateDocument, ...]
     refused: tuple[RefusedDocument, ...]
     seconds: float = Field(
-        description="Duration from the selection of clients to the evaluation, or to the end of aggregation without an evaluation."
+        description=(
+            "Duration from the selection of clients to the evaluation, "
+            "or to the end of aggregation without an evaluation."
+        )
     )
     reported: ReportedRound | None = Field(
         default=None,
-        description="The metrics that sites or devices have reported for the round's model; without a test set they are `metrics`.",
+        description=(
+            "The metrics that sites or devices have reported for the round's model; "
+            "without a test set they are `metrics`."
+        ),
     )
     metrics_deviation: float | None = Field(
         default=None,
@@ -104,14 +114,18 @@ class RoundDocument(Document):
     missing_devices: tuple[str, ...] = Field(
         default=(),
         exclude_if=lambda names: not names,
-        description="With fewer updates than that: the names of up to 20 devices that have not come. A private run names none.",
+        description=(
+            "With fewer updates than that: the names of up to 20 devices that have not come. A private run names none."
+        ),
     )
     epsilon: float | None = Field(
         default=None, description="Privacy loss per client of a private run, from its first round to this one."
     )
     privacy_loss: PrivacyLoss | None = Field(
         default=None,
-        description="Privacy loss of the round's model, including its task and base versions; null if it has no epsilon.",
+        description=(
+            "Privacy loss of the round's model, including its task and base versions; null if it has no epsilon."
+        ),
     )
     example_epsilon: float | None = Field(
         default=None,
@@ -160,7 +174,10 @@ class RunDocument(Document):
     trainer_settings: TrainerSettings = None
     statistics: tuple[str, ...] = Field(
         default=(),
-        description="Tensors that the server's optimizer does not change: moving means and variances, and a strategy's auxiliary tensors.",
+        description=(
+            "Tensors that the server's optimizer does not change: moving means and variances, "
+            "and a strategy's auxiliary tensors."
+        ),
     )
     model: ModelDocument
     rounds: tuple[RoundDocument, ...]
@@ -224,7 +241,9 @@ class VerifiedRound(Document):
     closed_sha256: Sha256 | None = Field(description="SHA-256 of the round's closed.json; null if it is missing.")
     is_summed: bool = Field(
         default=False,
-        description="True if the noise of a private round was not recomputed, and the sums of its updates are identical.",
+        description=(
+            "True if the noise of a private round was not recomputed, and the sums of its updates are identical."
+        ),
     )
     deleted: str | None = Field(
         default=None,
@@ -236,8 +255,10 @@ class FindingDocument(Document):
     """An object that is missing, altered or different."""
 
     code: Literal["missing", "unreadable", "altered", "chain", "differs"] = Field(
-        description="The object is missing; is not a valid record; differs from its recorded SHA-256; does not refer to the previous "
-        "record; or differs from the recomputed one."
+        description=(
+            "The object is missing; is not a valid record; differs from its recorded SHA-256; "
+            "does not refer to the previous record; or differs from the recomputed one."
+        )
     )
     key: str = Field(description="Key in RunsBucket, or in ModelsBucket if it starts with programs/.")
     message: str

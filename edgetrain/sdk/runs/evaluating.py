@@ -72,7 +72,10 @@ def evaluate_versions(
 
 
 def require_own_spec(models: ObjectStore, manifest: Manifest) -> TaskSpec:
-    """Return the `task.json` of a version that is to get other thresholds. Raises `UsageError` for a pretrained detector."""
+    """Return the `task.json` of a version that is to get other thresholds.
+
+    Raises `UsageError` for a pretrained detector.
+    """
     if (spec := read_own_spec(models, manifest)) is None:
         raise UsageError(
             f"thresholds are for models that choose one of their named classes, and {manifest.task} does not"
@@ -127,7 +130,10 @@ def _evaluate_in_run(session: Session, manifest: Manifest, where: Mapping[str, A
 
 
 def measure_in_run(session: Session, manifest: Manifest, where: Mapping[str, Any]) -> RunDocument:
-    """Measure a version in a run without rounds, whose input also has the fields in `where`. Return the run when it has succeeded."""
+    """Measure a version in a run without rounds, whose input also has the fields in `where`.
+
+    Return the run when it has succeeded.
+    """
     run_input = {"task": manifest.task, "rounds": 0, "base_version": manifest.version, **where}
     if isinstance(sites := run_input.get("sites"), str):
         run_input["sites"] = [site.strip() for site in sites.split(",")]

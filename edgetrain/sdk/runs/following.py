@@ -24,7 +24,9 @@ LONG_WAIT_SECONDS = 60
 
 @dataclass(frozen=True)
 class RunProgress:
-    """Progress of a run. `rounds` and `devices` are the requested numbers; `rounds` is None before the run's record exists."""
+    """Progress of a run. `rounds` and `devices` are the requested numbers;
+    `rounds` is None before the run's record exists.
+    """
 
     run_id: str
     status: Status
@@ -97,7 +99,10 @@ class RunWatcher:
         return self._record
 
     def _has_taken_over(self) -> bool:
-        """Return True if this execution runs the run. If StartRun rejected it, another execution may have the same run id."""
+        """Return True if this execution runs the run.
+
+        If StartRun rejected it, another execution may have the same run id.
+        """
         row = find_row(self._federation.state_table, self._run.run_id)
         return row is not None and row.execution_arn == self._run.execution_arn
 

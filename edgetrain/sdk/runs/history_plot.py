@@ -28,7 +28,10 @@ class _Shown(Figure):
 def history_figure(
     history: Mapping[str, npt.NDArray[np.float64]], metrics: Sequence[str], title: str, means: Sequence[str] = ()
 ) -> Figure:
-    """Return a figure with the score among the `metrics` that the history has, and with the losses. Some may be `means` over clients."""
+    """Return a figure with the score among the `metrics` that the history has, and with the losses.
+
+    Some may be `means` over clients.
+    """
     measured = [name for name in metrics if name in history]
     panels = {name: {"test set": history[name]} for name in measured if name == main_metric(measured)}
     for name, lines in panels.items():

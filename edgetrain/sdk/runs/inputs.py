@@ -1,4 +1,6 @@
-"""Compose a run's input from options (`edgetrain.server.validation.run_options`), which override the fields of a document."""
+"""Compose a run's input from options (`edgetrain.server.validation.run_options`),
+which override the fields of a document.
+"""
 
 from collections.abc import Mapping
 from copy import deepcopy
@@ -25,7 +27,8 @@ OWN: Final = ("name", "settings")
 
 @dataclass(frozen=True)
 class WantedRun:
-    """A run's checked input. `task` is its task's name or file as it was given, and `strategy_file` the user's own strategy.
+    """A run's checked input. `task` is its task's name or file as it was given,
+    and `strategy_file` the user's own strategy.
 
     `fits_clients`: the input has the default number of clients next to devices, which the data may not have.
     """
@@ -44,7 +47,9 @@ def compose(
     *,
     metric: str | None = None,
 ) -> WantedRun:
-    """Return a run's input: the fields of `document`, overridden by the `options` that are not None. It is checked as in StartRun.
+    """Return a run's input: the fields of `document`, overridden by the `options` that are not None.
+
+    It is checked as in StartRun.
 
     `metric` is the task's first, for a target that names none; by default it is looked up.
 
@@ -133,7 +138,9 @@ def _parse_own_values(given: Any) -> dict[str, Any]:
 
 
 def _plain(value: Any) -> Any:
-    """Return a value as JSON has it: a path as text, NumPy's numbers as Python's, settings as the fields that were set."""
+    """Return a value as JSON has it: a path as text, NumPy's numbers as Python's,
+    settings as the fields that were set.
+    """
     if isinstance(value, Mapping):
         return {name: _plain(inner) for name, inner in value.items()}
     if isinstance(value, list | tuple):

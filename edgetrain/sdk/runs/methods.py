@@ -29,7 +29,9 @@ class RunMethods:
     def plan(
         self, task: str | Path | None = None, run_input: Mapping[str, Any] | None = None, **options: Unpack[RunOptions]
     ) -> "PlanDocument":
-        """Estimate the time, the data transfer and the cost on AWS of the run that `federate` would start with these arguments."""
+        """Estimate the time, the data transfer and the cost on AWS of the run that `federate` would start with
+        these arguments.
+        """
         from edgetrain.sdk.runs.federating import compose_run, plan_run
 
         return plan_run(self._session, compose_run(self._session, task, run_input, options))
@@ -48,9 +50,11 @@ class RunMethods:
         Args:
             task: The task's name. If it is its file, changes since the import are built first.
             run_input: A whole input of the state machine, whose fields `task` and the options override.
-            require_enrolled: Refuse a run that needs more devices than are enrolled. By default it starts with a note, and waits for them.
+            require_enrolled: Refuse a run that needs more devices than are enrolled.
+                By default it starts with a note, and waits for them.
             **options: The data options of `edgetrain.evaluate`.
-            confirm: Called before the start if the result would go live with another interface. Returns `accept_interface_change`.
+            confirm: Called before the start if the result would go live with another interface.
+                Returns `accept_interface_change`.
             **options: The run's options, such as `rounds`, `strategy` and `epochs`.
 
         Raises:
@@ -115,14 +119,17 @@ class RunMethods:
         return tuple(list_runs(self._session.federation))
 
     def verify(self, run_id: str, *, noise: bool = False) -> "VerifiedRunDocument":
-        """Recompute every round of a run from its updates, bit for bit, and check the hash chain of its records (docs/security.md).
+        """Recompute every round of a run from its updates, bit for bit,
+        and check the hash chain of its records (docs/security.md).
 
-        A difference raises no error: the result is not `verified`, and its `findings` name each missing or altered object. It is also
-        not `verified` if updates have expired or were erased; each such round has the reason in `deleted`.
+        A difference raises no error:
+        the result is not `verified`, and its `findings` name each missing or altered object.
+        It is also not `verified` if updates have expired or were erased; each such round has the reason in `deleted`.
 
         Args:
             run_id: The run's id.
-            noise: Also recompute the noise of a private run. This needs permission to assume the role that reads its secret.
+            noise: Also recompute the noise of a private run.
+                This needs permission to assume the role that reads its secret.
 
         Raises:
             RunNotFound: The run does not exist.
@@ -142,7 +149,8 @@ class RunMethods:
     ) -> "ComparisonDocument":
         """Train a finished run's model centrally, on this machine, and compare score, time, data transfer and cost.
 
-        Central training starts from the run's initial weights, and keeps all clients' examples in memory. The result has three `ways`:
+        Central training starts from the run's initial weights, and keeps all clients' examples in memory.
+        The result has three `ways`:
         `central`, `large_batch` and `federated`.
 
         Args:
@@ -167,7 +175,9 @@ class RunMethods:
             )
 
     def report(self, first: str, /, *others: str) -> str:
-        """Return the HTML report of a run or a central training, by its id. With the ids of several runs, it compares them.
+        """Return the HTML report of a run or a central training, by its id.
+
+        With the ids of several runs, it compares them.
 
         Raises:
             RunNotFound: A run does not exist.
@@ -187,8 +197,10 @@ class RunMethods:
 
         Args:
             task: The task's name or file.
-            confirm: Called before the start if the result would go live with another interface. Returns `accept_interface_change`.
-            **settings: Fields of a training's input (docs/central.md), such as `epochs`, `learning_rate` and `base_version`.
+            confirm: Called before the start if the result would go live with another interface.
+                Returns `accept_interface_change`.
+            **settings: Fields of a training's input (docs/central.md), such as `epochs`,
+                `learning_rate` and `base_version`.
 
         Raises:
             InvalidRunInput: A setting is invalid.

@@ -10,7 +10,10 @@ from edgetrain.server.reports.markup import element, table
 
 
 def format_result(run: RunDocument) -> str:
-    """Return the verdict, some rounds and the baselines. The classes keep Jupyter from taking dollar signs for formulas."""
+    """Return the verdict, some rounds and the baselines.
+
+    The classes keep Jupyter from taking dollar signs for formulas.
+    """
     last = run.rounds[-1]
     verdict = run.model.verdict
     names = [*last.metrics]

@@ -26,9 +26,11 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class PersonalModels:
-    """All that is needed to make clients' models after a round, with their states in `data`. None in `clients`: it has not trained.
+    """All that is needed to make clients' models after a round, with their states in `data`.
+    None in `clients`: it has not trained.
 
-    A run with `personal` has a `step`, which begins with the shared model, or with the client's own if the strategy has one.
+    A run with `personal` has a `step`, which begins with the shared model,
+    or with the client's own if the strategy has one.
     """
 
     data: ObjectStore
@@ -60,7 +62,9 @@ class PersonalModels:
         return ClientModel(client=client, choice=choice, description=sentence)
 
     def format_choices(self) -> bytes | None:
-        """Return the result of the local step as CSV, with a line for each client; None until all have made their model."""
+        """Return the result of the local step as CSV, with a line for each client;
+        None until all have made their model.
+        """
         if self.step is None or self.step.chosen.keys() != self.clients.keys():
             return None
         table = csv.writer(text := io.StringIO())
@@ -73,7 +77,8 @@ class PersonalModels:
         client_side = create_client_side(self.settings, self.code) if self.settings.is_personal else None
         if client_side is None and self.step is None:
             raise UsageError(
-                f"run {self.run_id} has no models of single clients: expected a run with --personal, ditto or local layers"
+                f"run {self.run_id} has no models of single clients: expected a run with --personal, "
+                "ditto or local layers"
             )
         if client not in self.clients:
             some = ", ".join(list(self.clients)[:5])
@@ -110,7 +115,10 @@ def own_models(
 
 
 def open_own_model(federation: Federation, manifest: Manifest, shared: ModelSource, client: str) -> ModelSource:
-    """Return a version with a client's own weights, for the exporter. Staging it raises as `PersonalModels.weights` does."""
+    """Return a version with a client's own weights, for the exporter.
+
+    Staging it raises as `PersonalModels.weights` does.
+    """
     if "run_id" not in manifest.lineage:
         raise UsageError(
             f"version {manifest.version} has no models of single clients: expected one from a personalised run"

@@ -1,4 +1,6 @@
-"""Estimates a run in a deployment (see `edgetrain.server.reports.planning`), and finds what it takes of its sites' budgets."""
+"""Estimates a run in a deployment (see `edgetrain.server.reports.planning`),
+and finds what it takes of its sites' budgets.
+"""
 
 from collections.abc import Callable, Mapping
 from contextlib import nullcontext
@@ -49,7 +51,9 @@ def plan(federation: Federation, run_input: Mapping[str, Any]) -> PlanDocument:
 def check_as_caller(
     check: Callable[[StoredContext, Any], Checked], context: StoredContext, run_input: Mapping[str, Any]
 ) -> Checked:
-    """Check a run. If the caller may not ask the mask keeper, like the notebook instance, its terms are left to StartRun."""
+    """Check a run. If the caller may not ask the mask keeper, like the notebook instance,
+    its terms are left to StartRun.
+    """
     with quiet() if run_input.get("base_version") else nullcontext():  # LiteRT prints a greeting
         try:
             return check(context, dict(run_input))
@@ -60,7 +64,10 @@ def check_as_caller(
 
 
 def describe_start(federation: Federation, run_input: Mapping[str, Any]) -> tuple[str, ...]:
-    """Return which of the task's defaults a new run gets, and what it carries over from earlier versions. Raises as `check_run` does."""
+    """Return which of the task's defaults a new run gets, and what it carries over from earlier versions.
+
+    Raises as `check_run` does.
+    """
     wanted = parse_input(dict(run_input))
     if wanted.is_evaluation or _exists(federation, wanted.run_id):
         return ()
@@ -80,8 +87,8 @@ def describe_resumption(federation: Federation, run_id: str | None) -> tuple[str
     if run is None or not run.exposes_values:
         return ()
     return (
-        f"An earlier release started run {run_id}, so the model of each of its rounds can show single examples' values to all its "
-        "clients. A new run does not, also with --base-version.",
+        f"An earlier release started run {run_id}, so the model of each of its rounds can show single examples' values "
+        "to all its clients. A new run does not, also with --base-version.",
     )
 
 
@@ -106,7 +113,9 @@ def site_needs(federation: Federation, run_input: Mapping[str, Any]) -> list[str
 
 
 def settle_masks(federation: Federation, run_input: dict[str, Any], say: Callable[[str], None]) -> dict[str, Any]:
-    """Say whether a learner's new run masks its sums. Return its input, which declines masks if only they would need more devices.
+    """Say whether a learner's new run masks its sums.
+
+    Return its input, which declines masks if only they would need more devices.
 
     StartRun decides all else, but does not know the fleet. Raises as `check_run` does.
     """

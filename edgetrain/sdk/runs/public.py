@@ -30,7 +30,8 @@ class Run:
     Attributes:
         run_id: Its id.
         execution_arn: Its execution in Step Functions.
-        how: What `federate` or `resume` has found: they `started` it, or `attached` to its running execution, or it was `complete`.
+        how: What `federate` or `resume` has found: they `started` it, or `attached` to its running execution,
+            or it was `complete`.
     """
 
     def __init__(self, session: "Session", started: "StartedRun", task: str | None = None) -> None:
@@ -71,7 +72,10 @@ class Run:
         return result
 
     def follow(self) -> "Iterator[RunProgress]":
-        """Poll the run until it has ended, and yield its `status`, the rounds that are `done`, and the `live` one. Shows nothing."""
+        """Poll the run until it has ended, and yield its `status`, the rounds that are `done`, and the `live` one.
+
+        Shows nothing.
+        """
         from edgetrain.sdk.runs.following import RunWatcher, follow_run
 
         return follow_run(RunWatcher(self._session.federation, self._started), interval=self._session.poll_interval)
@@ -173,7 +177,9 @@ class Training:
         return f"<Training {self.training_id}>"
 
     def read(self) -> "TrainingDocument":
-        """Return the training as it is now: its `status`, the reason for it, and its metrics next to those of the live version."""
+        """Return the training as it is now: its `status`, the reason for it,
+        and its metrics next to those of the live version.
+        """
         from edgetrain.sdk.runs.trainings import read_training
 
         return read_training(self._trainings, self.training_id)
@@ -204,7 +210,9 @@ class Training:
         return from_home(folder)
 
     def wait(self) -> "TrainingDocument":
-        """Show the job's log until the training has ended. Return its `status`, `version`, `metrics`, `history` and `verdict`.
+        """Show the job's log until the training has ended.
+
+        Return its `status`, `version`, `metrics`, `history` and `verdict`.
 
         The result also has the method `save`.
 

@@ -14,7 +14,9 @@ from edgetrain.server.validation.inputs import parse_input
 
 
 def check_reachable(session: Session, given: Mapping[str, Any], *, require_enrolled: bool) -> None:
-    """Refuse a new run whose rounds need devices that cannot come. If they only have to enrol, it may start with a note instead.
+    """Refuse a new run whose rounds need devices that cannot come.
+
+    If they only have to enrol, it may start with a note instead.
 
     Sleeping devices get a note, too.
 

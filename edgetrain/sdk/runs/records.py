@@ -104,7 +104,8 @@ def read_run_state(federation: Federation, run_id: str) -> RunState:
     if row is None:
         _, status = _find_current_execution(federation, run_id)
         raise RunNotFound(
-            f"run {run_id!r} has not finished its first step, and its status is {status}: see `edgetrain runs follow {run_id}`"
+            f"run {run_id!r} has not finished its first step, and its status is {status}: "
+            f"see `edgetrain runs follow {run_id}`"
         )
     return settled(federation.state_table, federation.executions.describe, row)
 
@@ -119,7 +120,10 @@ def find_run(federation: Federation, run_id: str) -> StartedRun:
 
 
 def _find_current_execution(federation: Federation, run_id: str) -> tuple[str, Status]:
-    """Return the ARN of a run's latest execution, and the run's status. Raises `RunNotFound` if the run does not exist."""
+    """Return the ARN of a run's latest execution, and the run's status.
+
+    Raises `RunNotFound` if the run does not exist.
+    """
     if not is_id(run_id):
         raise not_found(run_id)
     executions = federation.executions

@@ -55,7 +55,8 @@ class Result:
     """A finished run. `simulate` and `Run.wait` return it.
 
     Attributes:
-        run: Everything that `edgetrain runs show --json` prints: the input, each round with its updates, and the published model.
+        run: Everything that `edgetrain runs show --json` prints: the input, each round with its updates,
+            and the published model.
     """
 
     def __init__(
@@ -118,11 +119,13 @@ class Result:
 
     @property
     def history(self) -> dict[str, npt.NDArray[np.float64]]:
-        """Each metric of the test set, the clients' `train_loss` and the `seconds`, as arrays by round. NaN: not measured.
+        """Each metric of the test set, the clients' `train_loss` and the `seconds`, as arrays by round.
 
-        A personalised run also has `personal_` and `global_` before a metric's name: the means over the clients' own test sets, of their
-        own models and of the global one. `client_means` names the metrics that are only means over clients. A trainer's
-        `train_metrics` have their own names, after `train_` if a metric has the same.
+        NaN: not measured.
+
+        A personalised run also has `personal_` and `global_` before a metric's name: the means over the clients' own
+        test sets, of their own models and of the global one. `client_means` names the metrics that are only means over
+        clients. A trainer's `train_metrics` have their own names, after `train_` if a metric has the same.
         """
         rounds = self.run.rounds
         names = dict.fromkeys(name for round_ in reversed(rounds) for name in round_.metrics)
@@ -148,7 +151,9 @@ class Result:
 
     @property
     def verdict(self) -> Verdict | None:
-        """How good the model is: in words, with the counts of each class, and whether it `is_poor`. None if it was not measured.
+        """How good the model is: in words, with the counts of each class, and whether it `is_poor`.
+
+        None if it was not measured.
 
         After `for_client`, it says which model the client has. It has figures only if that is the shared one.
         """
@@ -163,7 +168,9 @@ class Result:
 
     @property
     def baselines(self) -> Baselines | None:
-        """What federating is worth: `pooled`, `federated`, `alone`, `new_client`, `personal`, `conclusion` and `advice`, if measured."""
+        """What federating is worth: `pooled`, `federated`, `alone`, `new_client`, `personal`,
+        `conclusion` and `advice`, if measured.
+        """
         return self.run.baselines
 
     @property
@@ -179,10 +186,11 @@ class Result:
         return self._report()
 
     def for_client(self, client: str) -> "Result":
-        """Return the result of a personalised run with a client's own model, for `weights`, `keras_model`, `save` and `predict`.
+        """Return the result of a personalised run with a client's own model, for `weights`, `keras_model`,
+        `save` and `predict`.
 
-        `client` is the client's name in the data, or its id. In a run with `personal=True`, the first call trains that model
-        on this machine, from the client's examples.
+        `client` is the client's name in the data, or its id.
+        In a run with `personal=True`, the first call trains that model on this machine, from the client's examples.
 
         Raises:
             UsageError: The run is not personalised, or has no such client.
@@ -249,14 +257,18 @@ class Result:
         columns: bool | None = None,
         images: str | Path | None = None,
     ) -> Path:
-        """Write the model, `history.csv` and `report.html` into a folder, and return it. `edgetrain.predict` takes the folder.
+        """Write the model, `history.csv` and `report.html` into a folder, and return it.
 
-        An earlier model in the folder is replaced. Files that Edgetrain has not written, or that you have changed, are never touched.
+        `edgetrain.predict` takes the folder.
+
+        An earlier model in the folder is replaced. Files that Edgetrain has not written, or that you have changed,
+        are never touched.
         A simulation's personal models are in `clients/CLIENT`, and what a trainer's `export` writes is in `export`.
 
         Args:
             folder: It is created if it is missing.
-            format: `keras` adds `model.keras`, and `onnx` adds `model.onnx`. `int8` writes a detector that computes only with integers.
+            format: `keras` adds `model.keras`, and `onnx` adds `model.onnx`.
+                `int8` writes a detector that computes only with integers.
             columns: Whether `model.onnx` has one input for each column of a table. Default: if the model allows that.
             images: For `int8`: a folder of typical images. Default for a deployment's run: the task's.
 
@@ -275,9 +287,11 @@ class Result:
         return from_home(folder)
 
     def export(self, folder: str | Path) -> None:
-        """Write a trainer's files and `state_dict.safetensors` into a folder, and let its `export` write the subfolder `export`.
+        """Write a trainer's files and `state_dict.safetensors` into a folder,
+        and let its `export` write the subfolder `export`.
 
-        If that has a `model.onnx`, `edgetrain.predict` takes the folder. `save` also writes the report, and takes any model.
+        If that has a `model.onnx`, `edgetrain.predict` takes the folder.
+        `save` also writes the report, and takes any model.
 
         Raises:
             UsageError: The task has no trainer, or the folder cannot be written.
@@ -293,7 +307,8 @@ class Result:
             raise UsageError(f"task {self._spec.task} has trees, and no trainer: use `save(FOLDER)` or `weights`")
         if self._exporter is None:
             raise UsageError(
-                f"task {self._spec.task} has a Keras model, and no trainer: use `keras_model()` or `weights`, or `save(FOLDER)`"
+                f"task {self._spec.task} has a Keras model, and no trainer: use `keras_model()` or `weights`, "
+                "or `save(FOLDER)`"
             )
         return self._exporter
 

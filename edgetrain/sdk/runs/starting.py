@@ -18,7 +18,8 @@ from edgetrain.tasks.base import Task
 
 
 def complete_input(federation: Federation, wanted: WantedRun, task: Callable[[], Task] | None) -> dict[str, Any]:
-    """Return the input with which the run starts, after storing its own strategy and, with a `task`, its initial weights.
+    """Return the input with which the run starts, after storing its own strategy and, with a `task`,
+    its initial weights.
 
     Raises:
         InvalidRunInput: an option does not apply to the task's learner.
@@ -31,7 +32,8 @@ def complete_input(federation: Federation, wanted: WantedRun, task: Callable[[],
     record = None if run_id is None else find_record(federation.runs, keys.run_record(run_id), RunRecord)
     spec = find_current_spec(federation.models, run_input["task"])
     learner = record.learner if record else spec and spec.learner
-    # A private run trains the layer of `Linear` as a network's, and only `check_run` knows whether sites make a run private.
+    # A private run trains the layer of `Linear` as a network's,
+    # and only `check_run` knows whether sites make a run private.
     may_be_private = wanted.parsed.example_privacy is not None or bool(wanted.parsed.sites)
     if learner and record is None and not (may_be_private and spec and spec.is_solved):
         check_combinations(Draft(wanted.parsed, spec=spec))

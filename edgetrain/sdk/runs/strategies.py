@@ -56,7 +56,9 @@ def upload_strategy(models: ObjectStore, file: Path, run_input: dict[str, Any]) 
 
 
 def _first_tensor(models: ObjectStore, task: str | None) -> str:
-    """Return the name of a weight of the task, with which the strategy is tried; an empty one if the task has no program."""
+    """Return the name of a weight of the task, with which the strategy is tried;
+    an empty one if the task has no program.
+    """
     program = None if task is None else current_program(models, task)
     return (
         "" if program is None else read_record(models, file_of(program, keys.SPEC_FILE).key, TaskSpec).weights[0].name

@@ -23,7 +23,10 @@ STARTING_SECONDS: Final = 30
 
 
 def use_task_devices(session: Session, wanted: WantedRun) -> WantedRun:
-    """Return the run with the `cohort` that StartRun would give it, or has given it. Raises as `add_task_devices` does."""
+    """Return the run with the `cohort` that StartRun would give it, or has given it.
+
+    Raises as `add_task_devices` does.
+    """
     federation = session.federation
     parsed = wanted.parsed
     record = None if parsed.run_id is None else find_record(federation.runs, keys.run_record(parsed.run_id), RunRecord)
@@ -43,7 +46,10 @@ def use_task_devices(session: Session, wanted: WantedRun) -> WantedRun:
 
 
 def _count_devices(session: Session, wanted: RunInput) -> int:
-    """Return the devices of a new run. If the caller may not read them, like the notebook instance, that is left to StartRun."""
+    """Return the devices of a new run.
+
+    If the caller may not read them, like the notebook instance, that is left to StartRun.
+    """
     # Only these fields decide, and the input may name a strategy's file, which is not uploaded yet.
     sizes = {"clients_per_round", "min_clients", "min_devices", "device_goal"}
     given = wanted.model_dump(include={"task", "rounds", "base_version", *sizes}, exclude_unset=True)

@@ -1,4 +1,7 @@
-"""Run, pause and remove schedules. The functions in the cloud do the work; calling them only saves waiting for the minute."""
+"""Run, pause and remove schedules.
+
+The functions in the cloud do the work; calling them only saves waiting for the minute.
+"""
 
 import time
 from datetime import UTC, datetime

@@ -15,7 +15,9 @@ if TYPE_CHECKING:
 
 @word_for_python()
 class Schedules:
-    """Schedules, which the cloud runs by itself (docs/runs.md#retrain-on-a-schedule). A task has one to retrain, and one to measure."""
+    """Schedules, which the cloud runs by itself (docs/runs.md#retrain-on-a-schedule).
+    A task has one to retrain, and one to measure.
+    """
 
     def __init__(self, session: Session) -> None:
         self._session = session
@@ -36,7 +38,9 @@ class Schedules:
         min_feedback: int | None = None,
         **options: Unpack[RunOptions],
     ) -> "ScheduleEntry":
-        """Set or replace a schedule that trains from the live version, and promotes what is no worse. With `rounds=0` it only measures.
+        """Set or replace a schedule that trains from the live version, and promotes what is no worse.
+
+        With `rounds=0` it only measures.
 
         Args:
             task: The task's name. If it is its file, changes are built first.
@@ -45,7 +49,8 @@ class Schedules:
             monthly_dollars: The most that its attempts may cost in a calendar month, at list prices.
             total_epsilon: The most that the epsilons of the task's attempts may ever add up to. Private runs need it.
             at: The time of day of the first attempt, in UTC, such as `"03:00"`. Default: after one interval.
-            stages: Roll each version out in these stages, as `models.rollout` does, and promote it after the last. Default: no roll-out.
+            stages: Roll each version out in these stages, as `models.rollout` does,
+                and promote it after the last. Default: no roll-out.
             wait: The shortest time of each stage. Default: a day.
             needs_counts: Whether stages compare the devices' answers.
             central: Whether it trains centrally.
@@ -100,7 +105,9 @@ class Schedules:
         return run_now(self._session, self._session.resolve_task_name(task), is_evaluation=evaluation)
 
     def pause(self, task: str | Path, *, evaluation: bool = False) -> "ScheduleEntry":
-        """Let a schedule begin no further attempt. A run in progress finishes, but its version is not compared or promoted.
+        """Let a schedule begin no further attempt.
+
+        A run in progress finishes, but its version is not compared or promoted.
 
         Args:
             task: The task's name or file.

@@ -94,13 +94,16 @@ def _check_training(session: Session, wanted: WantedSchedule, outputs: Mapping[s
     least = budgets.price_job(training.instance_type or outputs["TrainingInstanceType"], budgets.MIN_JOB_SECONDS)
     if wanted.monthly_dollars < least:
         raise UsageError(
-            f"--monthly-dollars is {wanted.monthly_dollars:g}: expected more than {least:.3f}, which one training job may cost"
+            f"--monthly-dollars is {wanted.monthly_dollars:g}: expected more than {least:.3f}, "
+            "which one training job may cost"
         )
     return training.model_dump(mode="json", exclude_unset=True)
 
 
 def _check_run(session: Session, wanted: WantedSchedule) -> dict[str, Any]:
-    """Return the input of the schedule's runs, after storing what it refers to, and checking it as StartRun would now."""
+    """Return the input of the schedule's runs, after storing what it refers to,
+    and checking it as StartRun would now.
+    """
     if "min_feedback" in wanted.options:
         raise UsageError("--min-feedback is for central training: add --central")
     federation = session.federation

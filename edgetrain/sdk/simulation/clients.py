@@ -61,7 +61,8 @@ SHORT_SECONDS: Final = 0.04
 #: The inputs that a process keeps in memory, and the fewest for which a client counts.
 MAX_HELD_INPUTS: Final = 2**23
 MIN_HELD_INPUTS: Final = 2**10
-#: Other processes cost more than they save up to these products of weights and trained examples, for a client and for a round.
+#: Other processes cost more than they save up to these products of weights and trained examples,
+#: for a client and for a round.
 MAX_LIGHT_CLIENT: Final = 20_000_000
 MAX_LIGHT_ROUND: Final = 1_000_000_000
 #: If such a round takes longer nevertheless, as with convolutions, they train the rest of the run.
@@ -107,7 +108,9 @@ PROGRAMS: Final = HoldingCache(_load_with_saved_features)
 
 
 def folder_stores(folder: Path, state_table: MemoryStateTable, *, is_private: bool = False) -> RoundStores:
-    """Return stores below a folder, with a state table in memory. Simulations have no devices, and therefore no tickets.
+    """Return stores below a folder, with a state table in memory.
+
+    Simulations have no devices, and therefore no tickets.
 
     `is_private`: the folder is a temporary one that only this simulation uses.
     """
@@ -164,8 +167,8 @@ def start_workers(
     """Yield the functions that train a cohort and measure a model, and end their processes afterwards.
 
     `stores` are those below `folder`. `say` receives the different reasons for which clients were refused, and a
-    trainer's different notes. Unless a number of `processes` is given, this one does light work itself, and if the caller does not
-    say that it `needs_updates`, computes a learner's total at once.
+    trainer's different notes. Unless a number of `processes` is given, this one does light work itself,
+    and if the caller does not say that it `needs_updates`, computes a learner's total at once.
     """
     state_table = cast("MemoryStateTable", stores.state_table)
     runs = cast("FolderStore", stores.runs)
@@ -248,7 +251,10 @@ def _is_light(run: RunRecord, spec: TaskSpec, examples: int) -> bool:
 
 
 def _alike() -> dict[str, str]:
-    """Return the variables of a trainer's processes. The order of a framework's sums depends on its threads, and a set's on a seed."""
+    """Return the variables of a trainer's processes.
+
+    The order of a framework's sums depends on its threads, and a set's on a seed.
+    """
     return {**thread_variables(1), "PYTHONHASHSEED": os.environ.get("PYTHONHASHSEED") or "0"}
 
 

@@ -1,4 +1,7 @@
-"""Compute a learner's round from the clients' joined examples. Its sums are exact, so their total is that of the single updates."""
+"""Compute a learner's round from the clients' joined examples.
+
+Its sums are exact, so their total is that of the single updates.
+"""
 
 import math
 import time
@@ -50,7 +53,9 @@ def join_examples(parts: Sequence[Examples]) -> Examples:
 
 
 class JoinedSums:
-    """Does the work of TrainClient, SealRound and AggregateTile for a run that `can_join`. Those steps then find their records."""
+    """Does the work of TrainClient, SealRound and AggregateTile for a run that `can_join`.
+    Those steps then find their records.
+    """
 
     def __init__(self, stores: RoundStores, programs: ProgramCache, program: TrainingProgram, run: RunRecord) -> None:
         self._stores = stores
@@ -108,7 +113,10 @@ class JoinedSums:
             yield join_examples(waiting)
 
     def _record(self, cohort: Cohort, total: Int64, loss: float, seconds: float) -> None:
-        """Store the total, and receipts with its checksum. A client's time and bytes follow from its share of the examples."""
+        """Store the total, and receipts with its checksum.
+
+        A client's time and bytes follow from its share of the examples.
+        """
         runs = self._stores.runs
         run_id = cohort.run_id
         stored = runs.put_once(keys.partial_sum(run_id, cohort.round, 0), total.tobytes()).stored

@@ -38,7 +38,8 @@ from edgetrain.tasks.base import Task
 
 #: The large files that the folders of personal models do not repeat.
 ONLY_SHARED: Final = (keys.PROGRAM_FILE, keys.ARCHITECTURE_FILE)
-#: While this file is in a folder with a run's records, its simulation has not ended. Earlier releases list their results in it.
+#: While this file is in a folder with a run's records, its simulation has not ended.
+#: Earlier releases list their results in it.
 UNFINISHED_FILE: Final = "unfinished.txt"
 UNFINISHED_TEXT: Final = (
     "This simulation has not ended. The next one in this folder deletes data/, runs/ and models/, and replaces:\n"
@@ -52,7 +53,8 @@ MAX_SILENT_BYTES: Final = 200_000_000
 class ClaimedFolder:
     """A folder that only this simulation uses.
 
-    `is_new`: it was created for the simulation. `replaced` are the entries that an unfinished simulation has saved in it.
+    `is_new`: it was created for the simulation.
+    `replaced` are the entries that an unfinished simulation has saved in it.
     """
 
     path: Path
@@ -60,7 +62,9 @@ class ClaimedFolder:
     replaced: tuple[str, ...] = ()
 
     def mark_unfinished(self) -> None:
-        """Note that the folder gets the records of a run, so that the next simulation may delete them unless this one ends."""
+        """Note that the folder gets the records of a run,
+        so that the next simulation may delete them unless this one ends.
+        """
         save_file(self.path / UNFINISHED_FILE, _format_marker(self.replaced))
 
     def mark_finished(self) -> None:
@@ -81,7 +85,8 @@ def claim_folder(folder: Path, *, keeps_records: bool = False) -> Iterator[Claim
     The records of an unfinished simulation are deleted. Its model stays until `save_results` replaces it.
 
     Raises:
-        UsageError: it cannot be written, is in use, or has files in the way: any other, if the simulation `keeps_records`.
+        UsageError: it cannot be written, is in use, or has files in the way:
+            any other, if the simulation `keeps_records`.
     """
     with explain_write_errors(folder):
         if folder.is_file():
@@ -121,7 +126,8 @@ def explain_record_errors(folder: Path, *, is_temporary: bool) -> Iterator[None]
 
 
 def _clear_unfinished(folder: Path) -> tuple[str, ...]:
-    """Delete the records of an unfinished simulation in a folder, and return the names of the results that it has saved.
+    """Delete the records of an unfinished simulation in a folder,
+    and return the names of the results that it has saved.
 
     Raises:
         UsageError: the folder has other files.
@@ -144,7 +150,10 @@ def _clear_unfinished(folder: Path) -> tuple[str, ...]:
 
 
 def _read_marker(folder: Path) -> str:
-    """Return the text that marks a folder as unfinished. It is empty if there is none, or if a file of the user's has that name."""
+    """Return the text that marks a folder as unfinished.
+
+    It is empty if there is none, or if a file of the user's has that name.
+    """
     marker = folder / UNFINISHED_FILE
     text = marker.read_text(errors="replace") if marker.is_file() else ""
     return text if text.startswith(UNFINISHED_TEXT) else ""
@@ -172,7 +181,10 @@ def open_simulation(
     own: PersonalModels,
     note: Callable[[str], None],
 ) -> ModelSource:
-    """Return a simulation's version for the exporter. Its files are in memory, because the simulation's buckets are temporary."""
+    """Return a simulation's version for the exporter.
+
+    Its files are in memory, because the simulation's buckets are temporary.
+    """
     files = {entry.name: models.get(entry.key) for entry in manifest.files}
     if (architecture := find_architecture(models, manifest)) is not None:
         files[keys.ARCHITECTURE_FILE] = architecture
@@ -203,7 +215,8 @@ def open_simulation(
 def save_results(source: ModelSource, folder: ClaimedFolder) -> UsageError | KeyboardInterrupt | None:
     """Put a simulation's model and report into `folder`: all of it, or nothing. A trainer's `export` is left for later.
 
-    After a failure or Ctrl-C, the results are written to a temporary folder instead, and the error is returned for the caller to raise.
+    After a failure or Ctrl-C, the results are written to a temporary folder instead,
+    and the error is returned for the caller to raise.
     """
     clients = {client: replace(own, trainer=None) for client, own in source.clients.items()}
     write = partial(stage_model, replace(source, trainer=None, clients=clients), folder=folder.path, wanted=Format())
@@ -222,7 +235,9 @@ def save_results(source: ModelSource, folder: ClaimedFolder) -> UsageError | Key
 
 
 def _rescue_results(write: Callable[[Path], object]) -> str:
-    """Let `write` fill a temporary folder that stays, and return a sentence with its path or with the reason for a failure."""
+    """Let `write` fill a temporary folder that stays, and return a sentence with its path or with the reason
+    for a failure.
+    """
     try:
         with ExitStack() as unless_complete:
             folder = Path(tempfile.mkdtemp(prefix="edgetrain-results-"))

@@ -1,4 +1,6 @@
-"""The last step of a run with `personal`, for imported clients. This machine simulates it when a model is asked for (ADR 72).
+"""The last step of a run with `personal`, for imported clients.
+
+This machine simulates it when a model is asked for (ADR 72).
 
 The step is deterministic, so no bucket stores its result, and an erasure has nothing further to delete.
 """
@@ -108,8 +110,8 @@ class LocalStep:
         member = self._members.get(client) or self._tests[client]
         if self._stores.data.find(member.key) is None:
             raise DataNotFound(
-                f"the examples of client {client!r} in run {self._run.run_id} were deleted, and its personal model is made "
-                "from them: start a new run with --personal"
+                f"the examples of client {client!r} in run {self._run.run_id} were deleted, "
+                "and its personal model is made from them: start a new run with --personal"
             )
 
 

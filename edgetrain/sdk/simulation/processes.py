@@ -22,7 +22,8 @@ WATCH_SECONDS: Final = 1.0
 class Processes:
     """At most `most` processes with these environment `variables`.
 
-    They are only as many as the jobs need, because each keeps its own program, with its features and the memory of its threads.
+    They are only as many as the jobs need, because each keeps its own program,
+    with its features and the memory of its threads.
     """
 
     def __init__(self, cores: int, most: int, variables: Mapping[str, str]) -> None:
@@ -60,7 +61,10 @@ class Processes:
 
 
 def shares(cores: int, processes: int, jobs: int) -> list[int]:
-    """Return the cores for each job. If all jobs run at once, the first get the remainder, because they are the largest."""
+    """Return the cores for each job.
+
+    If all jobs run at once, the first get the remainder, because they are the largest.
+    """
     each, more = divmod(cores, max(1, min(processes, jobs)))
     return [max(1, each + (number < more and jobs <= processes)) for number in range(jobs)]
 
@@ -71,7 +75,10 @@ def _within(cores: int, function: Callable[[Job], Result], job: Job) -> Result:
 
 
 def _exit_with_parent(parent: int) -> None:
-    """Make this process end if its simulation is killed. It would otherwise wait for work forever, and keep its memory."""
+    """Make this process end if its simulation is killed.
+
+    It would otherwise wait for work forever, and keep its memory.
+    """
 
     def watch() -> None:
         while os.getppid() == parent:
@@ -89,6 +96,7 @@ def _report_killed_workers() -> Iterator[None]:
     except BrokenProcessPool as error:
         how = re.search(r"SIG[A-Z]+", str(error))
         raise WorkerKilled(
-            f"a process that trains clients was killed{f' by {how[0]}' if how else ''}. The system does that when memory runs out: "
-            "close other programs, or use a smaller model, or fewer processes (processes=1 in Python)"
+            f"a process that trains clients was killed{f' by {how[0]}' if how else ''}. "
+            "The system does that when memory runs out: close other programs, or use a smaller model, "
+            "or fewer processes (processes=1 in Python)"
         ) from error

@@ -130,26 +130,33 @@ def simulate(
     say: Callable[[str], None] | None = None,
     **options: Unpack[SimulateOptions],
 ) -> Result:
-    """Run a federation on this machine, without a cloud. It gives the same model as a deployed run with the same data and options.
+    """Run a federation on this machine, without a cloud.
+
+    It gives the same model as a deployed run with the same data and options.
 
     Args:
-        task: A Keras model or a function that builds one, a task's name or file (also with a trainer in any framework), or a `Task`.
-        data: `{client: (x, y)}` or a list of such pairs; DataFrames in their place; one `(x, y)` or DataFrame, which is divided;
-            a table's file; a folder; or `DataOptions`. Default: the task's own data. For a trainer with `read`: a folder with one
-            subfolder for each client, or `{client: folder}`.
-        test: The test set, `(x, y)` or a DataFrame; for a trainer with `read`, a folder. Default: a share of each client's examples.
+        task: A Keras model or a function that builds one,
+            a task's name or file (also with a trainer in any framework), or a `Task`.
+        data: `{client: (x, y)}` or a list of such pairs; DataFrames in their place; one `(x, y)` or DataFrame,
+            which is divided; a table's file; a folder; or `DataOptions`. Default: the task's own data.
+            For a trainer with `read`: a folder with one subfolder for each client, or `{client: folder}`.
+        test: The test set, `(x, y)` or a DataFrame; for a trainer with `read`, a folder. Default:
+            a share of each client's examples.
         test_share: That share. Default: 0.1; for a trainer with `read`, 0.2 as at sites.
-        test_clients: Test on whole clients instead, which do not train: about this share of them, or those with these names.
+        test_clients: Test on whole clients instead, which do not train: about this share of them,
+            or those with these names.
         clients: The number of clients among which data without owners are divided. Default: 20.
         alpha: Dirichlet's alpha for that division. Default: 0.3.
-        labels: The names of a Keras model's classes, in the order of its outputs; for several heads, a dict of them. Default: the
-            sorted names in the data, or numbers.
+        labels: The names of a Keras model's classes, in the order of its outputs;
+            for several heads, a dict of them. Default: the sorted names in the data, or numbers.
         kind: What a Keras model learns, if its loss does not show that; or what trees learn from data in memory.
         class_weight: The weights of a Keras model's classes in the loss, by name or number, or `balanced`.
-        thresholds: Those of a Keras model's classes, such as `{"fails": 0.04}`. The largest probability / threshold wins.
+        thresholds: Those of a Keras model's classes, such as `{"fails": 0.04}`.
+            The largest probability / threshold wins.
         learner: `edgetrain.Linear()` solves a Keras model's last layer in one round.
         input_kind: What a Keras model takes, such as `edgetrain.inputs.Sound()`.
-        program_batch: How many examples a Keras model computes at once. Default: 20. With `BatchNormalization`, set it to `batch_size`.
+        program_batch: How many examples a Keras model computes at once. Default: 20.
+            With `BatchNormalization`, set it to `batch_size`.
         label_column: A table's column with the labels; for a DataFrame also several. Default: `label`.
         client_column: A table's column with the client of each row.
         text_column: For a new task: a table's columns of free text, whose words are hashed into inputs.
@@ -159,18 +166,22 @@ def simulate(
         rate: The rows per second of logs without times. A new task resamples other logs to it.
         time_column: The column with the times of logs. Default: detected.
         sensors: For a new task: the sensors that make one log, as its files or a column name them. Default: detected.
-        labels_from: Where the class of each image, sound or log is: `folders`, `names`, a table, or a pattern. Default: detected.
-        model: One of the task's models. Default: the first; for `detection`, the one that suits the images. For a new task
-            from images: `efficientnet`, `mobilenet`, `dinov2` or `small`; from sound: `whisper` or `small`;
-            from tables, DataFrames or arrays: `trees`.
+        labels_from: Where the class of each image, sound or log is: `folders`, `names`, a table,
+            or a pattern. Default: detected.
+        model: One of the task's models. Default: the first; for `detection`, the one that suits the images.
+            For a new task from images: `efficientnet`, `mobilenet`, `dinov2` or `small`; from sound:
+            `whisper` or `small`; from tables, DataFrames or arrays: `trees`.
         seed: The seed of the division, the test set, the clients' selection and the order of their examples.
-        strategy: A strategy's name, a file with your own, or the field `strategy` of a run's input. Default: usually `fedavg`.
+        strategy: A strategy's name, a file with your own, or the field `strategy` of a run's input. Default:
+            usually `fedavg`.
         save: A folder for the model and its report, as `Result.save` writes it. Default: no file is kept.
-        folder: In place of `save`: a new or empty folder that also gets the data, and all records and updates of each round.
-        baselines: Whether to compare the run with all data in one place, each client alone, and new clients. Default: for generated
-            tasks on tables or frozen backbones, without privacy.
+        folder: In place of `save`: a new or empty folder that also gets the data,
+            and all records and updates of each round.
+        baselines: Whether to compare the run with all data in one place, each client alone, and new clients. Default:
+            for generated tasks on tables or frozen backbones, without privacy.
         cores: The most cores that the rounds use. Default: all.
-        processes: The most processes that train clients. They share the cores. Default: one for each core, unless the work is light.
+        processes: The most processes that train clients. They share the cores. Default:
+            one for each core, unless the work is light.
         on_round: Called with each finished round.
         progress: Whether notes and a progress bar are shown on standard error.
         say: Receives the notes instead.
@@ -407,15 +418,18 @@ def _save_personal_models(
 def _warn_of_size(folder: Path, run: CheckedRun, reporter: Reporter) -> None:
     if (size := estimate_kept_bytes(run)) > MAX_SILENT_BYTES:
         reporter.note(
-            f"Warning: {folder} will take about {round(size / 1e6, -1):,.0f} MB, with every update of every round. --save "
-            "keeps only the model, the history and the report."
+            f"Warning: {folder} will take about {round(size / 1e6, -1):,.0f} MB, with every update of every round. "
+            "--save keeps only the model, the history and the report."
         )
 
 
 def _measure_export(
     federation: Federation, manifest: Manifest, exporter: Exporter, weights: Weights
 ) -> tuple[Exporter, tuple[str, ...]]:
-    """Measure a trainer's `model.onnx`, if it exports one. Return an exporter that keeps this very file, and the caveats about it."""
+    """Measure a trainer's `model.onnx`, if it exports one.
+
+    Return an exporter that keeps this very file, and the caveats about it.
+    """
     from edgetrain.sdk.models.onnx_records import measure_on_test_set
 
     files: dict[str, bytes] = {}

@@ -1,4 +1,6 @@
-"""The buckets of a simulation that keeps nothing: its folder does not grow with the rounds, and is deleted afterwards."""
+"""The buckets of a simulation that keeps nothing: its folder does not grow with the rounds,
+and is deleted afterwards.
+"""
 
 import hashlib
 import shutil
@@ -19,7 +21,9 @@ MAX_HELD_BYTES: Final = 2**26
 
 
 class TidyFolder(PrivateFolder):
-    """Deletes the tensors that no later round reads. The records of finished rounds are in memory, for the result and its report."""
+    """Deletes the tensors that no later round reads.
+    The records of finished rounds are in memory, for the result and its report.
+    """
 
     def __init__(self, folder: Path) -> None:
         super().__init__(folder)
@@ -62,7 +66,9 @@ class TidyFolder(PrivateFolder):
         return Written(stored, created=True)
 
     def after_round(self, run_id: str, number: int, best: int | None = None) -> None:
-        """Give the files of this round's updates and sums to the next round, and free the disk of earlier rounds, except the `best`."""
+        """Give the files of this round's updates and sums to the next round, and free the disk of earlier rounds,
+        except the `best`.
+        """
         while self._updates:
             self._records.pop(self._updates.pop(), None)
         self._held_bytes = 0
@@ -86,7 +92,9 @@ class TidyFolder(PrivateFolder):
 
 
 class KeptStates(FolderStore):
-    """The clients' states, moved out of a simulation's folder. They are deleted when the last result that uses them is."""
+    """The clients' states, moved out of a simulation's folder.
+    They are deleted when the last result that uses them is.
+    """
 
     def __init__(self, data: Path) -> None:
         self._temporary = TemporaryFolder()

@@ -20,7 +20,9 @@ HASH: Final = re.compile("[0-9a-f]{64}")
 
 
 class ShownPrograms:
-    """For each task, the program that `check` or `log` has shown last. It is stored beside the policy, since it is about its reader."""
+    """For each task, the program that `check` or `log` has shown last.
+    It is stored beside the policy, since it is about its reader.
+    """
 
     def __init__(self, beside: Path, policy: SitePolicy) -> None:
         self._folder = beside / STATE_FOLDER / f"{policy.name or 'device'}.shown"
@@ -67,7 +69,9 @@ def check_seen(store: ObjectStore, policy: SitePolicy, task: str, offered: str, 
 
 
 def read_approvals(store: ObjectStore | None, policy: SitePolicy) -> tuple[Approval, ...]:
-    """Return the programs that may run: those of the policy, and those approved in the `store`, if the site has one yet."""
+    """Return the programs that may run: those of the policy, and those approved in the `store`,
+    if the site has one yet.
+    """
     named = [
         Approval(task=task, program=program, by="policy")
         for task, rules in policy.tasks.items()

@@ -1,4 +1,7 @@
-"""Ask sites about their tables. A question is handed out like a round's work, but the caller waits for the answers itself."""
+"""Ask sites about their tables.
+
+A question is handed out like a round's work, but the caller waits for the answers itself.
+"""
 
 import secrets
 import time
@@ -86,7 +89,10 @@ class Questions:
         return "without masks" if self._keeper is None else "with masks"
 
     def columns(self) -> list[SiteColumns]:
-        """Return each site's columns. Sites with too few rows are left out of later tallies, unless their peers' masks need them."""
+        """Return each site's columns.
+
+        Sites with too few rows are left out of later tallies, unless their peers' masks need them.
+        """
         _, outcomes = self._answers("columns", None, None)
         found = {
             one.site: one.result.columns

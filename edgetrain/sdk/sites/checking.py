@@ -25,8 +25,8 @@ from edgetrain.sdk.sites.people import notes_on_people
 from edgetrain.tasks.files.trainer_file import code_of
 
 COUNTED_LATER: Final = (
-    "The data were not read: the task's ClientApp loads them when it trains. min_examples and min_group are compared with the numbers "
-    "that it reports, before anything leaves"
+    "The data were not read: the task's ClientApp loads them when it trains. "
+    "min_examples and min_group are compared with the numbers that it reports, before anything leaves"
 )
 ONLY_HERE: Final = (
     "Masks do not hide a class, a column or a category that only this site has: "
@@ -57,7 +57,8 @@ def read_allowed_code(
                 raise SiteInvalid(f"{file} has no `read`, so the check does not run it: leave it out")
             if code.sha256 not in policy.tasks[task].trainers:
                 raise SiteInvalid(
-                    f"{file} is not run, because tasks.{task}.trainers does not have {code.sha256}: read the code, and add its hash"
+                    f"{file} is not run, because tasks.{task}.trainers does not have {code.sha256}: "
+                    "read the code, and add its hash"
                 )
             found[task] = code
     return found
@@ -81,7 +82,9 @@ def check_task(
     invitation: Invitation | None = None,
     code: Code | None = None,
 ) -> CheckedTask:
-    """Read a task's data as the site does. Without a `spec` they have to be tables. A trainer's `read` needs its allowed `code`.
+    """Read a task's data as the site does.
+
+    Without a `spec` they have to be tables. A trainer's `read` needs its allowed `code`.
 
     Raises:
         DataFileInvalid: they cannot be read, do not fit the task, or are too few for the policy.
@@ -98,7 +101,10 @@ def check_task(
     if spec is None or spec.trainer is None:
         unread = "The task has no program yet, so the data were only read as tables"
     else:
-        unread = f"The data were not read, because the task's code does that: allow it, and repeat this with --code {spec.trainer.file}"
+        unread = (
+            "The data were not read, because the task's code does that: "
+            f"allow it, and repeat this with --code {spec.trainer.file}"
+        )
     if spec is not None and spec.counts_own_data:
         notes.insert(0, COUNTED_LATER)
     elif examples is None:
@@ -108,7 +114,8 @@ def check_task(
         if examples.people < rules.min_examples:
             counted = "training examples" if examples.persons is None else f"{unit} to train on"
             raise DataFileInvalid(
-                f"{rules.data} has {examples.people:,} {counted}, and min_examples is {rules.min_examples:,}: add data, or lower it"
+                f"{rules.data} has {examples.people:,} {counted}, and min_examples is {rules.min_examples:,}: "
+                "add data, or lower it"
             )
         notes[:0] = [as_placed(note, {folder: rules}) for note in examples.notes]
         if examples.persons is not None and rules.read.person_column is None:
@@ -144,7 +151,10 @@ def _notes_on_size(policy: SitePolicy, rules: TaskPolicy, examples: ClientExampl
     if declared is None and policy.max_example_epsilon is not None:
         yield exact_count_words(suggested)
     if declared is not None and examples is not None and not declared / 2 <= examples.people <= declared * 2:
-        yield f"declared_examples is {declared:,}, which is far from the data, so steps have the wrong length: write {suggested}"
+        yield (
+            f"declared_examples is {declared:,}, which is far from the data, so steps have the wrong length: "
+            f"write {suggested}"
+        )
 
 
 def _examples(folder: Path, site: str, rules: TaskPolicy, spec: TaskSpec, code: Code | None) -> ClientExamples | None:
@@ -207,7 +217,10 @@ def _leaves(policy: SitePolicy, task: str, spec: TaskSpec | None, *, has_own_ord
     if spec is None or spec.learner is None:
         yield ", ".join([f"a model update{size} in each round", masked, *noise])
     if scales:
-        yield "in place of the first updates, the centre and spread of the model's inputs and labels, with the same noise and budget"
+        yield (
+            "in place of the first updates, the centre and spread of the model's inputs and labels, "
+            "with the same noise and budget"
+        )
     declared = rules.declared_examples
     count = (
         "the number of training examples"
@@ -224,9 +237,14 @@ def _leaves(policy: SitePolicy, task: str, spec: TaskSpec | None, *, has_own_ord
     counted = "people" if rules.read.person_column else "rows"
     sentences = {
         "metrics": f"counts and sums about a model's answers on the test set and about left-out examples, {masked}",
-        "noisy_metrics": f"the numbers of right and wrong answers of a run's last model on the test set, with noise of ± "
-        f"{get_metrics_noise(policy, task) or 0:.1f}, {masked}; {MEASUREMENTS} such answers would spend the whole budget",
-        "counts": f"with --share-counts, histograms of a model's input and answers, in groups of at least {rules.min_group}",
+        "noisy_metrics": (
+            f"the numbers of right and wrong answers of a run's last model on the test set, with noise of ± "
+            f"{get_metrics_noise(policy, task) or 0:.1f}, {masked}; "
+            f"{MEASUREMENTS} such answers would spend the whole budget"
+        ),
+        "counts": (
+            f"with --share-counts, histograms of a model's input and answers, in groups of at least {rules.min_group}"
+        ),
         "own_metrics": "a model's metrics on the test set, under the site's name",
         "statistics": f"the names and kinds of columns, and categories of at least {rules.min_group} {counted}; "
         f"their counts and sums {masked}",
@@ -254,6 +272,6 @@ def _warnings(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec | None) -> I
         return
     if find_task_obstacle(spec) is None:
         yield (
-            f"The privacy budget trusts {spec.trainer.file}: read whether its train clips each example's gradient, and adds the noise "
-            "that it declares"
+            f"The privacy budget trusts {spec.trainer.file}: read whether its train clips each example's gradient, "
+            "and adds the noise that it declares"
         )

@@ -22,7 +22,8 @@ SAMPLE: Final = 100
 def find_kms_keys(owner: Connection, rules: TaskPolicy, most: int | None = None) -> dict[str, str]:
     """Return the customer-managed keys of a task's objects, or of the first `most`, each with the URL of one object.
 
-    Each object keeps the key with which it was written, whatever the bucket's default is now. Asking for it needs no right on the key.
+    Each object keeps the key with which it was written, whatever the bucket's default is now.
+    Asking for it needs no right on the key.
     """
     s3 = owner.client("s3")
     bucket, prefix = rules.in_s3 or ("", "")
@@ -47,8 +48,8 @@ def check_keys(owner: Connection, policy: SitePolicy, rules: TaskPolicy) -> None
         key, url = next(iter(others.items()))
         wanted = json.dumps(as_setting([*policy.data_keys, *others]))
         raise DataFileInvalid(
-            f"{url} is encrypted with the KMS key {key}, which the site may not use: write data_key = {wanted} above the "
-            "policy's first [tasks.NAME], and deploy the site"
+            f"{url} is encrypted with the KMS key {key}, which the site may not use: "
+            f"write data_key = {wanted} above the policy's first [tasks.NAME], and deploy the site"
         )
 
 
@@ -59,7 +60,10 @@ def as_setting(keys: Iterable[str]) -> str | list[str] | None:
 
 
 def _is_managed_by_aws(owner: Connection, key: str) -> bool:
-    """Return whether this is S3's own key, `aws/s3`, which needs no grant. A key that the owner may not describe is granted."""
+    """Return whether this is S3's own key, `aws/s3`, which needs no grant.
+
+    A key that the owner may not describe is granted.
+    """
     try:
         return bool(owner.client("kms").describe_key(KeyId=key)["KeyMetadata"]["KeyManager"] == "AWS")
     except ClientError as error:

@@ -10,7 +10,9 @@ from edgetrain.sdk.sites.homes import PRIVATE, Server
 
 
 def read_device_terms(file: Path, task: str, *, no_metrics: bool = False) -> Terms:
-    """Return the terms that a policy gives a task, or raise `SiteInvalid` if it is invalid, lacks the task, or has an account."""
+    """Return the terms that a policy gives a task, or raise `SiteInvalid` if it is invalid, lacks the task,
+    or has an account.
+    """
     policy = read_policy(file)
     beside = file.absolute().parent
     if policy.account is not None:

@@ -73,7 +73,9 @@ class SiteLogDocument(Document):
     site: str
     is_paused: bool
     example_epsilon: float | None = Field(
-        description="What all updates by DP-SGD and all metrics with noise reveal about one example; null if there was none."
+        description=(
+            "What all updates by DP-SGD and all metrics with noise reveal about one example; null if there was none."
+        )
     )
     has_noisy_metrics: bool = Field(default=False, description="Whether the policy shares metrics with noise.")
     has_trainers: bool = Field(

@@ -29,7 +29,9 @@ from edgetrain.storage.s3 import S3ObjectStore
 
 
 class InAccount:
-    """`Home` in an account: of the embedded cloud on `data_dir` if the operator's API is on this machine, otherwise of AWS."""
+    """`Home` in an account: of the embedded cloud on `data_dir` if the operator's API is on this machine,
+    otherwise of AWS.
+    """
 
     def __init__(self, policy: SitePolicy, data_dir: Path, stack: str | None) -> None:
         self._policy = policy
@@ -48,8 +50,8 @@ class InAccount:
         connection = find_connection("local" if self.is_embedded else "aws", None, None)
         if connection.account != self._account:
             raise SiteInvalid(
-                f"site {self._policy.name} is in account {self._account}, and your credentials are of {connection.account}: use those of "
-                "the site's account"
+                f"site {self._policy.name} is in account {self._account}, "
+                f"and your credentials are of {connection.account}: use those of the site's account"
             )
         return connection
 
@@ -101,7 +103,10 @@ class InAccount:
         s3 = self.connection.client("s3")
         remedies = Remedies(
             bucket=f"expected a bucket of account {self._account} that you may read",
-            key="expected an enabled key with which you may decrypt (kms:Decrypt), because the check reads the data on this machine",
+            key=(
+                "expected an enabled key with which you may decrypt (kms:Decrypt), "
+                "because the check reads the data on this machine"
+            ),
         )
         with TemporaryDirectory(prefix="edgetrain-site-") as copies:
             copied = in_buckets(lambda bucket: S3ObjectStore(s3, bucket), Path(copies), remedies)
@@ -115,7 +120,9 @@ class InAccount:
             yield open_data
 
     def try_reading(self, say: Callable[[str], None]) -> None:
-        """Let the deployed function or job open the data of all tasks, with its own role and network. Nothing leaves the site.
+        """Let the deployed function or job open the data of all tasks, with its own role and network.
+
+        Nothing leaves the site.
 
         Raises:
             DataFileInvalid: it cannot read them.
@@ -123,7 +130,8 @@ class InAccount:
         """
         if f"{SITE_OUTPUT_PREFIX}Trial" not in self._outputs():
             say(
-                f"An earlier version has deployed the site, so its own access to the data is not tried: run {self.how_to_deploy}."
+                "An earlier version has deployed the site, so its own access to the data is not tried: "
+                f"run {self.how_to_deploy}."
             )
             return
         if self._policy.instance_type is not None:
@@ -138,7 +146,8 @@ class InAccount:
                 "it is unknown" if found is None else failure_of(found.error or "", found.cause or found.status).cause
             )
             raise SiteInvalid(
-                f"the site's trial of reading its data did not finish ({cause}): see execution {attempt} of its state machine"
+                f"the site's trial of reading its data did not finish ({cause}): "
+                f"see execution {attempt} of its state machine"
             )
         if find_output(self.store, attempt) is not None:
             raise DataFileInvalid(read_record(self.store, layout.notes(attempt), SiteNotes).notes[0])
@@ -148,7 +157,8 @@ class InAccount:
         region = s3.get_bucket_location(Bucket=bucket).get("LocationConstraint") or "us-east-1"
         if region != s3.meta.region_name:
             raise DataFileInvalid(
-                f"{rules.data} is in {region}, not in {s3.meta.region_name}: deploy the site there (AWS_REGION={region})"
+                f"{rules.data} is in {region}, not in {s3.meta.region_name}: "
+                f"deploy the site there (AWS_REGION={region})"
             )
 
     def _outputs(self) -> dict[str, str]:
@@ -158,6 +168,7 @@ class InAccount:
         found = self._outputs().get(SITE_OUTPUT_PREFIX + name)
         if found is None:
             raise NotDeployed(
-                f"there is no site's stack {self._stack} in {self.connection.account_and_region()}: run {self.how_to_deploy}"
+                f"there is no site's stack {self._stack} in {self.connection.account_and_region()}: "
+                f"run {self.how_to_deploy}"
             )
         return found

@@ -44,7 +44,9 @@ def read_entry(store: ObjectStore, record: AuditRecord, noted: set[str] | None =
 
 
 def newest_programs(store: ObjectStore) -> dict[str, tuple[AuditedWork, TaskSpec | None]]:
-    """Return for each task the latest work that had a program, with its `task.json` unless the site's copy has expired."""
+    """Return for each task the latest work that had a program,
+    with its `task.json` unless the site's copy has expired.
+    """
     newest: dict[str, AuditedWork] = {}
     for record in itertools.islice((one for one in AuditLog(store).records() if one.counts is None), LOOKED_AT):
         if record.about is not None and record.about.program is not None and record.event != "not accepted":

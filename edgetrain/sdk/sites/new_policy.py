@@ -35,7 +35,9 @@ def write_first_policy(
     say: Callable[[str], None],
     epsilon: float | Literal[False] | Callable[[float | None], float | None] | None = None,
 ) -> None:
-    """Write the policy for an invitation, and the invitation itself if it is not a file. For `epsilon` see `edgetrain.new_site`.
+    """Write the policy for an invitation, and the invitation itself if it is not a file.
+
+    For `epsilon` see `edgetrain.new_site`.
 
     Raises:
         SiteInvalid: see `edgetrain.new_site`.
@@ -88,7 +90,10 @@ def write_first_policy(
 def _count_sizes(
     policy: SitePolicy, invitation: Invitation, beside: Path, data_dir: Path, say: Callable[[str], None]
 ) -> dict[str, int]:
-    """Return a round number of training examples for each task whose data can be read now. The owner is told about the others."""
+    """Return a round number of training examples for each task whose data can be read now.
+
+    The owner is told about the others.
+    """
     home = Server(policy, beside) if policy.account is None else InAccount(policy, data_dir, None)
     sizes = {}
     for task, rules in policy.tasks.items():

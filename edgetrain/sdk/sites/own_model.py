@@ -1,4 +1,7 @@
-"""Save a site's own model with the exporter. The site has its weights and its `task.json`, which for trees is all of it."""
+"""Save a site's own model with the exporter.
+
+The site has its weights and its `task.json`, which for trees is all of it.
+"""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -19,14 +22,17 @@ from edgetrain.sdk.models.sources import open_saved_folder, personalize, remake_
 from edgetrain.sdk.models.staged_models import StagedModel
 from edgetrain.storage.base import ObjectStore, find_record
 
-#: Publishing a version may change these fields of `task.json`. All others have to be those that the site has trained with.
+#: Publishing a version may change these fields of `task.json`.
+#: All others have to be those that the site has trained with.
 CHANGED_BY_PUBLISHING: Final = frozenset({"learner", "thresholds"})
 
 
 def save_site_model(
     store: ObjectStore, site: str, run_id: str, folder: Path, shared: Path | None, reporter: Reporter
 ) -> None:
-    """Write the model that a site has stored after a run into a folder. A network needs the folder of the `shared` model.
+    """Write the model that a site has stored after a run into a folder.
+
+    A network needs the folder of the `shared` model.
 
     Raises:
         UsageError: that is needed and missing, or has another model; or `folder` cannot be written.

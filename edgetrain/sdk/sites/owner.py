@@ -58,16 +58,20 @@ class Site:
         self._shown = ShownPrograms(self._beside, self.policy)
 
     def check(self, *, code: str | Path | Sequence[str | Path] = ()) -> SiteCheckDocument:
-        """Read the data as the site would, and return what would leave. Nothing is sent. Data in S3 are copied to this machine meanwhile.
+        """Read the data as the site would, and return what would leave.
+
+        Nothing is sent. Data in S3 are copied to this machine meanwhile.
 
         If the site is deployed with this policy, its own role reads them, too.
 
         Args:
-            code: Your copy of a trainer that has its own `read`, or several. It is run here, if the policy allows its hash.
+            code: Your copy of a trainer that has its own `read`, or several.
+                It is run here, if the policy allows its hash.
 
         Raises:
             SiteInvalid: `code` is not a task's trainer, or is not allowed.
-            DataFileInvalid: The data cannot be read, have a key that `data_key` lacks, do not fit a task, or are too few for the policy.
+            DataFileInvalid: The data cannot be read, have a key that `data_key` lacks, do not fit a task,
+                or are too few for the policy.
         """
         from edgetrain.models.runtime.trainers.thread_limits import libraries_limited_to
         from edgetrain.sdk.sites.checking import check_task, find_core_limit, read_allowed_code
@@ -100,7 +104,8 @@ class Site:
             )
         if not self._home.is_embedded:
             raise SiteInvalid(
-                f"the site is on AWS: run {self._home.how_to_deploy} in the folder with {self.file.name} (docs/sites.md)"
+                "the site is on AWS: "
+                f"run {self._home.how_to_deploy} in the folder with {self.file.name} (docs/sites.md)"
             )
         self._home.deploy(self._note)
         self._declare()
@@ -111,7 +116,8 @@ class Site:
         A site that has joined tells the operator again what a run must bring.
 
         Raises:
-            SiteInvalid: The invitation has expired, was used, or is for another site; or the operator cannot wake the site.
+            SiteInvalid: The invitation has expired, was used, or is for another site;
+                or the operator cannot wake the site.
             DataFileInvalid: The deployed site cannot read its data.
             NotDeployed: The site's stack is missing.
         """
@@ -137,7 +143,9 @@ class Site:
     def serve(
         self, *, once: bool = False, tell: Callable[[LogEntry], None] | None = None, cores: int | None = None
     ) -> None:
-        """Run a site on this server: ask for work and do it, without end or `once`. `tell` gets each new entry of the log.
+        """Run a site on this server: ask for work and do it, without end or `once`.
+
+        `tell` gets each new entry of the log.
 
         It uses all cores, but no more than `cores` and the policy allow.
 
@@ -162,7 +170,8 @@ class Site:
         )
 
     def log(self, last: int | None = None) -> SiteLogDocument:
-        """Return the `last` entries of the audit log, or all; the spent budgets; and the `comparison` with a model of the site's own.
+        """Return the `last` entries of the audit log, or all; the spent budgets;
+        and the `comparison` with a model of the site's own.
 
         Raises:
             DataInvalid: A record was changed or deleted.
@@ -193,11 +202,12 @@ class Site:
         """Allow a program, without a deployment, and return its hash. Notes say what else its task needs of the policy.
 
         Args:
-            program: Its hash, from the operator. Default: the program that the site was offered last, if `check` or `log`
-                has shown it last; or, if they have shown none, if no other one waits for an approval.
+            program: Its hash, from the operator. Default: the program that the site was offered last, if `check` or
+                `log` has shown it last; or, if they have shown none, if no other one waits for an approval.
             task: Its task, if the policy has several.
             share: What to add to the task's `shares` in the policy's file, such as `sums`.
-            confirm: It gets each further share that the task needs, and returns whether to add it. By default none is added.
+            confirm: It gets each further share that the task needs, and returns whether to add it.
+                By default none is added.
 
         Raises:
             SiteInvalid: No program was offered, you may mean another one, or an argument is invalid.
@@ -210,12 +220,14 @@ class Site:
             work, spec = newest_programs(self._home.store).get(chosen, (None, None))
             if work is None or work.program is None:
                 raise SiteInvalid(
-                    f"no run has offered a program for task {chosen}: give its hash (`edgetrain sites program` shows it to the operator)"
+                    f"no run has offered a program for task {chosen}: "
+                    "give its hash (`edgetrain sites program` shows it to the operator)"
                 )
             program = work.program
             check_seen(self._home.store, self.policy, chosen, program, self._shown.find(chosen))
             self._note(
-                f"Run {work.run_id} has offered this program{'' if spec is None else f', with {spec.parameters:,} parameters'}."
+                f"Run {work.run_id} has offered this "
+                f"program{'' if spec is None else f', with {spec.parameters:,} parameters'}."
             )
             if spec is not None and spec.trainer is not None and spec.trainer.tunable:
                 self._note(f"{describe_tunable(spec.trainer.tunable)}.")
@@ -266,7 +278,8 @@ class Site:
         if named := [one.task for one in found if one.by == "policy"]:
             apply = self._home.how_to_deploy if isinstance(self._home, InAccount) else "the site's process again"
             raise SiteInvalid(
-                f"{self.file} itself allows program {program}: delete it from programs in [tasks.{named[0]}], and run {apply}. "
+                f"{self.file} itself allows program {program}: delete it from programs in [tasks.{named[0]}], "
+                f"and run {apply}. "
                 "Until then, `edgetrain site pause` stops all work"
             )
 
@@ -287,7 +300,9 @@ class Site:
         return key
 
     def peer(self, name: str, key: str) -> None:
-        """Pin a partner's key in the policy's file, in place of its earlier one. The site then works only with exactly its peers.
+        """Pin a partner's key in the policy's file, in place of its earlier one.
+
+        The site then works only with exactly its peers.
 
         Args:
             name: The partner's name in the federation.
@@ -321,7 +336,8 @@ class Site:
         Args:
             run_id: The run's id.
             path: The file for the weights.
-            save: In place of `path`: a folder for the whole model, which `edgetrain.predict` and `edgetrain.export` take.
+            save: In place of `path`: a folder for the whole model,
+                which `edgetrain.predict` and `edgetrain.export` take.
             shared: For `save`: the downloaded folder of the run's shared model. Trees do not need it.
 
         Raises:
@@ -336,8 +352,8 @@ class Site:
         store = self._home.store
         if not is_id(run_id) or store.find(key) is None:
             raise SiteInvalid(
-                f"the site has no own model of run {run_id!r}: expected a run in `edgetrain site log` that has ended, with "
-                "--personal, ditto, local layers, or another strategy that personalises"
+                f"the site has no own model of run {run_id!r}: expected a run in `edgetrain site log` that has ended, "
+                "with --personal, ditto, local layers, or another strategy that personalises"
             )
         if save is not None:
             from edgetrain.sdk.sites.own_model import save_site_model
@@ -363,7 +379,9 @@ class Site:
         return InAccount(self.policy, self._data_dir, self._stack)
 
     def _find_needs(self, task: str, program: str) -> list[Need]:
-        """Return what the policy lacks for a program: by its description, or else by the terms of the run that has offered it."""
+        """Return what the policy lacks for a program:
+        by its description, or else by the terms of the run that has offered it.
+        """
         rules = self.policy.tasks[task]
         programs, specs = self._programs()
         spec = specs[task] if programs.get(task) == program else None
@@ -434,7 +452,9 @@ class Site:
         return read_invitation(file) if file is not None and file.exists() else None
 
     def _programs(self) -> tuple[dict[str, str | None], dict[str, TaskSpec | None]]:
-        """Return the hash and the `task.json` of each task's newest program: from the site's work, or else from the invitation."""
+        """Return the hash and the `task.json` of each task's newest program:
+        from the site's work, or else from the invitation.
+        """
         invitation = self._invitation()
         found = {} if invitation is None else {name: (one.program, one.spec) for name, one in invitation.tasks.items()}
         offered = {} if self._home.policy_in_force is None else newest_programs(self._home.store)
@@ -462,7 +482,9 @@ def open_site(
     stack: str | None = None,
     progress: bool | Reporter = True,
 ) -> Site:
-    """Return the site with this policy. Its account is in the embedded cloud if the operator's API is on this machine, otherwise on AWS.
+    """Return the site with this policy.
+
+    Its account is in the embedded cloud if the operator's API is on this machine, otherwise on AWS.
 
     Args:
         file: The policy's file.
@@ -491,16 +513,19 @@ def new_site(
     If data in S3 are encrypted with your own KMS keys, the policy names these as `data_key`.
 
     Args:
-        invitation: The operator's file, or the result of `Deployment.sites.invite`, which is then saved beside the policy.
+        invitation: The operator's file, or the result of `Deployment.sites.invite`,
+            which is then saved beside the policy.
         data: `s3://BUCKET/PREFIX/`, or a folder for a site on a server. For several tasks: that of each task.
         file: The policy's file, which must not exist.
-        epsilon: The privacy budget for each example. Default: the one that the invitation proposes, if any. False: no budget, so that
-            the operator can reconstruct rows. A function gets the proposal, and returns the budget or None.
+        epsilon: The privacy budget for each example. Default:
+            the one that the invitation proposes, if any. False: no budget, so that the operator can reconstruct rows.
+            A function gets the proposal, and returns the budget or None.
         data_dir: See `open_site`.
         progress: See `open_site`.
 
     Raises:
-        SiteInvalid: The invitation is invalid or has expired, `data` does not fit it, or `epsilon` is invalid. Nothing was written.
+        SiteInvalid: The invitation is invalid or has expired, `data` does not fit it, or `epsilon` is invalid.
+            Nothing was written.
     """
     write_first_policy(
         invitation if isinstance(invitation, Invitation) else from_home(invitation),

@@ -17,8 +17,17 @@ def peer_warnings(policy: SitePolicy, rules: TaskPolicy) -> Iterator[str]:
     if not policy.peers:
         return
     if len(policy.peers) == 1:
-        yield f"With only one peer, {next(iter(policy.peers))} can compute this site's update from each model: pin at least two"
+        yield (
+            f"With only one peer, {next(iter(policy.peers))} can compute this site's update from each model: "
+            "pin at least two"
+        )
     if rules.min_sites > len(policy.peers) + 1:
-        yield f"All work will be refused: min_sites is {rules.min_sites}, and this site and its peers are {len(policy.peers) + 1}"
+        yield (
+            f"All work will be refused: min_sites is {rules.min_sites}, "
+            f"and this site and its peers are {len(policy.peers) + 1}"
+        )
     if unmasked := [share for share in ("own_metrics", "loss") if share in rules.shares]:
-        yield f"Peers do not hide {' and '.join(unmasked)}: what shares allows there leaves without a mask, under the site's name"
+        yield (
+            f"Peers do not hide {' and '.join(unmasked)}: what shares allows there leaves without a mask, "
+            "under the site's name"
+        )

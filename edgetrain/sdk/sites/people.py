@@ -45,7 +45,8 @@ def notes_on_people(
     if found is not None:
         yield (
             f"The column {found[0]} looks like a person's id, and one id has {found[1]:,} rows. If it is, write "
-            f'person_column = "{found[0]}" among the settings for reading: the rules now count {noun or "row"}s, not people'
+            f'person_column = "{found[0]}" among the settings for reading: '
+            f"the rules now count {noun or 'row'}s, not people"
         )
     if epsilon is not None and read.person_column is None:
         of_rows = _for_rows(epsilon, policy.delta, 2 if found is None else found[1])
@@ -60,7 +61,10 @@ def notes_on_people(
     elif examples is not None and not read.test_last and read.person_column is None:
         yield from _about_equal_inputs(examples)
     if epsilon is None and rules.order == "seed":
-        yield 'With order = "seed" the operator chooses each batch, and two runs show it single rows: remove it, except for tests'
+        yield (
+            'With order = "seed" the operator chooses each batch, and two runs show it single rows: '
+            "remove it, except for tests"
+        )
     elif epsilon is None and spec is not None and get_min_batch_size(rules, spec) < rules.min_group:
         yield f"The task trains on batches of {spec.client.batch_size}, so an update may show a group below min_group"
 
@@ -77,8 +81,8 @@ def _for_rows(epsilon: float, delta: float, rows: int) -> str:
     logarithm = math.log(rows * delta) + (rows - 1) * epsilon
     rest = f"at delta {math.exp(logarithm):.2g}" if logarithm < 0 else "at delta 1, which promises nothing"
     return (
-        f"max_example_epsilon covers one example. For a person with k examples it is k times as large: with {rows:,} it is "
-        f"{rows * epsilon:g}, {rest}. In tables, person_column makes it cover the person"
+        "max_example_epsilon covers one example. For a person with k examples it is k times as large: "
+        f"with {rows:,} it is {rows * epsilon:g}, {rest}. In tables, person_column makes it cover the person"
     )
 
 
@@ -86,7 +90,10 @@ def _about_own_items(examples: ClientExamples | None, epsilon: float | None) -> 
     yield "The rules count the items that the trainer's read returns, not people"
     if examples is not None and isinstance(examples.x, OwnData) and examples.x.numbers is not None:
         lack = ". The budget does not cover how one item moves others" if epsilon else ""
-        yield f"Items are held out by their number, so a new one in the middle moves others between training and test set{lack}"
+        yield (
+            "Items are held out by their number, so a new one in the middle moves others between training and "
+            f"test set{lack}"
+        )
 
 
 def _about_equal_inputs(examples: ClientExamples) -> Iterator[str]:
@@ -94,7 +101,8 @@ def _about_equal_inputs(examples: ClientExamples) -> Iterator[str]:
     different = len({hash(one) for x in (examples.x, examples.test_x) for one in identify_examples(as_array(x))})
     if 2 * different <= count and len(examples.test_x):
         yield (
-            f"The {count:,} examples have only {different:,} different inputs, and equal ones are all trained on or all held out. "
+            f"The {count:,} examples have only {different:,} different inputs, "
+            "and equal ones are all trained on or all held out. "
             "In tables, name a column of ids as person_column"
         )
 

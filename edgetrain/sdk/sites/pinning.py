@@ -1,4 +1,7 @@
-"""Change peers and shares in a policy's file. All its other lines and comments stay as they are, and a running server follows."""
+"""Change peers and shares in a policy's file.
+
+All its other lines and comments stay as they are, and a running server follows.
+"""
 
 import tomllib
 from collections.abc import Callable, Sequence
@@ -81,9 +84,12 @@ def _rewrite_policy(
 
 
 def follow_policy(policy: SitePolicy, file: Path, say: Callable[[str], None]) -> Callable[[], SitePolicy]:
-    """Return a function that returns the policy with the peers and shares that its file has now. While that is invalid, they stay.
+    """Return a function that returns the policy with the peers and shares that its file has now.
 
-    Shares follow only if no other setting has changed, because the owner may have agreed to them only together with that.
+    While that is invalid, they stay.
+
+    Shares follow only if no other setting has changed,
+    because the owner may have agreed to them only together with that.
     """
     fault = ""
 

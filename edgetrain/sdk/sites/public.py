@@ -24,7 +24,9 @@ if TYPE_CHECKING:
 
 @word_for_python()
 class Sites:
-    """Data owners that train in their own accounts, or on their own servers (docs/sites.md). `federate(task, sites=[...])` runs them."""
+    """Data owners that train in their own accounts, or on their own servers (docs/sites.md).
+    `federate(task, sites=[...])` runs them.
+    """
 
     def __init__(self, session: "Session") -> None:
         self._session = session
@@ -38,18 +40,20 @@ class Sites:
         server: bool = False,
         epsilon: float | None = None,
     ) -> "Invitation":
-        """Return an invitation for `edgetrain.new_site`. It can be used once, within 14 days, and cancels earlier ones of its name.
+        """Return an invitation for `edgetrain.new_site`.
+
+        It can be used once, within 14 days, and cancels earlier ones of its name.
 
         Its `code` is a secret.
 
         Args:
             name: The site's name in runs and reports.
-            task: One task or several, each by its name or file, or as a `Task`. They are built if necessary. A new name is allowed, for a
-                task that `describe` will generate.
+            task: One task or several, each by its name or file, or as a `Task`. They are built if necessary.
+                A new name is allowed, for a task that `describe` will generate.
             account: The number of the site's AWS account.
             server: True in place of an account, for a site on a server of its owner.
-            epsilon: Propose this privacy budget for each example. The owner decides. Sites of earlier versions cannot read such an
-                invitation.
+            epsilon: Propose this privacy budget for each example. The owner decides.
+                Sites of earlier versions cannot read such an invitation.
 
         Raises:
             UsageError: An argument is invalid, or a site with this name has joined.
@@ -64,7 +68,9 @@ class Sites:
         return invite(self._session, name, account, tasks, datetime.now(UTC), epsilon)
 
     def program(self, task: "str | Path | Task") -> str:
-        """Return the hash by which owners approve a task's current program. The task is built if it is new or has changed.
+        """Return the hash by which owners approve a task's current program.
+
+        The task is built if it is new or has changed.
 
         Raises:
             TaskNotFound: The task has no program, and is not known here.
@@ -90,7 +96,9 @@ class Sites:
         return SitesDocument(sites=tuple(site_store(self._session).sites()))
 
     def remove(self, name: str) -> None:
-        """Revoke a site's key, and cancel its unused invitations. No round waits for it. Its name can then be invited again.
+        """Revoke a site's key, and cancel its unused invitations.
+
+        No round waits for it. Its name can then be invited again.
 
         Raises:
             SiteInvalid: No site and no unused invitation has this name.
@@ -110,7 +118,9 @@ class Sites:
             revoke_site(*found, time.time())
 
     def suspend(self, name: str) -> None:
-        """Give a site no work until `restore`. New runs that name it are refused, and runs in progress go without it if they may.
+        """Give a site no work until `restore`.
+
+        New runs that name it are refused, and runs in progress go without it if they may.
 
         Raises:
             SiteInvalid: No site has this name.
@@ -144,7 +154,8 @@ class Sites:
     def describe(
         self, task: str | Path, sites: str | Sequence[str] | None = None, *, wait: float = limits.SITE_WAIT_SECONDS
     ) -> "Description":
-        """Return counts, gaps, means, deviations and histograms of the sites' tables, over all sites together and without small groups.
+        """Return counts, gaps, means, deviations and histograms of the sites' tables,
+        over all sites together and without small groups.
 
         Args:
             task: The name or the file of the task that the sites were invited for.
@@ -228,7 +239,9 @@ class Sites:
         missing: Sequence[str] = (),
         model: Literal["trees"] | None = None,
     ) -> Path:
-        """Generate a task for tables from public values, and return its file. Sites with a privacy budget describe nothing.
+        """Generate a task for tables from public values, and return its file.
+
+        Sites with a privacy budget describe nothing.
 
         Args:
             task: The task's name, for `NAME.py` in the current folder; or the file, which must not exist.

@@ -33,7 +33,9 @@ def build_task(
     classes: str | Sequence[str] | None = None,
     max_objects: int | None = None,
 ) -> BuildDocument:
-    """Build a task, which the user has named as `typed`. It is uploaded to a federation unless it no longer fits the imported data.
+    """Build a task, which the user has named as `typed`.
+
+    It is uploaded to a federation unless it no longer fits the imported data.
 
     Raises:
         UsageError: `classes` or `max_objects` are invalid, or the task or its imported data define them.
@@ -44,8 +46,8 @@ def build_task(
     if classes is not None or max_objects is not None:
         if federation is not None and find_index(federation.data, task.name) is not None:
             raise UsageError(
-                f"the imported data of task {task.name!r} define its classes and objects: expected neither --classes nor "
-                "--max-objects, or a task with another name (docs/central.md#your-own-network)"
+                f"the imported data of task {task.name!r} define its classes and objects: expected neither --classes "
+                "nor --max-objects, or a task with another name (docs/central.md#your-own-network)"
             )
         if classes is not None and task.labels == own.labels:  # they are named for the first time
             if model is None and (model := own.model_for(is_generated=False)) == PRETRAINED:
@@ -86,7 +88,10 @@ def forget_task(typed: str) -> None:
 
 
 def _configure_detector(own: Task, task: Task, classes: tuple[str, ...], max_objects: int | None) -> Task:
-    """Return a detector with what its user says in place of an import. `task` is the one in use, and `own` that of its file."""
+    """Return a detector with what its user says in place of an import.
+
+    `task` is the one in use, and `own` that of its file.
+    """
     if classes and not own.lacks_labels():
         raise UsageError(
             f"--classes: task {own.name} has its own labels: expected no --classes; change them in its file"

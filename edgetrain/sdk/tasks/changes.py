@@ -25,9 +25,9 @@ def update_program(
 ) -> None:
     """Rebuild the task's program if its model has changed, so that a new run trains the current version.
 
-    `name` is the task's name or file, as the user typed it. Without TensorFlow, the program stays in use unless the file has changed,
-    and the user gets a warning. `for_job`: a central training follows, which needs
-    the task's sources. Earlier versions did not upload them.
+    `name` is the task's name or file, as the user typed it.
+    Without TensorFlow, the program stays in use unless the file has changed, and the user gets a warning.
+    `for_job`: a central training follows, which needs the task's sources. Earlier versions did not upload them.
 
     Raises:
         DataNotFound: the task has no imported data.
@@ -93,7 +93,10 @@ def upload_build(
 
 
 def task_in_use(federation: Federation, task: Task) -> Task:
-    """Return the task as its imported data define it. Without data, a task that lacks classes keeps those of its current program."""
+    """Return the task as its imported data define it.
+
+    Without data, a task that lacks classes keeps those of its current program.
+    """
     index = find_index(federation.data, task.name)
     if index is not None or not task.lacks_labels():
         return task_of_data(index, task)
@@ -104,7 +107,9 @@ def task_in_use(federation: Federation, task: Task) -> Task:
 
 
 def task_of_data(index: DataIndex | None, task: Task) -> Task:
-    """Return the task as its imported data define it: their labels, if they have their own, a detector's shapes, and weights."""
+    """Return the task as its imported data define it: their labels, if they have their own,
+    a detector's shapes, and weights.
+    """
     if index is None:
         return task
     task = task.with_labels(index.labels) if index.labels else task

@@ -43,7 +43,8 @@ def new_task(
 
     Args:
         name: The task's name.
-        sample: A small file, folder or DataFrame with examples like the owners'. Without one, the options describe the data.
+        sample: A small file, folder or DataFrame with examples like the owners'.
+            Without one, the options describe the data.
         public: Declare that the sample is public or made up, so that private runs accept the task.
         model: The model, if not the one that suits the data. For tables it is "trees" or "network".
         input: The kind of input, such as "audio", if no sample shows it.
@@ -87,7 +88,10 @@ def new_task(
 def _describe_privacy(*, public: bool) -> str:
     seen = "The sample stays here, but every device and site can read these values."
     if public:
-        return f"{seen} You have declared it public or made up, so private runs accept the task, and do not protect the sample."
+        return (
+            f"{seen} You have declared it public or made up, so private runs accept the task, "
+            "and do not protect the sample."
+        )
     return f"{seen} Private runs refuse the task, unless --public declares the sample public or made up."
 
 

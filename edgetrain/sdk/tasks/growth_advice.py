@@ -78,7 +78,10 @@ class TaskData:
         return condense(note for note in notes if not note.startswith(named))
 
     def note_growth(self, notes: Sequence[str], note: Callable[[str], None]) -> None:
-        """Say what is new in accepted data. They are read again only if their reader's `notes` show that something may be."""
+        """Say what is new in accepted data.
+
+        They are read again only if their reader's `notes` show that something may be.
+        """
         known = (*self._list_known_columns(), *list_texts(self.options.ignore_column)) if notes else ()
         expected = tuple(f"{describe_skipped(name)}:" for name in known)
         skipped = any(one.startswith(SKIPPED_COLUMN) and not one.startswith(expected) for one in notes)
@@ -108,8 +111,8 @@ class TaskData:
         command = self._format_command(file, growth)
         if has_public_values(self.task):
             return (
-                f"{file} has only public values, and takes none from the data: name those that are public with --classes A,B,..., "
-                f"--categories NAME=A,B,... or --bounds NAME=LOW:HIGH in `{command}`"
+                f"{file} has only public values, and takes none from the data: name those that are public with "
+                f"--classes A,B,..., --categories NAME=A,B,... or --bounds NAME=LOW:HIGH in `{command}`"
             )
         choice = ""
         if growth.columns or growth.unclear:
@@ -133,7 +136,9 @@ class TaskData:
         return shlex.join(["edgetrain", "tasks", "update", name, *words])
 
     def list_wide_columns(self) -> list[str]:
-        """Return the columns that the generated task has left out for their many categories, and that are still no inputs."""
+        """Return the columns that the generated task has left out for their many categories,
+        and that are still no inputs.
+        """
         columns = columns_of(self.task)
         file = self.file
         if columns is None or file is None or not file.is_file():

@@ -1,4 +1,7 @@
-"""Draw a task's initial weights with a run's `initial_seed`. This needs Keras or the task's own code, which the functions lack."""
+"""Draw a task's initial weights with a run's `initial_seed`.
+
+This needs Keras or the task's own code, which the functions lack.
+"""
 
 from collections.abc import Callable, Mapping
 
@@ -21,7 +24,9 @@ from edgetrain.tasks.files.trainer_file import TrainerTask
 
 
 def store_seeded_weights(federation: Federation, name: str, task: Callable[[], Task], seed: int) -> None:
-    """Store the initial weights for a seed with the current program of the task `name`, unless they exist. Then `task` is not called.
+    """Store the initial weights for a seed with the current program of the task `name`, unless they exist.
+
+    Then `task` is not called.
 
     Raises:
         TaskChanged: the task's model is not that of the program.
@@ -47,8 +52,8 @@ def store_seeded_weights(federation: Federation, name: str, task: Callable[[], T
                 f"initial_seed is {seed}, but initial_weights of task {name!r} returns the same with every seed"
             )
         raise UsageError(
-            f"initial_seed is {seed}, but the model of task {name!r} brings its own weights: expected a function that builds the model, "
-            "as in edgetrain.simulate(build_model, initial_seed=1, ...)"
+            f"initial_seed is {seed}, but the model of task {name!r} brings its own weights: "
+            "expected a function that builds the model, as in edgetrain.simulate(build_model, initial_seed=1, ...)"
         )
     federation.models.put_once(key, body)
 

@@ -38,7 +38,9 @@ def upload_program(models: ObjectStore, task: str, program_id: str, files: Mappi
 def store_program(
     models: ObjectStore, task: str, program_id: str, files: Mapping[str, bytes], task_sha256: str | None = None
 ) -> tuple[ProgramPointer, bool]:
-    """Store a build's files. Runs use them only after `use_program`. Returns their pointer, and False if all files existed.
+    """Store a build's files.
+
+    Runs use them only after `use_program`. Returns their pointer, and False if all files existed.
 
     Raises:
         DataInvalid: a stored file of this build has other content.
@@ -51,7 +53,8 @@ def store_program(
 def with_names(models: ObjectStore, task: Task, built: BuiltProgram, index: DataIndex | None) -> BuiltProgram:
     """Return a build with the names by which its clients read tables: those of the data, or else of the task.
 
-    A current program that an earlier version built without the task's names is kept until the task changes: sites have approved its hash.
+    A current program that an earlier version built without the task's names is kept until the task changes:
+    sites have approved its hash.
     """
     built = built.for_data(index)
     current = current_program(models, task.name)
@@ -64,10 +67,11 @@ def with_names(models: ObjectStore, task: Task, built: BuiltProgram, index: Data
 def store_build(
     federation: Federation, task: Task, built: BuiltProgram, note: Callable[[str], None]
 ) -> tuple[ProgramPointer, bool]:
-    """Store a task's build as `store_program` does, the files that its trainer names, and the archive for a central training.
+    """Store a task's build as `store_program` does, the files that its trainer names,
+    and the archive for a central training.
 
-    Clients can read a program, so what it has from their data is first recorded in the privacy budget. `note` gets a line
-    with the user's files in a new archive. A trainer has no archive: its build lists its files.
+    Clients can read a program, so what it has from their data is first recorded in the privacy budget.
+    `note` gets a line with the user's files in a new archive. A trainer has no archive: its build lists its files.
 
     Raises:
         InvalidRunInput, PrivacyBudgetSpent: the budget does not allow that.

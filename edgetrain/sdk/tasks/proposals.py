@@ -31,10 +31,12 @@ def open_or_generate_task(
     seed: int = 0,
     model: str | None = None,
 ) -> Iterator["Task"]:
-    """Yield the task of this name. If it does not exist, generate it from the files, these `frames` or a public data set.
+    """Yield the task of this name.
 
-    The file of a generated task is removed if the block raises, because the data may have been wrong. `seed` is that of the import, and
-    `model` the user's choice of a model, which a generated task gets.
+    If it does not exist, generate it from the files, these `frames` or a public data set.
+
+    The file of a generated task is removed if the block raises, because the data may have been wrong.
+    `seed` is that of the import, and `model` the user's choice of a model, which a generated task gets.
 
     Raises:
         UsageError, TaskNotFound, TaskInvalid: the task does not exist, and cannot be generated.
@@ -100,7 +102,10 @@ def open_or_generate_task(
 def open_existing_task(
     task: "Task", options: DataOptions, reporter: Reporter, frames: Mapping[str, Any] | None
 ) -> Iterator["Task"]:
-    """Yield a task, or raise `UsageError` if the options contradict it. If the block refuses the data, say what is new in them."""
+    """Yield a task, or raise `UsageError` if the options contradict it.
+
+    If the block refuses the data, say what is new in them.
+    """
     from edgetrain.datasets.from_options import parse_table_options
     from edgetrain.datasets.public_values import parse_public_values
     from edgetrain.datasets.tables.contradictions import compare_notation
@@ -132,7 +137,10 @@ def _load_generated_task(path: str, reporter: Reporter) -> "Task":
 
 
 def _refine_draft(draft: str, refine: Callable[["Task"], Proposal], file: Path, reporter: Reporter) -> Proposal:
-    """Return the final proposal for a task's file. The draft is hidden, because after a kill it would be taken for the task."""
+    """Return the final proposal for a task's file.
+
+    The draft is hidden, because after a kill it would be taken for the task.
+    """
     from edgetrain.tasks.files.memory import stop_recording
 
     with ExitStack() as stack:

@@ -13,7 +13,10 @@ from edgetrain.tasks.thresholds import thresholds_of
 
 
 def list_settings(task: Task) -> tuple[TaskSetting, ...]:
-    """Return the settings that apply to the task. Those of other optimisers, or that a trainer does not read, are left out."""
+    """Return the settings that apply to the task.
+
+    Those of other optimisers, or that a trainer does not read, are left out.
+    """
     client = task.client
     weights = class_weight_of(task)
     values: dict[str, Any] = {

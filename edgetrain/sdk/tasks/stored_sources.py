@@ -1,6 +1,7 @@
 """Read the sources in a task's stored archives, and remove the stray files in them.
 
-A stray file is one that the task's code does not name. Releases 0.3 to 0.7 uploaded those that a class, a cell or a column named.
+A stray file is one that the task's code does not name. Releases 0.3 to 0.7 uploaded those that a class,
+a cell or a column named.
 """
 
 import tarfile
@@ -45,10 +46,13 @@ class _StoredArchive:
 
 
 def is_built_from(models: ObjectStore, program: ProgramPointer, sha256: str | None, file: Path | None) -> bool:
-    """Return whether a program was built from the sources with this checksum, or does not record its sources. `file` is the task's.
+    """Return whether a program was built from the sources with this checksum, or does not record its sources.
 
-    The checksums of earlier releases covered stray files, which may have changed since. So if the checksums differ, the stored sources
-    are compared. That is not possible if the task names a file outside its folder, because only the checksum covers those.
+    `file` is the task's.
+
+    The checksums of earlier releases covered stray files, which may have changed since.
+    So if the checksums differ, the stored sources are compared.
+    That is not possible if the task names a file outside its folder, because only the checksum covers those.
     """
     if program.task_sha256 in (None, sha256):
         return True
@@ -72,7 +76,9 @@ def list_stray_files(models: ObjectStore, task: str) -> Iterator[StrayFile]:
 
 
 def remove_stray_files(models: ObjectStore, task: str, paths: Collection[str] | None = None) -> list[StrayFile]:
-    """Remove these stray files, or all, from a task's archives, and return the removed copies. The next call completes an interrupted one.
+    """Remove these stray files, or all, from a task's archives, and return the removed copies.
+
+    The next call completes an interrupted one.
 
     An archive keeps its key, because programs and trainings refer to it.
     """

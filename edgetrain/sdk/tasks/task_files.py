@@ -1,4 +1,6 @@
-"""Give a task its current program before a run or a training starts: its file may have changed, or it may have had no import."""
+"""Give a task its current program before a run or a training starts: its file may have changed,
+or it may have had no import.
+"""
 
 import shlex
 from collections.abc import Callable
@@ -40,13 +42,13 @@ def check_changes(session: "Session", wanted: "WantedRun") -> None:
     is_reported = wanted.parsed.sites_report or wanted.parsed.asks_devices(cloud_measures=False)
     if not is_reported and has_trainer(federation.models, run_input["task"]):
         note(
-            "This run will have no metrics, because it asks no client for them, and no function runs a trainer's evaluate: "
-            "download the weights, and call it yourself."
+            "This run will have no metrics, because it asks no client for them, "
+            "and no function runs a trainer's evaluate: download the weights, and call it yourself."
         )
     if wanted.parsed.privacy is not None and has_trainer(federation.models, run_input["task"]):
         note(
-            "All weights get noise, also those that train never changes, unless the trainer's file names them in `frozen`. Only "
-            "clients see which these are: a simulation with --epsilon names them."
+            "All weights get noise, also those that train never changes, unless the trainer's file names them in "
+            "`frozen`. Only clients see which these are: a simulation with --epsilon names them."
         )
     if task is not None and not needs_no_data:
         update_program(federation, task, typed, note)
@@ -57,7 +59,9 @@ def check_changes(session: "Session", wanted: "WantedRun") -> None:
 def build_without_import(
     session: "Session", typed: str, task: "Task | None" = None, *, needs_labels: bool = False
 ) -> None:
-    """Build and upload a task that may have changed, or that has no program yet. A name that is not known here is left as it is.
+    """Build and upload a task that may have changed, or that has no program yet.
+
+    A name that is not known here is left as it is.
 
     Raises:
         UsageError: with `needs_labels`, if neither the task nor its data nor its current program names the classes.
@@ -138,5 +142,6 @@ def _note_changes(federation: "Federation", name: str, what: str, note: Callable
     file = find_file_in_current_folder(name)
     if file is not None and is_outdated(federation.models, name, file):
         note(
-            f"{file} has changed since the import, but the {what} uses the imported version: use --task {file} to train the changed file."
+            f"{file} has changed since the import, but the {what} uses the imported version: "
+            f"use --task {file} to train the changed file."
         )

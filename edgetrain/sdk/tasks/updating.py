@@ -141,14 +141,17 @@ def _update_file(data: TaskData, note: Callable[[str], None], *, dry_run: bool) 
 
 
 def _choose_growth(data: TaskData, note: Callable[[str], None]) -> Growth:
-    """Return what the task gets: the values that the options name, and those of the data unless it has only public ones."""
+    """Return what the task gets: the values that the options name,
+    and those of the data unless it has only public ones.
+    """
     task = data.task
     options = data.options
     has_data = bool(data.frames) or (find_format(options) is not None and options.leaf is None)
     named_only = {"classes", "bounds", "categories", "text_column", "ignore_column", "label_column", "missing"}
     if not has_data and not (options.given() and named_only.issuperset(options.given())):
         raise UsageError(
-            "expected data with --csv, --images, --audio or --npz, or only --classes, --categories, --bounds and --text-column"
+            "expected data with --csv, --images, --audio or --npz, or only --classes, --categories, "
+            "--bounds and --text-column"
         )
     if fixed := [name for name in ("window", "hop", "ahead") if name in options.given()]:
         note(f"An update does not apply {' or '.join(map(flag, fixed))}: the task keeps its `input_kind`.")
@@ -180,8 +183,8 @@ def _choose_growth(data: TaskData, note: Callable[[str], None]) -> Growth:
         note(f"Some tables lack the column {name}: add it to them, even if empty, or remove it with --ignore-column.")
     if own and (first := _list_new(gone, own.added)):
         note(
-            f"Without {listed(first)}, test rows are drawn anew, except in imports of tables that still have all earlier columns: "
-            "compare versions on new files, with `edgetrain evaluate --data`."
+            f"Without {listed(first)}, test rows are drawn anew, except in imports of tables that still have all "
+            "earlier columns: compare versions on new files, with `edgetrain evaluate --data`."
         )
     if single := [repr(name) for name, count in growth.classes.items() if count == 1]:
         note(f"New classes with only one example, which may be typos: {listed(single)}.")
@@ -189,7 +192,9 @@ def _choose_growth(data: TaskData, note: Callable[[str], None]) -> Growth:
 
 
 def _add_named_values(task: Task, options: DataOptions, growth: Growth, note: Callable[[str], None]) -> Growth:
-    """Return the growth with the values of `--classes`, `--categories`, `--bounds` and `--text-column` in place of those of the data."""
+    """Return the growth with the values of `--classes`, `--categories`,
+    `--bounds` and `--text-column` in place of those of the data.
+    """
     public = parse_public_values(options)
     own = columns_of(task)
     classes = parse_classes(options)
@@ -251,7 +256,10 @@ def _edit_source(source: TaskFile, data: TaskData, growth: Growth) -> None:
 
 
 def _check_edited(source: TaskFile, file: Path, task: Task, growth: Growth) -> None:
-    """Execute the edited text next to the file, whose modules it may import. Raise `TaskInvalid` unless it is the grown task."""
+    """Execute the edited text next to the file, whose modules it may import.
+
+    Raise `TaskInvalid` unless it is the grown task.
+    """
     try:
         with explain_write_errors(file), lock_folder(file.parent):
             for left in file.parent.glob(f"{TRIAL_PREFIX}*.py"):  # by a process that was killed

@@ -1,8 +1,8 @@
 """Manages users of the API: people, who sign in with a browser, and machine users, which have a secret.
 
-A machine user is an app client of the user pool. The API accepts its tokens if the audience of the API's authoriser contains its id. The
-template contains only the web app's id, so a deployment that changes the authoriser removes the others. `list_users` shows machine users
-without access, and `sync` restores it.
+A machine user is an app client of the user pool. The API accepts its tokens if the audience of the API's authoriser
+contains its id. The template contains only the web app's id, so a deployment that changes the authoriser removes the
+others. `list_users` shows machine users without access, and `sync` restores it.
 """
 
 import re
@@ -131,7 +131,9 @@ def check_person(sign_in: SignIn, name: str) -> None:
 
 
 def change_group(sign_in: SignIn, name: str, group: str, *, wanted: bool = True) -> None:
-    """Add a person to REVIEWERS, ADMINS or OPERATORS, or remove them. It takes effect with their next token, within an hour.
+    """Add a person to REVIEWERS, ADMINS or OPERATORS, or remove them.
+
+    It takes effect with their next token, within an hour.
 
     Raises:
         UserNotFound: there is no user of this name.
@@ -141,7 +143,8 @@ def change_group(sign_in: SignIn, name: str, group: str, *, wanted: bool = True)
     if sign_in.find_machine(name) is not None:
         scope = {REVIEWERS: "review", OPERATORS: "runs,release,fleet"}.get(group, "admin")
         raise UsageError(
-            f"{name!r} is a machine user: create one with the same permission with `edgetrain users add NAME --scopes {scope}`"
+            f"{name!r} is a machine user: "
+            f"create one with the same permission with `edgetrain users add NAME --scopes {scope}`"
         )
     change = sign_in.idp.admin_add_user_to_group if wanted else sign_in.idp.admin_remove_user_from_group
     try:
@@ -177,7 +180,10 @@ def list_users(sign_in: SignIn) -> UsersDocument:
 
 
 def operators_without_second_factor(sign_in: SignIn) -> list[str]:
-    """Return the names of the operators who can sign in with only a password. Cognito lists factors only for one user at a time."""
+    """Return the names of the operators who can sign in with only a password.
+
+    Cognito lists factors only for one user at a time.
+    """
     if sign_in.idp.get_user_pool_mfa_config(UserPoolId=sign_in.pool_id).get("MfaConfiguration") == "ON":
         return []
     people = (
@@ -189,7 +195,8 @@ def operators_without_second_factor(sign_in: SignIn) -> list[str]:
 def remove(sign_in: SignIn, name: str) -> None:
     """Delete a machine user or a person.
 
-    The API rejects a machine user's tokens at once. A person's access tokens remain valid until they expire, for up to an hour.
+    The API rejects a machine user's tokens at once. A person's access tokens remain valid until they expire,
+    for up to an hour.
 
     Raises:
         UserNotFound: there is no user of this name.
@@ -199,7 +206,8 @@ def remove(sign_in: SignIn, name: str) -> None:
     person = has_person(sign_in, name)
     if machine is not None and person:
         raise UsageError(
-            f"both a person and a machine user are named {name!r}: remove one of them with the AWS console or the `aws` command"
+            f"both a person and a machine user are named {name!r}: "
+            "remove one of them with the AWS console or the `aws` command"
         )
     if machine is not None:
         # In this order, the command can be repeated if the second request fails.
@@ -212,7 +220,9 @@ def remove(sign_in: SignIn, name: str) -> None:
 
 
 def sync(sign_in: SignIn) -> tuple[str, ...]:
-    """Restore access of machine users that a deployment removed from the authoriser's audience, and return their names."""
+    """Restore access of machine users that a deployment removed from the authoriser's audience,
+    and return their names.
+    """
     audience = sign_in.audience()
     lost = [machine for machine in sign_in.machines() if machine.client_id not in audience]
     sign_in.admit(*(machine.client_id for machine in lost))
@@ -256,7 +266,8 @@ def check_name(name: str) -> None:
     """Raise `UsageError` if no user can have this name."""
     if not NAME.fullmatch(name):
         raise UsageError(
-            f"the name is {name!r}: expected 1 to 64 letters, digits, dots, hyphens and underscores, starting with a letter or digit"
+            f"the name is {name!r}: expected 1 to 64 letters, digits, dots, hyphens and underscores, "
+            "starting with a letter or digit"
         )
 
 

@@ -25,7 +25,10 @@ class MachineDocument(Document):
     client_id: str
     scopes: tuple[str, ...] = Field(description="detect, predict, contribute, review, runs, release, fleet, admin")
     admitted: bool = Field(
-        description="True if the API accepts its tokens. After a deployment, `edgetrain users sync` may be needed to restore access."
+        description=(
+            "True if the API accepts its tokens. "
+            "After a deployment, `edgetrain users sync` may be needed to restore access."
+        )
     )
 
 

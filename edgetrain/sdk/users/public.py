@@ -18,10 +18,11 @@ Role = Literal["reviewer", "admin", "operator"]
 
 @word_for_python()
 class Users:
-    """The accounts of the web app and the API (docs/api.md). Every method raises `NotDeployed` if the API is not deployed.
+    """The accounts of the web app and the API (docs/api.md).
+    Every method raises `NotDeployed` if the API is not deployed.
 
-    A person can have roles: a `reviewer` reviews feedback, an `admin` starts and stops runs, and an `operator` manages runs, models,
-    devices and sites. A machine user has scopes instead.
+    A person can have roles: a `reviewer` reviews feedback, an `admin` starts and stops runs,
+    and an `operator` manages runs, models, devices and sites. A machine user has scopes instead.
     """
 
     def __init__(self, session: "Session") -> None:
@@ -32,7 +33,8 @@ class Users:
 
         Args:
             name: Letters, digits, dots, hyphens and underscores.
-            scopes: Its permissions, as a list or separated by commas: detect, predict, contribute, review, runs, release, fleet, admin.
+            scopes: Its permissions, as a list or separated by commas: detect, predict, contribute, review, runs,
+                release, fleet, admin.
 
         Raises:
             UsageError: The name is invalid, or a scope is unknown.
@@ -56,7 +58,9 @@ class Users:
     def invite(
         self, name: str, *, email: str | None = None, password: str | None = None, roles: Role | Collection[Role] = ()
     ) -> "InvitedDocument":
-        """Create a person's account. No mail is sent. The result has the `web` app's URL, and the `password` if it was generated.
+        """Create a person's account.
+
+        No mail is sent. The result has the `web` app's URL, and the `password` if it was generated.
 
         Args:
             name: Letters, digits, dots, hyphens and underscores.
@@ -116,7 +120,9 @@ class Users:
         return read_changes(ChangeStore(rows), last)
 
     def sync(self) -> Sequence[str]:
-        """Restore the access of machine users after a deployment has reset the API's authoriser, and return their names."""
+        """Restore the access of machine users after a deployment has reset the API's authoriser,
+        and return their names.
+        """
         from edgetrain.sdk.users.accounts import sync
 
         return sync(self._sign_in)

@@ -97,7 +97,10 @@ class SignIn:
         self._change(lambda audience: [admitted for admitted in audience if admitted != client_id])
 
     def _change(self, wanted: Callable[[list[str]], list[str]]) -> None:
-        """Replace the audience by `wanted(audience)`, and repeat that until the change persists. Keeps the authoriser's other settings."""
+        """Replace the audience by `wanted(audience)`, and repeat that until the change persists.
+
+        Keeps the authoriser's other settings.
+        """
         for attempt in range(ATTEMPTS):
             issuer, before = self._jwt()
             after = wanted(before)

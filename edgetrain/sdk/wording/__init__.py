@@ -1,1 +1,4 @@
-"""Word advice for Python. Messages are written once, for the command line, and reworded where they leave the API (ADR 28)."""
+"""Word advice for Python.
+
+Messages are written once, for the command line, and reworded where they leave the API (ADR 28).
+"""

@@ -77,7 +77,10 @@ class _Call:
             REWORDING.reset(token)
 
     def reword_text(self, text: str) -> str:
-        """Return a message in the words of this call. One that begins on a new line is a listing, such as a task's file."""
+        """Return a message in the words of this call.
+
+        One that begins on a new line is a listing, such as a task's file.
+        """
         if not _may_advise(text) or text.startswith("\n"):
             return text
         words = choose_vocabulary(self.role, inspect.signature(self.function).parameters)

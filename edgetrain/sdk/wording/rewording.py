@@ -34,7 +34,10 @@ PLACEHOLDERS: Final = frozenset(
 
 
 def reword(text: str, words: Vocabulary, own_texts: Collection[str] = ()) -> str:
-    """Return a message for Python. Quotations and the user's `own_texts` stay, and so does whatever Python has no word for."""
+    """Return a message for Python.
+
+    Quotations and the user's `own_texts` stay, and so does whatever Python has no word for.
+    """
 
     def replace(found: re.Match[str]) -> str:
         if found["code"]:

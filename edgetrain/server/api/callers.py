@@ -1,7 +1,7 @@
 """Identify the API's callers: people in groups of the user pool, machine users, and devices.
 
-Cognito assigns scopes to app clients, not to people: everyone who signs in to the web app gets all scopes that the page requests. The
-groups in the token determine what a person may do.
+Cognito assigns scopes to app clients, not to people: everyone who signs in to the web app gets all scopes that the page
+requests. The groups in the token determine what a person may do.
 """
 
 from collections.abc import Collection
@@ -17,7 +17,9 @@ from edgetrain.server.state.fleet.devices import DeviceStore
 
 
 def belongs(request: Request, groups: Collection[str], scope: str) -> bool:
-    """Return whether the caller is in one of these `groups` of the user pool, or is a machine user with `scope` or with all rights."""
+    """Return whether the caller is in one of these `groups` of the user pool,
+    or is a machine user with `scope` or with all rights.
+    """
     # API Gateway passes a list as text, `[first second]`; neither scopes nor groups have spaces in their names.
     own = request.claims.get("cognito:groups", "").removeprefix("[").removesuffix("]").split()
     scopes = request.claims.get("scope", "").split()
@@ -32,7 +34,8 @@ def check_reviewer(request: Request) -> None:
     """
     if not belongs(request, [REVIEWERS], "review"):
         raise RequestRefused(
-            "only reviewers may read and review feedback: the operator can grant the role with `edgetrain users reviewer NAME`",
+            "only reviewers may read and review feedback: "
+            "the operator can grant the role with `edgetrain users reviewer NAME`",
             code="not_a_reviewer",
         )
 
@@ -43,7 +46,9 @@ def is_admin(request: Request) -> bool:
 
 
 def sees_sites(request: Request) -> bool:
-    """Return whether the caller may know which sites a version came from: administrators and operators, and their scripts."""
+    """Return whether the caller may know which sites a version came from: administrators and operators,
+    and their scripts.
+    """
     return is_admin(request) or any(belongs(request, [], scope) for scope in ("release", "fleet"))
 
 
@@ -55,7 +60,8 @@ def check_admin(request: Request) -> None:
     """
     if not is_admin(request):
         raise RequestRefused(
-            "only administrators may plan, start and stop runs: the operator can grant the role with `edgetrain users admin NAME`",
+            "only administrators may plan, start and stop runs: "
+            "the operator can grant the role with `edgetrain users admin NAME`",
             code="not_an_admin",
         )
 
@@ -68,7 +74,8 @@ def check_operator(request: Request, scope: Literal["release", "fleet"]) -> None
     """
     if not belongs(request, [OPERATORS], scope):
         raise RequestRefused(
-            f"only operators may do this: give a person the role with `edgetrain users operator NAME`, or a script the scope {scope}",
+            "only operators may do this: give a person the role with `edgetrain users operator NAME`, "
+            f"or a script the scope {scope}",
             code="not_an_operator",
         )
 

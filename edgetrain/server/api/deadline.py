@@ -13,7 +13,8 @@ Result = TypeVar("Result")
 class Deadline:
     """Runs calls with a time limit.
 
-    A call that exceeds the limit continues until its own time-outs end it, and its result is dropped. Therefore there are several threads.
+    A call that exceeds the limit continues until its own time-outs end it, and its result is dropped.
+    Therefore there are several threads.
     """
 
     THREADS = 4

@@ -42,8 +42,8 @@ CHANGES_TABLE: Final = "CHANGES_TABLE"
 class Request:
     """A request.
 
-    Header names are lower-case; `query` is percent-encoded, as sent. `claims` come from a person's verified token, `caller` from the
-    authoriser of devices.
+    Header names are lower-case; `query` is percent-encoded, as sent.
+    `claims` come from a person's verified token, `caller` from the authoriser of devices.
     """
 
     headers: Mapping[str, str] = field(default_factory=dict)
@@ -208,7 +208,9 @@ def _expected(known: tuple[str, ...]) -> str:
 
 
 def read_number(request: Request, header: str, least: int, most: int) -> float | None:
-    """Return the number in a header, or None without that header. Raises `RequestRefused` if it is not within the bounds."""
+    """Return the number in a header, or None without that header.
+    Raises `RequestRefused` if it is not within the bounds.
+    """
     if (text := request.headers.get(header.lower())) is None:
         return None
     try:

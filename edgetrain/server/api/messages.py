@@ -1,4 +1,6 @@
-"""The API's requests and responses as contracts. The OpenAPI document is generated from them, and its tests parse responses with them."""
+"""The API's requests and responses as contracts.
+The OpenAPI document is generated from them, and its tests parse responses with them.
+"""
 
 from typing import Annotated, Any, Literal, Self
 
@@ -39,8 +41,8 @@ class Prediction(Contract):
 
     prediction: tuple[tuple[Annotated[int, Field(ge=0)], Share, Share, Share, Share, Share], ...] = Field(
         description=(
-            "Rows [class, score, xmin, ymin, xmax, ymax], best first. The class is an index into the task's labels; the box is in "
-            "shares of the upright image's width and height."
+            "Rows [class, score, xmin, ymin, xmax, ymax], best first. The class is an index into the task's labels; "
+            "the box is in shares of the upright image's width and height."
         )
     )
     notes: tuple[str, ...] | None = optional("Only if the image is far outside the training data.")
@@ -52,7 +54,10 @@ class Labels(Contract):
     task: Identifier
     version: int | None = Field(
         ge=1,
-        description="The version of these labels, by default the live one. Without a live version, it is null and `labels` is empty.",
+        description=(
+            "The version of these labels, by default the live one. "
+            "Without a live version, it is null and `labels` is empty."
+        ),
     )
     labels: tuple[str, ...]
     min_score: Share | None = Field(
@@ -90,7 +95,10 @@ class Version(Contract):
     epsilon: Epsilon | None = None
     audience: str | None = Field(
         default=None,
-        description="For a version from sites or from a private run: who can query it once it is promoted, and with which epsilon.",
+        description=(
+            "For a version from sites or from a private run: who can query it once it is promoted, "
+            "and with which epsilon."
+        ),
     )
     verdict: Verdict | None = Field(default=None, description="How good the model is.")
     comparison: Comparison | None = optional("With the version `beside`, by their published metrics.")
@@ -124,7 +132,9 @@ class _Correction(Contract):
     version: str | int = Field(description="The X-Model-Version of the response, whose labels define the classes.")
     objects: tuple[ObjectRow, ...] = Field(
         max_length=limits.FEEDBACK_OBJECTS,
-        description="Rows [class, xmin, ymin, xmax, ymax], as in a response, without the score; empty if there are no objects.",
+        description=(
+            "Rows [class, xmin, ymin, xmax, ymax], as in a response, without the score; empty if there are no objects."
+        ),
     )
 
 

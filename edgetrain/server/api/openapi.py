@@ -1,7 +1,7 @@
 """`GET /openapi.json`: return the API's description (OpenAPI 3.1), generated from the routes' types.
 
-`python -m edgetrain.server.api.openapi FILE` writes it. `make generate` writes the manual's copy, and a test fails when that is out of
-date.
+`python -m edgetrain.server.api.openapi FILE` writes it.
+`make generate` writes the manual's copy, and a test fails when that is out of date.
 """
 
 import json
@@ -64,9 +64,9 @@ DEVICE_TOKEN: Final[Json] = {
     "scheme": "bearer",
     "bearerFormat": "JWT",
     "description": (
-        f"A token that the device signs with ES256: `iss` is its id, `aud` the audience from its enrolment, `iat`, `exp` at most "
-        f"{limits.DEVICE_TOKEN_SECONDS} seconds later, `jti`. Requests that change something accept each token only once, "
-        "and none whose `jti` starts with `read-`."
+        "A token that the device signs with ES256: `iss` is its id, `aud` the audience from its enrolment, `iat`, "
+        f"`exp` at most {limits.DEVICE_TOKEN_SECONDS} seconds later, `jti`. "
+        "Requests that change something accept each token only once, and none whose `jti` starts with `read-`."
     ),
 }
 
@@ -104,9 +104,13 @@ def document(sign_in_url: str = SIGN_IN_URL) -> Json:
         "info": {
             "title": "Edgetrain",
             "version": __version__,
-            "summary": "Get predictions, detect objects in images, download published models, and take part in federated training.",
+            "summary": (
+                "Get predictions, detect objects in images, download published models, "
+                "and take part in federated training."
+            ),
             "description": (
-                'Errors of the application are `{"error": {"code", "message"}}`; those of API Gateway are `{"message"}`. Get a '
+                'Errors of the application are `{"error": {"code", "message"}}`; '
+                'those of API Gateway are `{"message"}`. Get a '
                 "token with `edgetrain token NAME` (docs/api.md)."
             ),
             "license": {"name": "Apache-2.0", "identifier": "Apache-2.0"},

@@ -47,7 +47,9 @@ def refusals(*codes: str, public: bool = False) -> Json:
 
 
 def refusal(status: int, codes: list[str], gateway: bool) -> Json:
-    """Return the error response for one status: the application's codes, API Gateway's own body (`gateway`), or both."""
+    """Return the error response for one status: the application's codes,
+    API Gateway's own body (`gateway`), or both.
+    """
     about = [f"`{code}`: {CODES[code].about}" for code in codes]
     examples: Json = {code: {"value": {"error": {"code": code, "message": CODES[code].about}}} for code in codes}
     schemas = [ref(ErrorReply)] if codes else []

@@ -1,4 +1,6 @@
-"""The query parameters of the routes. `read_query` checks a request against one of these types, and OpenAPI shows it."""
+"""The query parameters of the routes. `read_query` checks a request against one of these types,
+and OpenAPI shows it.
+"""
 
 from typing import Annotated, Any, Final, Literal
 
@@ -90,9 +92,11 @@ class RunsQuery(Contract):
     )
     view: Literal["overview", "nested", "brief"] | None = Field(
         default=None,
-        description="`nested`: comparisons come in `comparisons` with the run that caused them, a `search` for a number finds "
-        "the runs with that number, and the newest runs are quick with any history. `brief`: without strategies, results and "
-        f"privacy. `overview`: look only at the newest runs and at {limits.OVERVIEW_RUNS:,} others",
+        description=(
+            "`nested`: comparisons come in `comparisons` with the run that caused them, a `search` for a number finds "
+            "the runs with that number, and the newest runs are quick with any history. `brief`: without strategies, "
+            f"results and privacy. `overview`: look only at the newest runs and at {limits.OVERVIEW_RUNS:,} others"
+        ),
     )
     next: Identifier | None = Field(default=None, description=NEXT)
 
@@ -179,7 +183,9 @@ class ChangesQuery(Contract):
     device: str | None = Field(
         default=None,
         pattern=PART_OF_NAME,
-        description=f"Only changes of the device with this id, among the next {limits.SEARCHED_CHANGES:,}. A page may be empty",
+        description=(
+            f"Only changes of the device with this id, among the next {limits.SEARCHED_CHANGES:,}. A page may be empty"
+        ),
     )
     fleet: str | None = Field(
         default=None, pattern=PART_OF_NAME, description="Only, or also, changes of this whole fleet"
@@ -192,7 +198,10 @@ class WorkQuery(Availability):
     task: TaskName = Field(description="The task to train", examples=["femnist-cnn"])
     features: str | None = Field(
         default=None,
-        description="The client's features, separated by commas (docs/reference/protocol.md). It gets no ticket that requires another one",
+        description=(
+            "The client's features, separated by commas (docs/reference/protocol.md). "
+            "It gets no ticket that requires another one"
+        ),
     )
 
 

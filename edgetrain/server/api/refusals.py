@@ -24,7 +24,9 @@ class Meaning:
 
 
 def code_of_update(error: str) -> str:
-    """Return the code for an update that a check refused, derived from the check's class in `edgetrain.errors`: `update_not_finite`."""
+    """Return the code for an update that a check refused, derived from the check's class in `edgetrain.errors`:
+    `update_not_finite`.
+    """
     return re.sub(r"(?<=[a-z])(?=[A-Z])", "_", error).lower()
 
 
@@ -115,7 +117,8 @@ CODES: Final[dict[str, Meaning]] = {
     ),
     "client_set_aside": Meaning(
         FORBIDDEN,
-        "The client is suspended, by an operator or after too many refused updates in a row (`edgetrain devices restore CLIENT`).",
+        "The client is suspended, by an operator or after too many refused updates in a row (`edgetrain devices "
+        "restore CLIENT`).",
     ),
     "too_many_browsers": Meaning(FORBIDDEN, "Too many new browsers have joined with this account today."),
     "ticket_of_another": Meaning(FORBIDDEN, "The ticket belongs to another client."),

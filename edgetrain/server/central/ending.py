@@ -62,7 +62,8 @@ def reject_model(stores: RoundStores, request: RejectModelRequest, *, clock: Clo
 def fail_training(stores: RoundStores, request: FailTrainingRequest, *, clock: Clock = time.time) -> RunFailure:
     """Return the error and cause with which the execution ends.
 
-    If the execution's input names a training that belongs to another execution, that training's records are not changed.
+    If the execution's input names a training that belongs to another execution,
+    that training's records are not changed.
     """
     failure = failure_of(request.error, request.cause)
     training_id = training_id_of(request.execution_name, request.input)

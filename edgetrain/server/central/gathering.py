@@ -27,12 +27,14 @@ class AcceptedFeedback(Protocol):
 def with_feedback(
     data: ObjectStore, bucket: str, feedback: AcceptedFeedback, index: DataIndex, least: int, training_id: str
 ) -> DataIndex | None:
-    """Add the feedback accepted since the data set was made, and make the result current. Return None if it is fewer than `least` images.
+    """Add the feedback accepted since the data set was made, and make the result current.
+
+    Return None if it is fewer than `least` images.
 
     A second call for the same training returns the same data set.
 
-    Only the training set grows: the test set stays the same, so that versions can be compared, and so does the data of a federation's
-    clients. Feedback on a test or validation image is left out, and counted.
+    Only the training set grows: the test set stays the same, so that versions can be compared,
+    and so does the data of a federation's clients. Feedback on a test or validation image is left out, and counted.
     Objects of unknown classes are left out. If an image was accepted twice, the later decision counts.
 
     Raises:

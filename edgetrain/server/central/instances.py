@@ -19,6 +19,7 @@ def has_gpus(instance_type: str) -> bool:
     """
     if WITH_OTHER_CHIPS.fullmatch(instance_type):
         raise UsageError(
-            f"TensorFlow does not support the accelerators of {instance_type}: expected an instance type such as ml.g5.xlarge"
+            f"TensorFlow does not support the accelerators of {instance_type}: "
+            "expected an instance type such as ml.g5.xlarge"
         )
     return WITH_GPUS.fullmatch(instance_type) is not None

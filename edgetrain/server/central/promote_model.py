@@ -24,8 +24,8 @@ def promote_model(
 ) -> Promotion:
     """Make the version live, or reject it if it fails its self-test.
 
-    The previous pointer is recorded first, so that a retry overwrites no later promotion. If the training has ended, the promotion is not
-    started again: another version may be live by now.
+    The previous pointer is recorded first, so that a retry overwrites no later promotion.
+    If the training has ended, the promotion is not started again: another version may be live by now.
 
     Raises:
         PromotionFailed: another promotion is in progress.

@@ -85,7 +85,9 @@ def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Cloc
 def _complete_files(
     stores: RoundStores, training: TrainingRecord, spec: TaskSpec, bodies: Mapping[str, bytes], kept: Thresholds | None
 ) -> dict[str, bytes]:
-    """Return the job's `task.json` and `reference.json` with what only the import knows, and with `kept` thresholds, if they differ."""
+    """Return the job's `task.json` and `reference.json` with what only the import knows, and with `kept` thresholds,
+    if they differ.
+    """
     index = read_record(stores.data, keys.dataset_index(training.task, training.dataset_id), DataIndex)
     complete = set_thresholds(complete_spec(spec, index), kept)
     if complete == spec:

@@ -1,4 +1,6 @@
-"""ScoreModel: measure the new model and the live version on the same test set, and decide whether the new one may replace it."""
+"""ScoreModel: measure the new model and the live version on the same test set,
+and decide whether the new one may replace it.
+"""
 
 import time
 

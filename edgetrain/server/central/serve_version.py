@@ -1,4 +1,6 @@
-"""ServeVersion: the only step of the state machine `Promotion`, which finishes a promotion even if its caller has gone."""
+"""ServeVersion: the only step of the state machine `Promotion`,
+which finishes a promotion even if its caller has gone.
+"""
 
 from edgetrain import keys
 from edgetrain.contracts import Manifest, VersionPromotion
@@ -11,10 +13,13 @@ from edgetrain.storage.base import ObjectStore, read_record
 def serve_version(
     models: ObjectStore, promotions: Promotions, endpoints: SageMakerEndpoints, request: VersionPromotion
 ) -> VersionPromotion:
-    """Test the version at its endpoint, and make it the live one. A schedule also promotes where only devices run models.
+    """Test the version at its endpoint, and make it the live one.
+
+    A schedule also promotes where only devices run models.
 
     Raises:
-        PromotionFailed: it has failed its self-test, or another promotion is in progress; the previous version stays live.
+        PromotionFailed: it has failed its self-test, or another promotion is in progress;
+            the previous version stays live.
     """
     manifest = read_record(models, keys.model_file(request.task, request.version, keys.MANIFEST_FILE), Manifest)
     if endpoints.name_of(request.task) is not None:

@@ -43,7 +43,8 @@ NAME_CHARACTERS: Final = 63
 class Platform:
     """The deployed resources that training jobs use.
 
-    `bucket_names` are those of `data` and `models`; `key_arn` is the account's customer-managed key for them, if there is one.
+    `bucket_names` are those of `data` and `models`; `key_arn` is the account's customer-managed key for them,
+    if there is one.
     """
 
     image: str
@@ -64,7 +65,8 @@ def start_training(
 ) -> StartedTraining:
     """Create the training, or return the existing one with this `training_id`; the job's request is the same each time.
 
-    With `min_feedback`, accepted feedback is added to the data first; if there is too little new feedback, no training starts.
+    With `min_feedback`, accepted feedback is added to the data first; if there is too little new feedback,
+    no training starts.
 
     Raises:
         InvalidRunInput: the message names the field and what was expected.
@@ -139,8 +141,8 @@ def _of_program(stores: RoundStores, index: DataIndex, given: TrainingInput) -> 
         raise InvalidRunInput(f"views is true: expected false for task {given.task!r}, which is not a detector")
     if is_detector and given.model not in (None, spec.model):
         raise InvalidRunInput(
-            f"model is {given.model!r}: expected {spec.model!r}, for which the images were imported, or import them again with "
-            f"`{import_command(given.task, index.source)} --model {given.model}`"
+            f"model is {given.model!r}: expected {spec.model!r}, for which the images were imported, "
+            f"or import them again with `{import_command(given.task, index.source)} --model {given.model}`"
         )
     if program.frozen_cost is not None and given.model in (None, spec.model):
         check_comparison_time(index, program.frozen_cost, further=index.validation_examples)
@@ -154,7 +156,10 @@ def _of_program(stores: RoundStores, index: DataIndex, given: TrainingInput) -> 
 def job_request(
     record: TrainingRecord, index: DataIndex, platform: Platform, base: Mapping[str, str]
 ) -> dict[str, Any]:
-    """Build the request of SageMaker's CreateTrainingJob. `base` has the keys of the base version's files by channel."""
+    """Build the request of SageMaker's CreateTrainingJob.
+
+    `base` has the keys of the base version's files by channel.
+    """
     run_input = record.input
     buckets = platform.bucket_names
     settings = {"task": run_input.task, "epochs": run_input.epochs, "batch_size": run_input.batch_size}
@@ -198,7 +203,9 @@ def job_request(
 def _channels(
     record: TrainingRecord, index: DataIndex, buckets: Mapping[str, str], base: Mapping[str, str]
 ) -> list[dict[str, Any]]:
-    """Return the job's input channels: the original images if there are any, otherwise the data of all clients together."""
+    """Return the job's input channels: the original images if there are any,
+    otherwise the data of all clients together.
+    """
     data = f"s3://{buckets['data']}"
     if index.pictures is not None:
         channel_keys = {"train": index.pictures.train_manifest.key, "test": index.pictures.test_manifest.key}
@@ -236,15 +243,19 @@ def _check_instance(instance_type: str | None, platform: Platform) -> None:
         raise InvalidRunInput(f"instance_type: {error}") from error
     if needs_gpus and not platform.trains_on_gpus:
         raise InvalidRunInput(
-            f"instance_type {instance_type} has GPUs, but the deployed container image does not support them: expected an instance type "
-            f"such as {platform.instance_type}, or a deployment with -c training_instance_type={instance_type}"
+            f"instance_type {instance_type} has GPUs, but the deployed container image does not support them: "
+            f"expected an instance type such as {platform.instance_type}, "
+            f"or a deployment with -c training_instance_type={instance_type}"
         )
 
 
 def _check_base(
     stores: RoundStores, index: DataIndex, given: TrainingInput, program: TrainingRecord | _OfProgram
 ) -> dict[str, str]:
-    """Return the keys of the base version's files by channel. Refuse a version that is known not to fit before an instance starts."""
+    """Return the keys of the base version's files by channel.
+
+    Refuse a version that is known not to fit before an instance starts.
+    """
     task = index.task
     version = given.base_version
     if version is None:

@@ -15,7 +15,8 @@ from edgetrain.storage.base import find_record
 def write_training_report(stores: RoundStores, jobs: Jobs, request: WriteTrainingReportRequest) -> WrittenReport:
     """Write the report, once.
 
-    There is no report if the execution was refused before a training existed, or if its input names another execution's training.
+    There is no report if the execution was refused before a training existed,
+    or if its input names another execution's training.
     """
     training_id = training_id_of(request.execution_name, request.input)
     if not is_id(training_id):

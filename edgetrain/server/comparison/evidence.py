@@ -43,7 +43,10 @@ def read_live_terms(stores: Stores, live: Manifest) -> ReleaseTerms:
 
 
 def read_yardstick(stores: Stores, manifest: Manifest, measured: ReportedRound | None = None) -> Yardstick:
-    """Return what a version was published with. A later measurement, or else the clients' last report, fills the gaps."""
+    """Return what a version was published with.
+
+    A later measurement, or else the clients' last report, fills the gaps.
+    """
     run = None
     if "run_id" in manifest.lineage:
         run = find_record(stores.runs, keys.run_record(manifest.lineage["run_id"]), RunRecord)

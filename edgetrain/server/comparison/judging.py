@@ -1,4 +1,6 @@
-"""Decide by the results of `measure_pair`, and by what both versions were published with, whether the new one goes live."""
+"""Decide by the results of `measure_pair`, and by what both versions were published with,
+whether the new one goes live.
+"""
 
 from dataclasses import replace
 from math import hypot

@@ -1,4 +1,7 @@
-"""Measure a new version and the live one on the same examples. The caller starts the runs, and asks again when one has ended."""
+"""Measure a new version and the live one on the same examples.
+
+The caller starts the runs, and asks again when one has ended.
+"""
 
 import hashlib
 from collections.abc import Callable
@@ -22,7 +25,9 @@ MAX_FORECAST_GROWTH: Final = 0.01
 
 @dataclass(frozen=True)
 class VersionPair:
-    """The `new` version of a `run`, and the one that it would replace. The ids of their evaluations begin with `prefix`."""
+    """The `new` version of a `run`, and the one that it would replace.
+    The ids of their evaluations begin with `prefix`.
+    """
 
     run: RunRecord
     new: Manifest
@@ -39,7 +44,9 @@ class Evaluation(NamedTuple):
 
 
 class Results(NamedTuple):
-    """What was measured on the same examples, and the run that has measured `live`. Without a live version, that is `new`."""
+    """What was measured on the same examples, and the run that has measured `live`.
+    Without a live version, that is `new`.
+    """
 
     new: ReportedRound
     live: ReportedRound
@@ -72,7 +79,8 @@ def measure_pair(stores: Stores, pair: VersionPair, find_result: FindResult) -> 
     if pair.place is None:
         return explain_missing_place(pair.run.input)
     outcome = _measure_once(stores, pair, find_result, "")
-    # Each noisy measurement takes from the sites' budgets. Two masked sums of one version could differ by one owner's result.
+    # Each noisy measurement takes from the sites' budgets.
+    # Two masked sums of one version could differ by one owner's result.
     is_masked = pair.place != "cloud" and pair.run.input.secure_aggregation
     if not isinstance(outcome, str) or is_masked or _is_noisy(pair):
         return outcome
@@ -107,7 +115,9 @@ def _is_noisy(pair: VersionPair) -> bool:
 
 
 def _read_last_report(stores: Stores, pair: VersionPair) -> ReportedRound | str:
-    """Return the sites' measurement of the run's last model, for which their budgets have paid already; or that there is none."""
+    """Return the sites' measurement of the run's last model, for which their budgets have paid already;
+    or that there is none.
+    """
     run_id = pair.run.run_id
     key = keys.reported_round(run_id, stores.state_table.run(run_id).rounds_done)
     own = find_record(stores.runs, key, ReportedRound)

@@ -27,8 +27,8 @@ from edgetrain.server.validation.validation import may_keep_best
 class CountedRound:
     """The work of a closed, open or planned round. Times are seconds since 1970, UTC.
 
-    `client_seconds`: total training time as reported by the accepted clients, and `device_seconds` the part of it that was not spent in
-    functions. `sealed_at` and `update_bytes` are None if the round has no sealed list.
+    `client_seconds`: total training time as reported by the accepted clients, and `device_seconds` the part of it that
+    was not spent in functions. `sealed_at` and `update_bytes` are None if the round has no sealed list.
     """
 
     clients: int
@@ -43,7 +43,8 @@ class CountedRound:
     closed_at: float
     evaluated_at: float | None
     device_seconds: float = 0.0
-    #: Its devices that measure. Each sends one tally for each of its rounds: that of the first round in the last evaluation.
+    #: Its devices that measure. Each sends one tally for each of its rounds:
+    #: that of the first round in the last evaluation.
     tallies: int = 0
     architecture: Architecture = "x86_64"
     memory: FunctionMemory = field(default_factory=FunctionMemory)
@@ -79,7 +80,8 @@ class Participation:
 class TicketOutcomes:
     """Counts a run's tickets by outcome.
 
-    `retried` counts the tickets of clients that were late in an earlier round, and `caught_up` the accepted ones among them.
+    `retried` counts the tickets of clients that were late in an earlier round,
+    and `caught_up` the accepted ones among them.
     """
 
     given: int = 0

@@ -29,7 +29,9 @@ class RoundProgress:
 
 
 class PublicHistory:
-    """The redacted rounds of a deployment's runs. `record` returns a run's cached record, or raises `ObjectNotFound`."""
+    """The redacted rounds of a deployment's runs.
+    `record` returns a run's cached record, or raises `ObjectNotFound`.
+    """
 
     def __init__(self, runs: ObjectStore, state_table: StateTable, tickets: TicketStore) -> None:
         self._history = RunHistory(runs, state_table, tickets)
@@ -46,14 +48,19 @@ class PublicHistory:
         return None if finished is None else public_result(self.record(run_id), finished.summary)
 
     def rows_to_read(self, run_id: str, number: int) -> int | None:
-        """Return the number of the state table's rows that `in_progress` reads for functions; None before the clients are selected."""
+        """Return the number of the state table's rows that `in_progress` reads for functions;
+        None before the clients are selected.
+        """
         drawn = self._history.drawn(run_id, number)
         if drawn is None:
             return None
         return 0 if drawn.is_private else len(drawn.clients)
 
     def in_progress(self, run_id: str, number: int) -> RoundProgress | None:
-        """Return a round that has not ended; None before its clients are selected. The receipts of a private round are not read."""
+        """Return a round that has not ended; None before its clients are selected.
+
+        The receipts of a private round are not read.
+        """
         drawn = self._history.drawn(run_id, number)
         if drawn is not None and drawn.is_private:
             expected = expected_updates(self.record(run_id))

@@ -1,4 +1,7 @@
-"""Collect a run's facts from RunsBucket, DataBucket, ModelsBucket and the state table. Models and updates are not read."""
+"""Collect a run's facts from RunsBucket, DataBucket, ModelsBucket and the state table.
+
+Models and updates are not read.
+"""
 
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -110,7 +113,10 @@ def read_facts(stores: Stores, run_id: str) -> RunFacts:
 
 
 def read_current_facts(stores: Stores, state: RunState) -> RunFacts:
-    """Collect the facts of a run with this status, which the state table lacks if the run was stopped. Raises as `read_facts` does."""
+    """Collect the facts of a run with this status, which the state table lacks if the run was stopped.
+
+    Raises as `read_facts` does.
+    """
     return replace(read_facts(stores, state.row.run_id), status=state.status, error=state.error, cause=state.cause)
 
 

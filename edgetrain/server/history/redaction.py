@@ -1,7 +1,7 @@
 """Remove from a private run what its epsilon does not cover, before a route or a report sees it (ADR 25).
 
-Every caller of the API may see what the first epsilon covers: a round's metrics and its privacy loss. The readers of a report may also
-see what the second epsilon covers: who was drawn, and the work and time that follow from it.
+Every caller of the API may see what the first epsilon covers: a round's metrics and its privacy loss. The readers of a
+report may also see what the second epsilon covers: who was drawn, and the work and time that follow from it.
 """
 
 from dataclasses import replace
@@ -24,14 +24,20 @@ OPTIONS: Final = frozenset(
 
 
 def expected_updates(run: RunRecord) -> dict[ClientKind, int]:
-    """Return the numbers of clients that a run's input asks for. In a private round they replace all counts of clients and updates."""
+    """Return the numbers of clients that a run's input asks for.
+
+    In a private round they replace all counts of clients and updates.
+    """
     given = run.input
     expected: dict[ClientKind, int] = {"lambda": given.functions, "site" if given.sites else "device": given.devices}
     return {kind: count for kind, count in expected.items() if count}
 
 
 def redact_summary(run: RunRecord, summary: RoundSummary) -> RoundSummary:
-    """Return what anyone may see of a round. Of a private one, that is epsilon and the metrics, whose origin StartRun has checked."""
+    """Return what anyone may see of a round.
+
+    Of a private one, that is epsilon and the metrics, whose origin StartRun has checked.
+    """
     if not _is_private(run, summary):
         return summary
     return RoundSummary(
@@ -67,7 +73,10 @@ def redact_round(run: RunRecord, facts: RoundFacts) -> RoundFacts:
 
 
 def redact_run(facts: RunFacts) -> RunFacts:
-    """Return the facts that a report may show. Those of a private run say who was drawn, and nothing else about single clients."""
+    """Return the facts that a report may show.
+
+    Those of a private run say who was drawn, and nothing else about single clients.
+    """
     if facts.record.example_uses is not None:
         return _without_checksums(facts)
     if not facts.is_private:
@@ -87,14 +96,19 @@ def redact_run(facts: RunFacts) -> RunFacts:
 
 
 def redact_cause(run: RunRecord, cause: str | None) -> str | None:
-    """Return the message of a run's error for the API and for reports. That of a private run may tell what its epsilon does not cover."""
+    """Return the message of a run's error for the API and for reports.
+
+    That of a private run may tell what its epsilon does not cover.
+    """
     if not cause or run.input.privacy is None:
         return cause
     return f"the message may be about a client's data; the operator finds it with: edgetrain runs show {run.run_id}"
 
 
 def redact_record(run: RunRecord) -> RunRecord:
-    """Return a run's record, and that of a run with differential privacy without the id of its data, which is their checksum."""
+    """Return a run's record, and that of a run with differential privacy without the id of its data,
+    which is their checksum.
+    """
     return run.model_copy(update={"dataset_id": LEFT_OUT, "index_key": LEFT_OUT}) if run.is_protected else run
 
 
@@ -103,7 +117,10 @@ def _is_private(run: RunRecord, summary: RoundSummary) -> bool:
 
 
 def _without_checksums(facts: RunFacts) -> RunFacts:
-    """Return the facts of a run with `example_privacy`. Its counts are public, but a checksum of the data would confirm a guess."""
+    """Return the facts of a run with `example_privacy`.
+
+    Its counts are public, but a checksum of the data would confirm a guess.
+    """
     source = {name: value for name, value in facts.data.source.items() if name in OPTIONS}
     return replace(
         facts,

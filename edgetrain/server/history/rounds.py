@@ -37,7 +37,8 @@ DRAWN_ROUNDS: Final = 64
 class RoundSummary:
     """The result of a closed round. Commands, the API and reports all show a round from it.
 
-    A private round keeps only the fields that `edgetrain.server.history.redaction` names; the others get their defaults.
+    A private round keeps only the fields that `edgetrain.server.history.redaction` names;
+    the others get their defaults.
     """
 
     number: int
@@ -61,7 +62,8 @@ class RoundSummary:
     has_reported_metrics: bool = False
     #: From the selection of its clients to the evaluation of its model, or else to its closing.
     seconds: float = 0.0
-    #: Of a private run: its privacy loss until the end of this round, and that of the model with all that it depends on.
+    #: Of a private run: its privacy loss until the end of this round,
+    #: and that of the model with all that it depends on.
     epsilon: float | None = None
     model_privacy: ModelPrivacy | None = None
 
@@ -78,7 +80,10 @@ class RoundSummary:
 def summary_of(
     closed: ClosedRound, evaluated: EvaluatedRound | None = None, reported: ReportedRound | None = None
 ) -> RoundSummary:
-    """Summarise a round's records. What sites or devices have reported takes the place of metrics that the evaluation lacks."""
+    """Summarise a round's records.
+
+    What sites or devices have reported takes the place of metrics that the evaluation lacks.
+    """
     measured = [record for record in (evaluated, reported) if record is not None]
     ended_at = closed.closed_at if evaluated is None else evaluated.evaluated_at
     return RoundSummary(
@@ -107,7 +112,9 @@ def by_kind(rows: Iterable[Receipt | TicketRow | UpdateEntry]) -> dict[ClientKin
 
 @dataclass(frozen=True)
 class FinishedRound:
-    """A closed round: its record, which lists every client, and its summary. Until its model is evaluated, `evaluated_at` is None."""
+    """A closed round: its record, which lists every client, and its summary.
+    Until its model is evaluated, `evaluated_at` is None.
+    """
 
     closed: ClosedRound
     summary: RoundSummary
@@ -135,8 +142,8 @@ class DrawnClients:
 class RoundInProgress:
     """A round that has begun and not ended.
 
-    `functions` is the number of clients that functions train; a device or a browser that takes part has a ticket. `receipts` and
-    `refused` are of all clients.
+    `functions` is the number of clients that functions train; a device or a browser that takes part has a ticket.
+    `receipts` and `refused` are of all clients.
     """
 
     number: int
@@ -157,7 +164,10 @@ class RunHistory:
         self._drawn = lru_cache(DRAWN_ROUNDS)(self._read_drawn)
 
     def evaluated(self, run_id: str, number: int) -> FinishedRound | None:
-        """Return a round whose model is evaluated, or None. It never changes, unless it awaits the metrics of sites or devices."""
+        """Return a round whose model is evaluated, or None.
+
+        It never changes, unless it awaits the metrics of sites or devices.
+        """
         record = find_record(self._runs, keys.evaluated_round(run_id, number), EvaluatedRound)
         if record is None:
             return None

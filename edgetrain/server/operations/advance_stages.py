@@ -19,7 +19,8 @@ from edgetrain.server.state.fleet.task_devices import DeviceSample
 from edgetrain.storage.base import ObjectStore
 
 ALLOWANCE: Final = Allowance(processor_seconds=2, seconds=6)
-#: The sample of a large fleet holds few of a small stage's devices. So this many ids are searched for this many selected ones.
+#: The sample of a large fleet holds few of a small stage's devices.
+#: So this many ids are searched for this many selected ones.
 SEARCHED_IDS = 10_000
 WANTED_DEVICES = 250
 #: A stage holds three samples: of the selected devices with each version, and of the others.
@@ -29,7 +30,10 @@ SAMPLE_SHARE: Final = 0.25
 def advance_stages(
     devices: DeviceStore, rollouts: Iterable[Rollout], models: ObjectStore, measures: Measures, now: datetime
 ) -> None:
-    """Judge the stages that are due, as far as the time allows. One task's error is raised after the other tasks have been judged."""
+    """Judge the stages that are due, as far as the time allows.
+
+    One task's error is raised after the other tasks have been judged.
+    """
     due = [(one, one.stages) for one in rollouts if one.stages and one.is_staged and is_check_due(one.stages, now)]
     failures = Failures()
     for rollout, stages in ALLOWANCE.take_shuffled(due):
@@ -43,7 +47,9 @@ def advance_stages(
 
 
 def _store_judgement(devices: DeviceStore, read: Rollout, judged: Rollout) -> bool:
-    """Replace a roll-out and return True, unless an operator, a failure or another tick has changed it since it was `read`."""
+    """Replace a roll-out and return True, unless an operator,
+    a failure or another tick has changed it since it was `read`.
+    """
     return devices.change_rollout(read.ordered.task, lambda row: row if row and row != read else judged) is judged
 
 
@@ -62,7 +68,9 @@ def _read_reports(devices: DeviceStore, rollout: Rollout, sample: DeviceSample, 
 
 
 def _read_evidence(devices: DeviceStore, models: ObjectStore, rollout: Rollout, now: float) -> Evidence:
-    """Read the counts of the selected devices that have reported last, and of those that the roll-out would select next."""
+    """Read the counts of the selected devices that have reported last,
+    and of those that the roll-out would select next.
+    """
     order = rollout.first_order
     monitoring = devices.monitoring
     sample = devices.task_devices.sample(order.task, now)

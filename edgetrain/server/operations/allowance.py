@@ -28,14 +28,19 @@ class Allowance(NamedTuple):
                 return
 
     def take_shuffled(self, pieces: Iterable[Piece]) -> Iterator[Piece]:
-        """Yield as `take` does in a random order, so that a piece that fails slowly in each tick cannot keep the others waiting."""
+        """Yield as `take` does in a random order, so that a piece that fails slowly in each tick cannot keep the
+        others waiting.
+        """
         shuffled = list(pieces)
         random.shuffle(shuffled)
         return self.take(shuffled)
 
 
 def take_sample(rows: Iterable[WatchRow], share: float = 1) -> dict[str, WatchRow]:
-    """Return the first rows by their sources, up to this share of what one judgement may hold. Ids are random, and so is the sample."""
+    """Return the first rows by their sources, up to this share of what one judgement may hold.
+
+    Ids are random, and so is the sample.
+    """
     sample = {}
     histograms = 0
     for row in islice(rows, round(share * limits.MAX_POOLED_SOURCES)):

@@ -1,4 +1,7 @@
-"""The rows and the records of runs that the ticks' code needs. They are declared here, so that a copy of the application gets new ones."""
+"""The rows and the records of runs that the ticks' code needs.
+
+They are declared here, so that a copy of the application gets new ones.
+"""
 
 from dataclasses import replace
 from typing import Final

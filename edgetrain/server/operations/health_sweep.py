@@ -41,7 +41,9 @@ def sweep_health(
     measures: Measures,
     now: datetime,
 ) -> bool:
-    """Continue the pass over all devices, as far as the time allows. Each task with unhealthy devices gets one entry of attention.
+    """Continue the pass over all devices, as far as the time allows.
+
+    Each task with unhealthy devices gets one entry of attention.
 
     Return whether the entries may differ from `attention` now.
     """
@@ -121,7 +123,10 @@ def _check_page(
 def _check_report(
     row: ReportRow, rollout: Rollout, source: SourceRow | None, entries: Sequence[Attention]
 ) -> Iterator[_Finding]:
-    """Yield the finding of an unhealthy report. Faults of the input count, too, because the fleet's judgement takes only a sample."""
+    """Yield the finding of an unhealthy report.
+
+    Faults of the input count, too, because the fleet's judgement takes only a sample.
+    """
     causes = list_causes(row, rollout)
     words = "; ".join(causes) or None
     if source is not None and source.drift is not None and source.drift.is_faulty:

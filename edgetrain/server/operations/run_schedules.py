@@ -1,7 +1,7 @@
 """RunSchedules: begin the attempts that are due, advance those in progress, and follow their releases (ADR 86).
 
-Each step replaces the schedule's row on condition that it is unchanged, and names in that row what the next step starts. So ticks may be
-lost, repeated or concurrent.
+Each step replaces the schedule's row on condition that it is unchanged,
+and names in that row what the next step starts. So ticks may be lost, repeated or concurrent.
 """
 
 from collections.abc import Mapping
@@ -74,7 +74,10 @@ def _run_schedule(services: Services, schedule: TaskSchedule, now: datetime) -> 
 def _mirror_setting(
     services: CentralServices, schedules: list[TaskSchedule], due_at: str | None, now: datetime
 ) -> bool:
-    """Keep a row for the setting `-c retrain` while it is deployed, and make it due at `due_at`. Return whether it has changed."""
+    """Keep a row for the setting `-c retrain` while it is deployed, and make it due at `due_at`.
+
+    Return whether it has changed.
+    """
     store = services.stores.schedules
     given = services.deployed_input
     row = next((one for one in schedules if one.name == "deployed"), None)
@@ -130,7 +133,10 @@ def _note_outcome(schedule: TaskSchedule, ended: Attempt, now: datetime) -> Task
 
 
 def _advance(services: Services, schedule: TaskSchedule, now: datetime) -> TaskSchedule | None:
-    """Take one step of the current attempt. Return the changed row, or None if it has to wait or another tick was faster."""
+    """Take one step of the current attempt.
+
+    Return the changed row, or None if it has to wait or another tick was faster.
+    """
     stores = services.stores
     store = stores.schedules
     if (attempt := schedule.current) is None:

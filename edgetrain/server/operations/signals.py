@@ -1,4 +1,6 @@
-"""Judge a version's sources together, and turn the result into a point of its chart, metrics, and what needs attention."""
+"""Judge a version's sources together, and turn the result into a point of its chart, metrics,
+and what needs attention.
+"""
 
 from dataclasses import dataclass
 from datetime import datetime, timedelta
@@ -36,7 +38,10 @@ class Signals:
     now: datetime
 
     def judge(self, due: DueJudgement) -> None:
-        """Judge the last days of a version's devices, or of its endpoint. The request stays if a large fleet has to wait."""
+        """Judge the last days of a version's devices, or of its endpoint.
+
+        The request stays if a large fleet has to wait.
+        """
         monitoring = self.devices.monitoring
         hour_ago = (self.now - timedelta(hours=1)).isoformat(timespec="seconds")
         recent = monitoring.list_drift(due.task, due.version, hour_ago)

@@ -28,7 +28,10 @@ JUDGEMENTS_ALLOWANCE: Final = Allowance(processor_seconds=2, seconds=6)
 
 
 def watch_fleet(devices: DeviceStore, models: ObjectStore, measures: Measures, now: datetime) -> None:
-    """Do a minute's work. It is safe to repeat, also concurrently. One task's error is raised after the work for all others."""
+    """Do a minute's work. It is safe to repeat, also concurrently.
+
+    One task's error is raised after the work for all others.
+    """
     monitoring = devices.monitoring
     failures = Failures()
     signals = Signals(devices, models, measures, now)
@@ -103,7 +106,10 @@ def _add_waiting_parts(devices: DeviceStore, models: ObjectStore, failures: Fail
 def _store_part(
     monitoring: MonitoringStore, received: ReceivedCounts, reference: Counts | None, rollout: Rollout | None
 ) -> None:
-    """Add a part to its source's row, and request the fleet's judgement after a day's end. Log one that can never be added."""
+    """Add a part to its source's row, and request the fleet's judgement after a day's end.
+
+    Log one that can never be added.
+    """
     task = received.task
     version = received.part.version
     source = received.source

@@ -42,7 +42,9 @@ def assessment_tables(found: Assessment) -> list[Markup]:
 def _build_tables(
     found: AnswerResults, plotted: Mapping[str, PlottedAnswers], timeline: Timeline | None = None
 ) -> list[Markup]:
-    """Build a table of the classes and the confusion matrix, or plots and a table of the numbers' errors, as far as they are known."""
+    """Build a table of the classes and the confusion matrix, or plots and a table of the numbers' errors,
+    as far as they are known.
+    """
     parts = (
         (found.classes, _tabulate_classes),
         (found.confusion, _tabulate_confusion),
@@ -70,7 +72,10 @@ def _draw_timeline(timeline: Timeline) -> Markup:
     whose = "" if timeline.client is None else f" of {timeline.client}"
     chart = Chart(
         title=f"The latest forecasts{whose}",
-        description=f"{len(times)} forecasts over time, for true values from {numbers.plain(min(truths))} to {numbers.plain(max(truths))}.",
+        description=(
+            f"{len(times)} forecasts over time, for true values from {numbers.plain(min(truths))} to "
+            f"{numbers.plain(max(truths))}."
+        ),
         lines=[
             Line("true value", [*zip(times, truths, strict=True)]),
             Line("forecast", [*zip(times, timeline.answers, strict=True)]),
@@ -86,7 +91,9 @@ def title_of_examples(verdict: Verdict | None) -> str:
 
 
 def worst_examples(found: Assessment, inputs: Mapping[int, ShownInput], owners: Sequence[str] = ()) -> Markup | None:
-    """Build the section of the worst examples, with the `inputs` and `owners` of their rows if known; None if there are none."""
+    """Build the section of the worst examples, with the `inputs` and `owners` of their rows if known;
+    None if there are none.
+    """
     if not found.worst:
         return None
     caption = "The test examples whose right answers the model is furthest from"

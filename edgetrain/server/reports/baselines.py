@@ -16,7 +16,8 @@ from edgetrain.server.reports.work import command
 TITLE: Final = "What federating is worth"
 #: Further advice is only in the report, and shown with `--verbose`.
 MAX_ADVICE: Final = 3
-#: A row's field -> the words of the conclusion if it is better than the run, worse, or similar; and the question if that is unclear.
+#: A row's field -> the words of the conclusion if it is better than the run, worse, or similar;
+#: and the question if that is unclear.
 ROWS: Final = {
     "pooled": (
         "pooling the data would give a better model",
@@ -106,7 +107,9 @@ def _conclude_for_personal(row: PersonalBaseline, *, is_strategy_personal: bool)
 
 
 def explain_personal_score(baselines: Baselines) -> list[str]:
-    """Return why personal models can have a worse score than the run, if that matters although some clients keep its model."""
+    """Return why personal models can have a worse score than the run,
+    if that matters although some clients keep its model.
+    """
     row = baselines.personal
     name = baselines.metric
     if row is None or "shared" not in row.choices or row.outcome not in ("worse", "unclear"):
@@ -171,7 +174,10 @@ def _list_rows(baselines: Baselines) -> dict[str, Baseline]:
 
 
 def _group_by_test(baselines: Baselines) -> dict[str, list[Line]]:
-    """Return the measured rows under the words for their test examples. Each group begins with the run's score on these."""
+    """Return the measured rows under the words for their test examples.
+
+    Each group begins with the run's score on these.
+    """
     metric = baselines.metric
     of_run = "the strategy's personal models" if baselines.is_personal else "the shared model"
     groups: dict[tuple[int, str], list[Line]] = {}

@@ -49,7 +49,9 @@ class Training:
 
 
 def capacity_warnings(run: RunInput, training: Training, capacity: Capacity) -> Iterator[str]:
-    """Yield a warning if a round, or a part of it, is likely to be late, and if its functions exceed the account's quota."""
+    """Yield a warning if a round, or a part of it, is likely to be late,
+    and if its functions exceed the account's quota.
+    """
     deadline = run.round_timeout_seconds
     seconds = training.seconds(run, capacity)
     if seconds > deadline:
@@ -60,13 +62,14 @@ def capacity_warnings(run: RunInput, training: Training, capacity: Capacity) -> 
         return
     if (longest := max(training.largest, training.of_a_batch(run))) > limits.MAX_BATCH_SECONDS:
         yield (
-            f"Some clients are likely to be lost: one invocation would train for about {longest:,.0f} s, and Lambda ends it after "
-            f"{limits.LAMBDA_TIMEOUT_SECONDS} s, whatever the deadline. Limit the work of a client with client.steps."
+            f"Some clients are likely to be lost: one invocation would train for about {longest:,.0f} s, "
+            f"and Lambda ends it after {limits.LAMBDA_TIMEOUT_SECONDS} s, whatever the deadline. "
+            "Limit the work of a client with client.steps."
         )
     elif training.largest > deadline:
         yield (
-            f"The largest client is likely to miss the deadline: it needs about {training.largest:,.0f} s, and round_timeout_seconds "
-            f"is {deadline}. {_remedies(run, training, capacity)}"
+            f"The largest client is likely to miss the deadline: it needs about {training.largest:,.0f} s, "
+            f"and round_timeout_seconds is {deadline}. {_remedies(run, training, capacity)}"
         )
     functions = min(run.max_concurrency, run.functions)
     if capacity.quota is None and functions > limits.DEFAULT_MAX_CONCURRENCY:
@@ -97,7 +100,9 @@ def _remedies(run: RunInput, training: Training, capacity: Capacity) -> str:
 
 
 def _enough_functions(run: RunInput, training: Training) -> int | None:
-    """Return the least `max_concurrency` that meets the deadline, also if a default deadline becomes shorter with it."""
+    """Return the least `max_concurrency` that meets the deadline,
+    also if a default deadline becomes shorter with it.
+    """
     counts = range(1, min(run.functions, limits.MAX_CONCURRENCY) + 1)
     for other in (with_concurrency(run, count) for count in counts):
         if training.fits(other, UNLIMITED, min(run.round_timeout_seconds, other.round_timeout_seconds)):

@@ -157,7 +157,10 @@ def ticks(low: float, high: float, wanted: int = 5) -> list[float]:
 
 
 def label_ticks(marks: Sequence[float], *, percent: bool = False) -> dict[float, str]:
-    """Return the exact text of each tick. All have the same decimals, and the same exponent if they are very large or small."""
+    """Return the exact text of each tick.
+
+    All have the same decimals, and the same exponent if they are very large or small.
+    """
     values = [Decimal(f"{mark:.12g}") * (100 if percent else 1) for mark in marks]
     largest = max(abs(value) for value in values)
     exponent = 0 if 10 * MIN_PLAIN <= float(largest) <= MAX_PLAIN else largest.adjusted()
@@ -207,7 +210,10 @@ def _axes(chart: Chart, x: Scale, y: Scale, x_ticks: Sequence[float], labels: Ma
 
 
 def value_axis(x: Scale, y: Scale, labels: Mapping[float, str], x_title: str) -> Markup:
-    """Draw the grid with its numbers, and the title of the other axis. Screen readers get the chart's description instead."""
+    """Draw the grid with its numbers, and the title of the other axis.
+
+    Screen readers get the chart's description instead.
+    """
     rows = [
         element(
             "g",

@@ -1,4 +1,6 @@
-"""Build the report's section with the results by client: those of the published model, and the course of global and own models."""
+"""Build the report's section with the results by client: those of the published model,
+and the course of global and own models.
+"""
 
 from collections.abc import Sequence
 from typing import Final
@@ -31,7 +33,10 @@ def results_by_client(
     command: Markup | None = None,
     personal: Sequence[Markup] = (),
 ) -> Markup | None:
-    """Build the section; None if it would be empty. A `command` that writes the ranking takes its place. `personal` is its end."""
+    """Build the section; None if it would be empty.
+
+    A `command` that writes the ranking takes its place. `personal` is its end.
+    """
     found = None if verdict is None else verdict.by_client
     parts = list[object]()
     if found is not None:
@@ -44,7 +49,10 @@ def results_by_client(
 
 def _describe_ranking(found: ClientResults) -> list[object]:
     low, middle, high = (numbers.metric(found.metric, value) for value in (found.p10, found.p50, found.p90))
-    lead = f"On their own test examples, the {found.clients:,} clients have a median {name_metric(found.metric)} of {middle}."
+    lead = (
+        f"On their own test examples, the {found.clients:,} clients have a median "
+        f"{name_metric(found.metric)} of {middle}."
+    )
     first = found.weakest[:FIRST_CLIENTS]
     rest = found.weakest[FIRST_CLIENTS:]
     if rest:
@@ -102,8 +110,9 @@ def _describe_rounds(measured: Sequence[RoundFacts]) -> list[object]:
     return [
         element(
             "p",
-            f"Measured on the clients' own test sets: the same {clients} after every round. A mean hides clients with bad results, "
-            "so the band shows the range of eight out of ten clients." + (PERSONAL if last.personal_spread else ""),
+            f"Measured on the clients' own test sets: the same {clients} after every round. "
+            "A mean hides clients with bad results, so the band shows the range of eight out of ten clients."
+            + (PERSONAL if last.personal_spread else ""),
             class_="lead",
         ),
         element("div", charts, class_="charts"),
@@ -122,10 +131,13 @@ def _spread_chart(name: str, rounds: Sequence[RoundFacts]) -> Chart:
     _, last = spreads[-1]
     return Chart(
         title=f"{metric_of(name).title} over clients",
-        description=f"{name} on the clients' own test sets after each round: the median, the band from the 10th to the 90th percentile, "
-        "and the worst client. "
-        f"At the end, the median is {numbers.metric(name, last.p50)}, the 10th percentile "
-        f"{numbers.metric(name, last.p10)}, the 90th {numbers.metric(name, last.p90)}, the worst {numbers.metric(name, last.worst)}.",
+        description=(
+            f"{name} on the clients' own test sets after each round: "
+            "the median, the band from the 10th to the 90th percentile, and the worst client. "
+            f"At the end, the median is {numbers.metric(name, last.p50)}, the 10th percentile "
+            f"{numbers.metric(name, last.p10)}, the 90th {numbers.metric(name, last.p90)}, "
+            f"the worst {numbers.metric(name, last.worst)}."
+        ),
         lines=[
             Line("median", [(number, spread.p50) for number, spread in spreads]),
             Line("worst client", [(number, spread.worst) for number, spread in spreads]),
@@ -140,8 +152,10 @@ def _personal_chart(name: str, rounds: Sequence[RoundFacts]) -> Chart:
     shared = [(round_.number, round_.spread[name].mean) for round_ in rounds if name in round_.spread]
     return Chart(
         title=f"{metric_of(name).title} of own models",
-        description=f"The mean {name} over the clients after each round. At the end, it is {numbers.metric(name, own[-1][1])} with their "
-        f"own models, and {numbers.metric(name, shared[-1][1])} with the global one.",
+        description=(
+            f"The mean {name} over the clients after each round. At the end, it is {numbers.metric(name, own[-1][1])} "
+            f"with their own models, and {numbers.metric(name, shared[-1][1])} with the global one."
+        ),
         lines=[Line("own models", own), Line("global model", shared)],
         percent=metric_of(name).is_share,
     )

@@ -80,7 +80,9 @@ def _curves(runs: Sequence[RunFacts]) -> Markup:
 
 
 def _named(run: RunFacts, metrics: Iterable[str]) -> str:
-    """Return a run's id for a line or a row with these metrics, of which some may be means over clients only in this run."""
+    """Return a run's id for a line or a row with these metrics,
+    of which some may be means over clients only in this run.
+    """
     return run.run_id + means_words(metrics, run.client_means)
 
 
@@ -89,7 +91,9 @@ def _points(run: RunFacts, name: str) -> list[Point]:
 
 
 def _by_examples(run: RunFacts, name: str) -> list[Point]:
-    """Return a metric over the number of passes that the clients made over all examples (`epochs` are counted, `steps` not)."""
+    """Return a metric over the number of passes that the clients made over all examples (`epochs` are
+    counted, `steps` not).
+    """
     whole = sum(client.num_examples for client in run.data.clients)
     settings = run.record.client
     epochs = 1 if settings.full_batch or settings.steps is not None else settings.epochs

@@ -1,8 +1,8 @@
 """Estimate the cost of a run on AWS by list prices: each line with its calculation, from the run's records only.
 
-It is an upper estimate. A function is assumed to run for the whole time between two records, with the memory that was deployed;
-for training functions the time comes from the clients' own reports. Not included: cold starts, failed attempts, clients that were refused
-while they trained, logs and traces, and the free tier.
+It is an upper estimate. A function is assumed to run for the whole time between two records,
+with the memory that was deployed; for training functions the time comes from the clients' own reports. Not included:
+cold starts, failed attempts, clients that were refused while they trained, logs and traces, and the free tier.
 """
 
 import itertools
@@ -63,7 +63,9 @@ class CostLine:
 
 @dataclass(frozen=True)
 class Cost:
-    """The cost of a run. `kept_bytes` is the size of its objects in RunsBucket, which cost money for as long as they are stored."""
+    """The cost of a run. `kept_bytes` is the size of its objects in RunsBucket,
+    which cost money for as long as they are stored.
+    """
 
     lines: tuple[CostLine, ...]
     kept_bytes: int
@@ -143,14 +145,19 @@ def batches(run_input: RunInput, round_: CountedRound) -> int:
 
 
 def kept_bytes(rounds: Sequence[CountedRound], model_bytes: int) -> int:
-    """Return the size of updates, partial sums, models and the strategy's state. Records and tallies are not included."""
+    """Return the size of updates, partial sums, models and the strategy's state.
+
+    Records and tallies are not included.
+    """
     return model_bytes + sum(
         (round_.update_bytes or 0) + model_bytes * (1 + 2 * round_.tiles + 2 * round_.state_arrays) for round_ in rounds
     )
 
 
 def _functions(rounds: Sequence[CountedRound]) -> tuple[CostLine, ...]:
-    """Return the lines for each architecture and memory: a run may be resumed after a deployment that has changed them."""
+    """Return the lines for each architecture and memory:
+    a run may be resumed after a deployment that has changed them.
+    """
     deployments = dict.fromkeys(map(_deployment, rounds)) or [("x86_64", FunctionMemory())]
     return tuple(line for deployment in deployments for line in _functions_on(deployment, rounds))
 
@@ -195,9 +202,14 @@ def _requests(n: _Counts, run_input: RunInput) -> CostLine:
 
 
 def _transitions(n: _Counts, run_input: RunInput) -> CostLine:
-    """Count every state that is entered; a round with devices has one more, and so has one with differential privacy."""
+    """Count every state that is entered; a round with devices has one more,
+    and so has one with differential privacy.
+    """
     a_round = STATES_OF_A_ROUND + (run_input.devices > 0) + (run_input.privacy is not None)
-    arithmetic = f"{STATES_OF_A_RUN} of the run + {a_round} x {n.rounds:,} rounds + 2 x {n.trainings:,} batches + {n.tiles:,} tiles"
+    arithmetic = (
+        f"{STATES_OF_A_RUN} of the run + {a_round} x {n.rounds:,} rounds + 2 x {n.trainings:,} batches + "
+        f"{n.tiles:,} tiles"
+    )
     amount = STATES_OF_A_RUN + a_round * n.rounds + 2 * n.trainings + n.tiles
     return CostLine("Step Functions, state transitions", amount, prices.STATE_TRANSITION, arithmetic)
 
@@ -208,8 +220,9 @@ def _puts(n: _Counts, model_bytes: int) -> CostLine:
     a_sum = _parts(2 * model_bytes)
     amount = 7 + n.updates + n.rounds * (5 + a_model) + n.tiles * (1 + a_sum) + n.arrays * a_sum
     arithmetic = (
-        f"7 of the run + {n.updates:,} updates + {n.rounds:,} rounds x (5 records + {a_model} of the model) + {n.tiles:,} tiles x "
-        f"(1 record + {a_sum} of the sum)" + (f" + {n.arrays:,} arrays of the strategy x {a_sum}" if n.arrays else "")
+        f"7 of the run + {n.updates:,} updates + {n.rounds:,} rounds x (5 records + {a_model} of the model) + "
+        f"{n.tiles:,} tiles x (1 record + {a_sum} of the sum)"
+        + (f" + {n.arrays:,} arrays of the strategy x {a_sum}" if n.arrays else "")
     )
     arithmetic += f" + {n.states:,} clients' states x 2 (written and listed)" if n.states else ""
     arithmetic += f" + {n.tallies:,} devices' tallies" if n.tallies else ""
@@ -234,8 +247,8 @@ def _gets(n: _Counts, model_bytes: int, tests: int) -> CostLine:
         + n.arrays * pieces
     )
     arithmetic = (
-        f"12 of the run + {n.rounds:,} rounds x {a_round} + {n.trainings:,} batches x 3 + {n.clients:,} clients' data + "
-        f"{n.updates:,} updates x {1 + pieces} + {n.tiles:,} tiles x {6 + pieces}"
+        f"12 of the run + {n.rounds:,} rounds x {a_round} + {n.trainings:,} batches x 3 + {n.clients:,} clients' "
+        f"data + {n.updates:,} updates x {1 + pieces} + {n.tiles:,} tiles x {6 + pieces}"
         + (f" + {n.arrays:,} arrays x {pieces}" if n.arrays else "")
     )
     arithmetic += f" + {n.states:,} clients' states" if n.states else ""
@@ -258,8 +271,8 @@ def _state_table(n: _Counts, run_input: RunInput) -> tuple[CostLine, ...]:
             "DynamoDB, reads",
             3 * n.clients + 3 * n.refused + n.rounds + 6,
             prices.DYNAMODB_READ_UNIT,
-            f"{n.clients:,} clients x 3 (receipts: while training, and twice while sealing) + {n.refused:,} refused x 3 (why) + "
-            f"{n.rounds:,} rounds + 6 of the run",
+            f"{n.clients:,} clients x 3 (receipts: while training, "
+            f"and twice while sealing) + {n.refused:,} refused x 3 (why) + {n.rounds:,} rounds + 6 of the run",
         ),
     )
 

@@ -1,4 +1,6 @@
-"""Build the report's section about the metrics that devices have reported: how many have measured each model, and what is missing."""
+"""Build the report's section about the metrics that devices have reported: how many have measured each model,
+and what is missing.
+"""
 
 from edgetrain.server.history.facts import RunFacts
 from edgetrain.server.reports.charts import thinned
@@ -17,8 +19,8 @@ def device_metrics(facts: RunFacts) -> Markup | None:
     ]
     lead = (
         "Devices measure each model on examples that they have held out, and send "
-        f"{'masked ' if facts.record.masks else ''}counts and sums. The figures cannot be recomputed here, and rounds with other "
-        "devices have other test examples."
+        f"{'masked ' if facts.record.masks else ''}counts and sums. "
+        "The figures cannot be recomputed here, and rounds with other devices have other test examples."
     )
     columns = ["round", "devices", "test examples", "remarks"]
     caption = "Devices' metrics" + shown_of(len(reports), MAX_ROUNDS)

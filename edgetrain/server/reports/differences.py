@@ -10,7 +10,10 @@ from edgetrain.server.reports.work import pairs
 
 
 def differences(runs: Sequence[RunRecord], *, names_clients: bool = True) -> dict[str, dict[str, str]]:
-    """Return each setting that differs, with its value by run. Without `names_clients`, sites and cohorts are only counted."""
+    """Return each setting that differs, with its value by run.
+
+    Without `names_clients`, sites and cohorts are only counted.
+    """
     # Earlier releases did not record which settings a trainer uses. With such a run, all settings are compared.
     only_used = all(run.trainer is None or run.trainer_settings is not None for run in runs)
     settings = {run.run_id: dict(pairs(_settings(redact_record(run), names_clients, only_used))) for run in runs}

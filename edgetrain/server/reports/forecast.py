@@ -1,7 +1,8 @@
 """Predict the duration of a round from rounds recorded in the same cloud.
 
-A phase of a round takes c . x seconds, where x counts the work in it, and c is fitted by least squares of the relative errors. Recorded
-rounds are often similar and do not determine c: then it keeps the proportions that were measured in an embedded cloud.
+A phase of a round takes c . x seconds, where x counts the work in it,
+and c is fitted by least squares of the relative errors. Recorded rounds are often similar and do not determine c:
+then it keeps the proportions that were measured in an embedded cloud.
 """
 
 from collections.abc import Sequence
@@ -71,7 +72,10 @@ def _of_closing(work: Work) -> tuple[float, ...]:
 def fitted(
     usual: Sequence[float], counts: Sequence[Sequence[float]], seconds: Sequence[float], planned: Sequence[float]
 ) -> float:
-    """Return c . `planned`, with c fitted to recorded `counts` and `seconds`. The unknowns are factors of `usual`, all 1 without data."""
+    """Return c . `planned`, with c fitted to recorded `counts` and `seconds`.
+
+    The unknowns are factors of `usual`, all 1 without data.
+    """
     measured = np.maximum(np.array(seconds, np.float64), 1e-3)
     expected = np.array(counts, np.float64) * np.array(usual)
     scale = measured.sum() / expected.sum()

@@ -1,4 +1,6 @@
-"""Read the inputs of the examples that a report shows from a data set's samples: images, rows of tables, text and numbers."""
+"""Read the inputs of the examples that a report shows from a data set's samples:
+images, rows of tables, text and numbers.
+"""
 
 from math import prod
 from typing import Final
@@ -31,7 +33,9 @@ TYPES: Final = {stored: name for name, stored in SAFETENSORS_NAME.items()}
 def read_inputs(
     store: ObjectStore, index: DataIndex, spec: TaskSpec | None, results: RunQuality | ScoredModel
 ) -> dict[int, ShownInput]:
-    """Return the inputs of a model's worst examples by their rows, read by ranges; none if the file is missing or has other content."""
+    """Return the inputs of a model's worst examples by their rows, read by ranges;
+    none if the file is missing or has other content.
+    """
     worst = results.quality.worst if isinstance(results.quality, Assessment) else results.pictures
     file = index.test if results.images_of == "test" else index.validation
     stored = store.find(file.key) if worst and file is not None else None
@@ -51,7 +55,10 @@ def read_inputs(
 
 
 def images_of(data: ObjectStore, facts: RunFacts) -> dict[int, ShownInput]:
-    """Read the inputs of a run's worst examples. The report that a run stores has none, so it outlasts the erasure of a client."""
+    """Read the inputs of a run's worst examples.
+
+    The report that a run stores has none, so it outlasts the erasure of a client.
+    """
     worst = facts.quality
     return {} if worst is None else read_inputs(data, facts.data, facts.spec, worst)
 
@@ -73,7 +80,10 @@ def describe_input(example: Array, index: DataIndex, spec: TaskSpec | None) -> S
 
 
 def _find_pixels(example: Array, *, is_drawing: bool) -> npt.NDArray[np.uint8] | None:
-    """Return an image in red, green and blue, or None for other examples. Numbers other than bytes get the full contrast."""
+    """Return an image in red, green and blue, or None for other examples.
+
+    Numbers other than bytes get the full contrast.
+    """
     image = np.atleast_3d(example) if is_drawing else example
     if image.ndim != CHANNELS or image.shape[-1] not in (1, CHANNELS):
         return None

@@ -9,8 +9,8 @@ from edgetrain.server.reports.sections import section
 
 TITLE: Final = "Which columns matter"
 MEANING: Final = (
-    "A column's share is how much its splits have lowered the training loss. It does not show a cause: similar columns divide "
-    "their share, and a column with many values gets some by chance."
+    "A column's share is how much its splits have lowered the training loss. It does not show a cause: "
+    "similar columns divide their share, and a column with many values gets some by chance."
 )
 
 

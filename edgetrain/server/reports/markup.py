@@ -18,15 +18,17 @@ class Markup(str):
 
 
 def escaped(text: object) -> Markup:
-    """Escape text for elements and attributes; characters that documents may not contain become replacement characters."""
+    """Escape text for elements and attributes;
+    characters that documents may not contain become replacement characters.
+    """
     return text if isinstance(text, Markup) else Markup(html.escape(printable(str(text))))
 
 
 def element(tag: str, *children: Child, **attributes: Attribute) -> Markup:
     """Build an element. Children that are None are left out; lists are flattened.
 
-    `class_` becomes class and `aria_label` aria-label; an attribute that is None or False is left out, True has no value. SVG's attributes
-    keep their capitals.
+    `class_` becomes class and `aria_label` aria-label; an attribute that is None or False is left out,
+    True has no value. SVG's attributes keep their capitals.
     """
     written = "".join(_attribute(name, value) for name, value in attributes.items())
     if tag in VOID:

@@ -27,7 +27,10 @@ def keep_numbers_whole(text: str) -> str:
 
 
 def metric(name: str, value: float | None, deviation: float | None = None) -> str:
-    """Format a metric's value: a fraction in percent, anything else as a number. `deviation` is that of a fraction's noise."""
+    """Format a metric's value: a fraction in percent, anything else as a number.
+
+    `deviation` is that of a fraction's noise.
+    """
     if value is None:
         return "-"
     return keep_numbers_whole(format_metric(name, value)) + noise_words(deviation if metric_of(name).is_share else None)

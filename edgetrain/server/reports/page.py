@@ -60,7 +60,8 @@ def report(
 ) -> str:
     """Return the file's text. All names and texts from outside are escaped.
 
-    `pictures` are the inputs of the worst examples. Without them, it is a report to store: it has nothing that an erasure must remove.
+    `pictures` are the inputs of the worst examples. Without them, it is a report to store:
+    it has nothing that an erasure must remove.
     `notes` are those of the import, which a private run's report leaves out.
     """
     facts = redact_run(facts)
@@ -203,7 +204,10 @@ def _images(facts: RunFacts, files: Mapping[int, ShownInput] | None) -> Markup |
 
 
 def document(title: str, heading: object, contents: dict[str, str], body: object, *, has_images: bool = False) -> str:
-    """Build a whole page: its head with the policy, a link that skips the contents, and the sections. Images are embedded."""
+    """Build a whole page: its head with the policy, a link that skips the contents, and the sections.
+
+    Images are embedded.
+    """
     links = [element("li", element("a", text, href=f"#{name}")) for name, text in contents.items()]
     head = element(
         "head",

@@ -42,7 +42,8 @@ from edgetrain.storage.base import read_verified
 #: Number of recent runs that an estimate is based on, and of rounds in each.
 RUNS = 8
 ROUNDS = 20
-#: Number of examples for measuring the training time if the task has no finished run, and the most numbers in all of them.
+#: Number of examples for measuring the training time if the task has no finished run,
+#: and the most numbers in all of them.
 MEASURED_EXAMPLES: Final = 64
 MEASURED_NUMBERS: Final = 2**24
 #: The most inputs and rounds with which a learner is measured.
@@ -50,7 +51,8 @@ SUMMED_NUMBERS = 2**18
 SUMMED_ROUNDS = 10
 #: Number of steps on all of them, if examples are protected.
 MEASURED_STEPS: Final = 4
-#: The most passes or steps, and the most seconds, of a measurement on generated examples, for which a request to the API waits.
+#: The most passes or steps, and the most seconds, of a measurement on generated examples,
+#: for which a request to the API waits.
 BRIEF_PASSES: Final = 4
 BRIEF_SECONDS: Final = 15
 #: A measurement takes only as many examples as pass heavy frozen layers in this time.
@@ -64,8 +66,8 @@ UNRECORDED: Final = (
     Work(batches=10, lanes=2, client_seconds=1.0, update_bytes=1_500_000),
     Duration(training=1.7, closing=0.7, evaluating=0.15, between=0.1),
 )
-#: What AWS is assumed to add to each phase of such a round. Nothing was measured there: a Distributed Map of 100 empty items is reported
-#: to take 7 seconds, and each other function that the state machine calls is given half a second.
+#: What AWS is assumed to add to each phase of such a round. Nothing was measured there: a Distributed Map of 100 empty
+#: items is reported to take 7 seconds, and each other function that the state machine calls is given half a second.
 UNRECORDED_ON_AWS: Final = Duration(training=7.5, closing=1.0, evaluating=0.5, between=0.5)
 
 
@@ -73,7 +75,8 @@ UNRECORDED_ON_AWS: Final = Duration(training=7.5, closing=1.0, evaluating=0.5, b
 class Platform:
     """Where a run would take place. `is_local`: in an embedded cloud on this machine.
 
-    A planner without `reads_examples` has no access to the test set, and measures the training time on generated examples.
+    A planner without `reads_examples` has no access to the test set,
+    and measures the training time on generated examples.
     `concurrency_quota` reads the account's quota of concurrent executions.
     """
 
@@ -88,7 +91,10 @@ class Platform:
         return Capacity(quota=self.concurrency_quota(), processors=usable_cores() if self.is_local else None)
 
     def processor_share(self, memory: FunctionMemory | None) -> float:
-        """Return the share of one processor with which a client trains. On AWS it follows the memory; more than one is not counted."""
+        """Return the share of one processor with which a client trains.
+
+        On AWS it follows the memory; more than one is not counted.
+        """
         return 1.0 if self.is_local or memory is None else min(1.0, memory.client_mb / limits.LAMBDA_VCPU_MB)
 
 
@@ -100,7 +106,9 @@ class _Recorded:
     rounds: Sequence[RoundFacts]
 
     def seconds_of_an_example(self, platform: Platform) -> float | None:
-        """Return the clients' mean training time for one example in one pass on a whole processor, or None if it was not reported."""
+        """Return the clients' mean training time for one example in one pass on a whole processor,
+        or None if it was not reported.
+        """
         known = [round_ for round_ in self.rounds if round_.accepted and round_.client_seconds]
         trained = sum(_trained(round_.examples / round_.accepted, round_.accepted, self.run.client) for round_ in known)
         seconds = sum(round_.client_seconds * platform.processor_share(round_.memory) for round_ in known)
@@ -126,7 +134,10 @@ class _Timing:
         return _work(run, clients, capacity, clients * self.client_seconds, _planned_clients(run) * self.update_bytes)
 
     def duration(self, run: RunInput, capacity: Capacity) -> Duration:
-        """Return the duration of a round. Its training takes at least as long as the clients of its busiest function."""
+        """Return the duration of a round.
+
+        Its training takes at least as long as the clients of its busiest function.
+        """
         work = self.work(run, capacity)
         expected = forecast(self.recorded or [UNRECORDED], work)
         if not self.recorded and not self.is_local:
@@ -226,15 +237,17 @@ def estimate(stores: Stores, platform: Platform, planned: PlannedRun) -> PlanDoc
 
 
 def _planned_clients(run: RunInput) -> int:
-    """Return the clients of a round that an estimate covers: those of functions, or the devices or sites if they train alone."""
+    """Return the clients of a round that an estimate covers:
+    those of functions, or the devices or sites if they train alone.
+    """
     return run.functions or run.most_updates
 
 
 def _without_functions(wanted: RunInput) -> str:
     who = "sites" if wanted.sites else "devices and browsers"
     return (
-        f"The estimate leaves out the time in which {who} train, and their requests to the API. Each round may wait up to "
-        f"{wanted.device_wait_seconds:,} seconds for them."
+        f"The estimate leaves out the time in which {who} train, and their requests to the API. "
+        f"Each round may wait up to {wanted.device_wait_seconds:,} seconds for them."
     )
 
 
@@ -242,7 +255,8 @@ def _warnings(wanted: RunInput, work: Work) -> Iterator[str]:
     """Yield a sentence for what the estimate leaves out, and if the run may exceed the quota of STS."""
     if wanted.devices:
         yield (
-            f"The estimate leaves out devices and browsers. Each round may wait up to {wanted.device_wait_seconds:,} seconds for them."
+            "The estimate leaves out devices and browsers. "
+            f"Each round may wait up to {wanted.device_wait_seconds:,} seconds for them."
         )
     most = limits.STS_REQUESTS_PER_SECOND
     functions = min(wanted.max_concurrency, wanted.functions)
@@ -250,8 +264,9 @@ def _warnings(wanted: RunInput, work: Work) -> Iterator[str]:
     if wanted.functions > most and functions > most * seconds_of_a_client:
         fewer = max(1, int(most * seconds_of_a_client))
         yield (
-            f"On AWS, {functions:,} functions may ask STS for more than the {most} sessions a second that an account gets, one for "
-            f"each client. Clients that are throttled again and again are lost: use max_concurrency {fewer} or less."
+            f"On AWS, {functions:,} functions may ask STS for more than the {most} sessions "
+            "a second that an account gets, one for each client. Clients that are throttled again and again are lost: "
+            f"use max_concurrency {fewer} or less."
         )
 
 
@@ -312,7 +327,10 @@ def _measured(
     settings: ClientSettings,
     of_client: float,
 ) -> float:
-    """Train on some examples of the `test` set, or on generated ones, on this machine. Returns the seconds for one example in one pass."""
+    """Train on some examples of the `test` set, or on generated ones, on this machine.
+
+    Returns the seconds for one example in one pass.
+    """
     files = [file_of(program, name) for name in (keys.PROGRAM_FILE, keys.WEIGHTS_FILE)]
     body, base = (read_verified(stores.models, entry.key, entry.sha256) for entry in files)
     examples = (
@@ -327,7 +345,8 @@ def _measured(
     x = few["x"]
     y = {tensor.name: few[tensor.name] for tensor in spec.y}
     if spec.learner is not None:
-        # Sums also take time that does not depend on the examples, so these are repeated. Features would then come from the cache.
+        # Sums also take time that does not depend on the examples, so these are repeated.
+        # Features would then come from the cache.
         count = len(x) if spec.features else min(ceil(of_client), ceil(SUMMED_NUMBERS / spec.x.size))
         rows = np.arange(count) % len(x)
         return _time_sums(trainer, base, x[rows], {name: one[rows] for name, one in y.items()}) / count
@@ -335,7 +354,8 @@ def _measured(
         whole = settings.example_privacy.model_copy(update={"sampling_rate": 1.0})
         settings = settings.model_copy(update={"steps": MEASURED_STEPS, "example_privacy": whole})
     if settings.views:
-        # Each view needs the frozen layers, as an image does in its first pass. The API's function has no Pillow to make any.
+        # Each view needs the frozen layers, as an image does in its first pass.
+        # The API's function has no Pillow to make any.
         one_pass = {"epochs": 1, "steps": None if settings.example_privacy is None else 1}
         settings = settings.model_copy(update={"views": False, **one_pass})
     deadline = None
@@ -349,13 +369,16 @@ def _measured(
     began = time.perf_counter()
     if trainer.train(weights.decode_as_views(base), x, y, settings, rng, deadline=deadline).stopped:
         raise UsageError(
-            f"the training time of task {spec.task} cannot be measured within a request: run one round, or use `edgetrain plan`"
+            f"the training time of task {spec.task} cannot be measured within a request: "
+            "run one round, or use `edgetrain plan`"
         )
     return (time.perf_counter() - began) / examples_trained(len(x), settings)
 
 
 def _time_sums(program: TrainingProgram, base: bytes, x: Array, y: dict[str, Array]) -> float:
-    """Return the seconds that a learner needs for these examples after a few rounds, since its first ones may do less."""
+    """Return the seconds that a learner needs for these examples after a few rounds,
+    since its first ones may do less.
+    """
     learner = load_learner(program.spec)
     model = weights.decode_as_views(base)
     seconds = 0.0
@@ -374,7 +397,10 @@ def _measured_examples(spec: TaskSpec) -> int:
 
 
 def _generated(spec: TaskSpec) -> dict[str, Any]:
-    """Return valid examples of the task's shapes. Inputs are below 1, so they can be indexes; the first class is 0, and weights are 1."""
+    """Return valid examples of the task's shapes.
+
+    Inputs are below 1, so they can be indexes; the first class is 0, and weights are 1.
+    """
     label = A_BOX if spec.kind == "detection" else 0
     count = _measured_examples(spec)
     x = np.random.default_rng(0).random((count, *spec.x.shape), np.float32)

@@ -1,7 +1,7 @@
 """AWS list prices in US dollars: one region, one date, no free tier, no discount.
 
-The prices of Lambda, Step Functions, DynamoDB and S3 were compared with public copies of the pages below, SageMaker's hourly prices and
-those of logs and traces were not.
+The prices of Lambda, Step Functions, DynamoDB and S3 were compared with public copies of the pages below,
+SageMaker's hourly prices and those of logs and traces were not.
 Prices change and differ between regions: check the pages before you decide by these figures.
 """
 
@@ -46,7 +46,8 @@ STATE_TRANSITION: Final = Price(0.025, 1_000, "state transition", "https://aws.a
 S3_PUT: Final = Price(0.005, 1_000, "PUT", _S3)
 S3_GET: Final = Price(0.0004, 1_000, "GET", _S3)
 S3_GB_MONTH: Final = Price(0.023, 1, "GB-month", _S3)
-#: A write unit is one item of up to 1 KB (two in a transaction), a read unit one strongly consistent read of up to 4 KB.
+#: A write unit is one item of up to 1 KB (two in a transaction),
+#: a read unit one strongly consistent read of up to 4 KB.
 DYNAMODB_WRITE_UNIT: Final = Price(0.625, 1_000_000, "write unit", _DYNAMODB)
 DYNAMODB_READ_UNIT: Final = Price(0.125, 1_000_000, "read unit", _DYNAMODB)
 #: CloudWatch Logs, standard class: ingestion, and storage. Then a custom metric.

@@ -31,7 +31,10 @@ def privacy(facts: RunFacts) -> Markup | None:
             Line("cohort known", [(number, loss.cohort_epsilon) for number, loss in losses]),
         ]
     elif last.model_privacy is None:
-        text = f"After round {last.number}, epsilon is {last.epsilon:.3g} at delta {settings.delta:g}. See what it leaves out."
+        text = (
+            f"After round {last.number}, epsilon is {last.epsilon:.3g} at delta {settings.delta:g}. "
+            "See what it leaves out."
+        )
         lines = [Line("epsilon", [(one.number, one.epsilon or 0.0) for one in facts.rounds])]
     description = f"Maximum privacy loss per client after each round. {text}"
     chart = Chart(title="Epsilon", description=description, lines=lines, from_zero=True)
@@ -43,14 +46,16 @@ def privacy(facts: RunFacts) -> Markup | None:
         "Privacy",
         element(
             "p",
-            f"{text} The smaller epsilon is, the less the models reveal about the data of any client. The noise is added by {by_whom}.",
+            f"{text} The smaller epsilon is, the less the models reveal about the data of any client. "
+            f"The noise is added by {by_whom}.",
             class_="lead",
         ),
         element("div", draw(chart, "chart-epsilon"), class_="charts") if lines else None,
         _conditions(facts),
         element(
             "p",
-            "This report leaves out numbers of examples, refused updates and checksums of the data. The operator finds them with ",
+            "This report leaves out numbers of examples, refused updates and checksums of the data. "
+            "The operator finds them with ",
             element("code", f"edgetrain runs show {facts.run_id}"),
             ". Epsilon does not cover times and costs.",
             class_="note",
@@ -72,8 +77,8 @@ def _of_examples(facts: RunFacts, delta: float) -> Markup:
         "Privacy",
         element(
             "p",
-            f"{text} The smaller epsilon is, the less the updates and models reveal about any one training example. It says nothing "
-            "about a client's data as a whole. Each client adds its own noise.",
+            f"{text} The smaller epsilon is, the less the updates and models reveal about any one training example. "
+            "It says nothing about a client's data as a whole. Each client adds its own noise.",
             class_="lead",
         ),
         element("p", protection, class_="lead") if protection else None,
@@ -81,7 +86,8 @@ def _of_examples(facts: RunFacts, delta: float) -> Markup:
         _conditions(facts),
         element(
             "p",
-            "This report leaves out checksums of the data. Epsilon does not cover times, costs, or failures that invalid examples cause.",
+            "This report leaves out checksums of the data. "
+            "Epsilon does not cover times, costs, or failures that invalid examples cause.",
             class_="note",
         ),
     )

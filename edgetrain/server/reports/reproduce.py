@@ -11,15 +11,18 @@ from edgetrain.server.validation.data_and_program import IMPORT_OPTIONS, import_
 from edgetrain.server.validation.default_masks import OPT_OUT
 from edgetrain.server.validation.run_options import FLAGS
 
-#: Field of a run's input -> option of `edgetrain federate`. Other fields are passed with `--input`. `--devices` would change the
-#: meaning of `--clients-per-round`.
+#: Field of a run's input -> option of `edgetrain federate`. Other fields are passed with `--input`.
+#: `--devices` would change the meaning of `--clients-per-round`.
 OPTIONS: Final = {"task": "--task"} | {name: option for name, option in FLAGS.items() if name != "cohort.device"}
 #: Included even if they equal the defaults, which may change.
 ALWAYS: Final = ("task", "rounds", "clients_per_round", "seed", "run_id")
 
 
 def stated_fields(run_input: RunInput, *, names_strategy: bool) -> dict[str, Any]:
-    """Return the fields that have to be given to get exactly this input, by their dotted names. `names_strategy`: even FedAvg."""
+    """Return the fields that have to be given to get exactly this input, by their dotted names.
+
+    `names_strategy`: even FedAvg.
+    """
     wanted = flat(run_input.model_dump(mode="json", exclude_none=True))
     usual = flat(RunInput(task=run_input.task, sites=run_input.sites).model_dump(mode="json", exclude_none=True))
     usual["round_timeout_seconds"] = run_input.default_deadline
@@ -37,7 +40,10 @@ def stated_fields(run_input: RunInput, *, names_strategy: bool) -> dict[str, Any
 
 
 def federate_command(run_input: RunInput, defaults: RunDefaults | None = None, *, states_masks: bool = False) -> str:
-    """Return the command that starts a run with exactly this input. `defaults` are the task's own. `states_masks`: also if it has none."""
+    """Return the command that starts a run with exactly this input.
+
+    `defaults` are the task's own. `states_masks`: also if it has none.
+    """
     typed = stated_fields(run_input, names_strategy=defaults is not None)
     words = ["edgetrain", "federate"]
     rest = {}
@@ -71,7 +77,9 @@ def evaluate_command(run_input: RunInput) -> str:
 
 
 def simulate_command(run_input: RunInput, defaults: RunDefaults | None, data: DataIndex, file: str) -> str:
-    """Return the command that simulates a run of the trainer in this `file` on its clients' folders, with placeholders for them."""
+    """Return the command that simulates a run of the trainer in this `file` on its clients' folders,
+    with placeholders for them.
+    """
     words = ["edgetrain", "simulate", "--task", file, "--data", "DIR", *(["--test", "DIR"] if data.test.size else [])]
     words += ["--test-share", str(data.source["hold_out"]["share"])] if "hold_out" in data.source else []
     start = shlex.join(["edgetrain", "federate", "--task", run_input.task])
@@ -79,7 +87,9 @@ def simulate_command(run_input: RunInput, defaults: RunDefaults | None, data: Da
 
 
 def import_commands(data: DataIndex, model: str | None = None) -> tuple[str, ...]:
-    """Return the commands that recreate the data set, as far as its index describes them; `model` is the task's model for clients."""
+    """Return the commands that recreate the data set, as far as its index describes them;
+    `model` is the task's model for clients.
+    """
     if data.dataset_id == AT_SITES:
         return ()
     source = data.source

@@ -20,8 +20,9 @@ HARDLY_EVER = 0.2
 MIN_RETRIED = 5
 MAX_REFUSALS: Final = 100
 MEANS: Final = (
-    "A mean over clients is the weighted mean of what the trainer's evaluate has returned for each client. For an F1 score or an AUC, "
-    "it differs from the value for all test examples together, which a trainer gets by returning its answers from predict."
+    "A mean over clients is the weighted mean of what the trainer's evaluate has returned for each client. "
+    "For an F1 score or an AUC, it differs from the value for all test examples together, "
+    "which a trainer gets by returning its answers from predict."
 )
 
 
@@ -82,7 +83,10 @@ def _learned(facts: RunFacts) -> str:
         why = next(reasons, None) or ("no round's model was measured" if facts.rounds else None)
         return "No round has been evaluated yet." if why is None else f"There are no metrics: {why}."
     if last.has_reported_metrics:
-        return f"After round {last.number}: {_scores(last, facts.client_means)}, on {_test_data(facts)}, as they have reported it."
+        return (
+            f"After round {last.number}: {_scores(last, facts.client_means)}, on {_test_data(facts)}, "
+            "as they have reported it."
+        )
     examples = (
         ""
         if facts.is_private or not facts.data.is_counted
@@ -124,7 +128,9 @@ def _figure_chart(name: str, rounds: Sequence[RoundFacts]) -> Chart:
     points = [(round_.number, round_.train_metrics[name]) for round_ in rounds if name in round_.train_metrics]
     return Chart(
         title=f"{name}, during training",
-        description=f"Mean of {name} over each round's clients. It is {numbers.plain(points[-1][1])} in round {points[-1][0]}.",
+        description=(
+            f"Mean of {name} over each round's clients. It is {numbers.plain(points[-1][1])} in round {points[-1][0]}."
+        ),
         lines=[Line("clients", points)],
         percent=False,
     )
@@ -135,8 +141,11 @@ def _loss_chart(rounds: Sequence[RoundFacts], test_data: str, means: Sequence[st
     training = [(round_.number, round_.train_loss) for round_ in rounds if round_.train_loss is not None]
     return Chart(
         title="Loss" + means_words(["loss"], means),
-        description=f"Loss of the global model on {test_data} after each round, and the mean training loss of the round's clients. "
-        f"On {test_data}: {_course(held_out, 'loss')}",
+        description=(
+            f"Loss of the global model on {test_data} after each round, "
+            "and the mean training loss of the round's clients. "
+            f"On {test_data}: {_course(held_out, 'loss')}"
+        ),
         lines=[Line("test set", held_out), *([Line("clients, during training", training)] if training else [])],
     )
 
@@ -147,7 +156,10 @@ def _course(points: Sequence[tuple[float, float]], name: str) -> str:
         return "No round has been evaluated."
     first, first_value = points[0]
     last, ended = points[-1]
-    return f"It is {numbers.metric(name, first_value)} after round {first:g} and {numbers.metric(name, ended)} after round {last:g}."
+    return (
+        f"It is {numbers.metric(name, first_value)} after round {first:g} and {numbers.metric(name, ended)} after "
+        f"round {last:g}."
+    )
 
 
 def _round_row(round_: RoundFacts, metrics: Sequence[str]) -> list[object]:
@@ -210,13 +222,14 @@ def ticket_paragraphs(tickets: TicketOutcomes) -> list[Markup]:
     if not tickets.lost + tickets.late:
         return []
     counts = (
-        f"Tickets of devices and browsers: {tickets.given:,}. Lost, because their client failed, stopped or fell silent: {tickets.lost:,}. "
+        f"Tickets of devices and browsers: {tickets.given:,}. "
+        f"Lost, because their client failed, stopped or fell silent: {tickets.lost:,}. "
         f"Late, because it was still working when its round ended: {tickets.late:,}."
     )
     warning = (
         f"Slow devices hardly ever count: those that had been late once counted in {tickets.caught_up:,} of their next "
-        f"{tickets.retried:,} rounds, so the model learns little from their data. Lower over_select, raise --device-wait, or limit the "
-        "clients' work with --steps."
+        f"{tickets.retried:,} rounds, so the model learns little from their data. "
+        "Lower over_select, raise --device-wait, or limit the clients' work with --steps."
     )
     is_biased = tickets.retried >= MIN_RETRIED and tickets.caught_up <= HARDLY_EVER * tickets.retried
     paragraphs = [element("p", counts)]
@@ -267,7 +280,8 @@ def refusals(facts: RunFacts) -> Markup:
         "Refused updates",
         element(
             "p",
-            f"{numbers.counted(len(refused), 'update')} did not count. A round continues as long as it has enough other updates.",
+            f"{numbers.counted(len(refused), 'update')} did not count. "
+            "A round continues as long as it has enough other updates.",
             class_="lead",
         ),
         facts_list((error, numbers.counted(count, "update")) for error, count in reasons.most_common()),

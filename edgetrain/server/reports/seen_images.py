@@ -1,4 +1,7 @@
-"""Build the section of a detector's worst images, with their true and detected objects. The images are embedded in the page."""
+"""Build the section of a detector's worst images, with their true and detected objects.
+
+The images are embedded in the page.
+"""
 
 import base64
 from collections import Counter

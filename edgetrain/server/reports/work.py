@@ -54,7 +54,10 @@ def steps(facts: RunFacts) -> Markup:
     ]
     chart = Chart(
         title="Seconds per round",
-        description="Seconds from the selection of a round's clients to its evaluated model, and until its list of updates was sealed.",
+        description=(
+            "Seconds from the selection of a round's clients to its evaluated model, "
+            "and until its list of updates was sealed."
+        ),
         lines=[
             Line("whole round", [(round_.number, round_.seconds) for round_ in rounds]),
             Line(
@@ -66,7 +69,9 @@ def steps(facts: RunFacts) -> Markup:
     )
     sizes = Chart(
         title="Megabytes from the clients",
-        description=f"Megabytes of updates that the clients have sent by the end of each round, {numbers.size(updates)} in all.",
+        description=(
+            f"Megabytes of updates that the clients have sent by the end of each round, {numbers.size(updates)} in all."
+        ),
         lines=[Line("updates, all rounds so far", _growing(rounds))],
         from_zero=True,
     )
@@ -88,8 +93,8 @@ def steps(facts: RunFacts) -> Markup:
         element("p", "The model is counted with its first size.", class_="note") if facts.spec.is_standalone else None,
         element(
             "p",
-            "The sizes are those of models, updates, sums and examples, computed from their shapes. The records add some "
-            "kilobytes. Clients read their own data directly, without a copy.",
+            "The sizes are those of models, updates, sums and examples, computed from their shapes. "
+            "The records add some kilobytes. Clients read their own data directly, without a copy.",
             class_="note",
         ),
     )
@@ -127,9 +132,9 @@ def money(cost: Cost) -> Markup:
         folded("How it is calculated", cost_table(cost)),
         element(
             "p",
-            f"The run's objects ({numbers.size(cost.kept_bytes)}) cost {numbers.dollars(cost.dollars_a_month)} per month in S3 "
-            "Standard. Not included: the free tier, cold starts, failed attempts, clients that were refused during their training, "
-            "logs and traces, and what sites pay in their own accounts.",
+            f"The run's objects ({numbers.size(cost.kept_bytes)}) cost {numbers.dollars(cost.dollars_a_month)} "
+            "per month in S3 Standard. Not included: the free tier, cold starts, failed attempts, clients that were "
+            "refused during their training, logs and traces, and what sites pay in their own accounts.",
             class_="note",
         ),
     )
@@ -170,7 +175,10 @@ def settings(facts: RunFacts) -> Markup:
 
 
 def describe_trainer_settings(used: Mapping[str, Any] | None) -> str | None:
-    """List a trainer's settings in one line, its own as `--set` takes them: `dropout=0.2, epochs=3`. None if there are none."""
+    """List a trainer's settings in one line, its own as `--set` takes them: `dropout=0.2, epochs=3`.
+
+    None if there are none.
+    """
     return ", ".join(f"{name.removeprefix('tunable.')}={value}" for name, value in pairs(used or {})) or None
 
 
@@ -282,8 +290,11 @@ def again(facts: RunFacts) -> Markup:
             if facts.is_private
             else "Clients draw new noise and new batches, so another run gives another model."
             if record.client.example_privacy is not None
-            else "The same processor and versions give identical bytes; on another type of processor, the last bits differ. The run's id "
-            "does not affect the model: in the cloud with the original run, choose another id.",
+            else (
+                "The same processor and versions give identical bytes; "
+                "on another type of processor, the last bits differ. The run's id does not affect the model: "
+                "in the cloud with the original run, choose another id."
+            ),
             class_="note",
         ),
         element("p", "Recompute every round from its updates, and check that no object has changed:"),

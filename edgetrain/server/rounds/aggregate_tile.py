@@ -1,4 +1,6 @@
-"""AggregateTile: sum one tile of the round's sealed updates exactly, or apply a robust rule to the tile's range of parameters."""
+"""AggregateTile: sum one tile of the round's sealed updates exactly,
+or apply a robust rule to the tile's range of parameters.
+"""
 
 from collections.abc import Sequence
 
@@ -79,7 +81,8 @@ def compute_tile(
     sink: Sink,
     code: bytes = b"",
 ) -> TileSum:
-    """Write a tile's partial sum, or its range of a robust rule's result, to `sink`, and return which of its updates were accepted.
+    """Write a tile's partial sum, or its range of a robust rule's result, to `sink`,
+    and return which of its updates were accepted.
 
     Repeating it writes the same bytes and refuses the same updates.
 
@@ -107,7 +110,10 @@ def compute_tile(
 def _apply_robust_rule(
     store: ObjectStore, rule: Rule, rules: UpdateRules, sealed: SealedRound, tile: Tile, sink: Sink
 ) -> TileSum:
-    """Apply the rule to all updates, on the tile's range of the parameters. Return which of the tile's own updates were accepted."""
+    """Apply the rule to all updates, on the tile's range of the parameters.
+
+    Return which of the tile's own updates were accepted.
+    """
     updates = _open_updates(store, sealed.accepted)
     parameters = sum(spec.size for spec in rules.specs)
     start, stop = (index * parameters // len(updates) for index in (tile.start, tile.stop))
@@ -131,7 +137,10 @@ def _get_tile(sealed: SealedRound, index: int) -> Tile:
 
 
 def _open_updates(store: ObjectStore, receipts: Sequence[Receipt]) -> list[Update]:
-    """Open the receipts' updates. If they are small and the store is remote, each is fetched with one request and kept in memory."""
+    """Open the receipts' updates.
+
+    If they are small and the store is remote, each is fetched with one request and kept in memory.
+    """
     cached = store.ahead > 0 and sum(receipt.size for receipt in receipts) <= limits.CACHED_UPDATES_BYTES
     updates = []
     for receipt in receipts:
@@ -143,7 +152,9 @@ def _open_updates(store: ObjectStore, receipts: Sequence[Receipt]) -> list[Updat
 def _build_tile_result(
     run: RunRecord, cohort: Cohort, tile: Tile, receipts: Sequence[Receipt], summed: TileSum, written: Written
 ) -> TileResult:
-    """Return a tile's record: where its partial sum is stored, its weight, and which updates were accepted, refused and unclipped."""
+    """Return a tile's record: where its partial sum is stored, its weight, and which updates were accepted,
+    refused and unclipped.
+    """
     kinds = {receipt.client: receipt.kind for receipt in receipts}
     return TileResult(
         tile=tile,

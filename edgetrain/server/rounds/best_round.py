@@ -1,4 +1,6 @@
-"""Choose the round whose model is published when a run's input has `keep: best`, and count for its `patience` (docs/adr/0053)."""
+"""Choose the round whose model is published when a run's input has `keep: best`,
+and count for its `patience` (docs/adr/0053).
+"""
 
 from collections.abc import Mapping
 from typing import Final
@@ -13,7 +15,8 @@ from edgetrain.models.evaluation.comparison import is_worse
 from edgetrain.models.evaluation.score_notes import ADD_SCORE
 from edgetrain.storage.base import ObjectStore, read_record
 
-#: Without a validation set, the test set is split: odd rows choose the best round, and even rows give the reported metrics.
+#: Without a validation set, the test set is split: odd rows choose the best round,
+#: and even rows give the reported metrics.
 VALIDATION_HALF: Final = slice(1, None, 2)
 TEST_HALF: Final = slice(0, None, 2)
 
@@ -56,14 +59,17 @@ def _read_best_round(runs: ObjectStore, run: RunRecord, number: int) -> BestRoun
 
 
 def check_patience_left(runs: ObjectStore, run: RunRecord, row: RunRow) -> None:
-    """Raise `InvalidRunInput` if a run that has succeeded would not use further rounds, because its patience has run out."""
+    """Raise `InvalidRunInput` if a run that has succeeded would not use further rounds,
+    because its patience has run out.
+    """
     if run.input.patience is None or row.status != "SUCCEEDED":
         return
     best = _read_best_round(runs, run, row.rounds_done)
     if best is not None and best.exhausts(run.input.patience):
         raise InvalidRunInput(
-            f"rounds: run {run.run_id!r} has used up its patience of {run.input.patience} in round {row.rounds_done}, so it takes "
-            f"no more rounds: start a new run with --base-version {row.model_version}, or with a larger --patience"
+            f"rounds: run {run.run_id!r} has used up its patience of {run.input.patience} in round {row.rounds_done}, "
+            f"so it takes no more rounds: start a new run with --base-version {row.model_version}, "
+            "or with a larger --patience"
         )
 
 

@@ -50,7 +50,8 @@ def compute_running_cost(stores: RoundStores, run: RunRecord, closed: ClosedRoun
 def can_afford_round(stores: RoundStores, run: RunRecord, rounds_done: int) -> bool:
     """Return whether the next round fits into the run's budget with the functions that are deployed now.
 
-    If a deployment has made them more expensive, the last round's cost is assumed to rise as much as the price of any of them.
+    If a deployment has made them more expensive, the last round's cost is assumed to rise as much as the price
+    of any of them.
     """
     if run.input.budget_dollars is None or not rounds_done:
         return True

@@ -1,4 +1,6 @@
-"""CloseRound: combine the tiles' sums to the next global model, record what it was made from, and update the registry of clients."""
+"""CloseRound: combine the tiles' sums to the next global model, record what it was made from,
+and update the registry of clients.
+"""
 
 import math
 import time
@@ -60,8 +62,8 @@ def close_round(
 ) -> dict[str, int]:
     """Write the next global model, the strategy's state and the round's record, once.
 
-    Returns how many updates and examples the model is made from, and how many updates were refused. `seeds` opens the store with a
-    private run's noise secret; by default the secret is read from `stores.runs`.
+    Returns how many updates and examples the model is made from, and how many updates were refused.
+    `seeds` opens the store with a private run's noise secret; by default the secret is read from `stores.runs`.
 
     Raises:
         QuorumNotReached: fewer than `min_clients` updates remain after the tiles' refusals.
@@ -140,7 +142,9 @@ class TileOutcome(Protocol):
 def list_accepted_and_refused(
     sealed: SealedRound, tiles: Iterable[TileOutcome]
 ) -> tuple[list[Receipt], tuple[Refusal, ...]]:
-    """Return the receipts of the updates that the tiles accepted, and all refusals, both from sealing and from the tiles."""
+    """Return the receipts of the updates that the tiles accepted, and all refusals,
+    both from sealing and from the tiles.
+    """
     results = tuple(tiles)
     summed = {client for result in results for client in result.accepted}
     accepted = [receipt for receipt in sealed.accepted if receipt.client in summed]
@@ -174,7 +178,10 @@ def _write_next_model(
     last: ClosedRound | None,
     secret: bytes,
 ) -> tuple[ModelPointer, tuple[StatePointer, ...]]:
-    """Write the model and the strategy's state. Repeating it writes the same bytes, or fails if other bytes are stored."""
+    """Write the model and the strategy's state.
+
+    Repeating it writes the same bytes, or fails if other bytes are stored.
+    """
     spec = task.exchanged(run.client)
     partials = [
         stores.runs.open(
@@ -243,7 +250,9 @@ def compute_participation_rate(run: RunRecord, weight: int) -> float | None:
 def _open_previous_state(
     stores: RoundStores, run: RunRecord, last: ClosedRound | None, names: Sequence[str]
 ) -> dict[str, ByteSource] | None:
-    """Return the strategy's state after the round `last`, with its checksums verified, or None before the first round."""
+    """Return the strategy's state after the round `last`, with its checksums verified,
+    or None before the first round.
+    """
     if last is None or not names:
         return None
     pointers = {pointer.name: pointer for pointer in last.state}
@@ -261,7 +270,9 @@ def average_train_loss(receipts: Sequence[Receipt]) -> float | None:
 
 
 def average_train_metrics(receipts: Sequence[Receipt]) -> dict[str, float | None] | None:
-    """Return the example-weighted mean of each training metric over the clients that sent it, or None if no client sent any."""
+    """Return the example-weighted mean of each training metric over the clients that sent it,
+    or None if no client sent any.
+    """
     sent = defaultdict[str, list[tuple[int, float]]](list)
     for receipt in receipts:
         for name, value in (receipt.train_metrics or {}).items():
@@ -288,7 +299,9 @@ def build_update_entry(receipt: Receipt) -> UpdateEntry:
 
 
 def _record_device_outcomes(stores: RoundStores, run_id: str, closed: ClosedRound) -> None:
-    """Record the result of each device's update in the registry, once per round, and suspend devices that repeatedly send invalid ones."""
+    """Record the result of each device's update in the registry, once per round,
+    and suspend devices that repeatedly send invalid ones.
+    """
     outcomes: dict[str, Refusal | None] = {entry.client: None for entry in closed.updates if is_remote(entry.kind)}
     outcomes |= {refusal.client: refusal for refusal in closed.refused if is_remote(refusal.kind)}
     if not outcomes:
@@ -321,8 +334,8 @@ def _apply_round_outcome(
 ) -> CheckIn:
     """Return a remote client's registry row with the outcome of a round applied, unless the row already has it.
 
-    `round_id` is "run_id/round", and `refusal` is None if the update was accepted. `at` becomes the time of suspension after too many
-    refusals in a row. `update` has the accepted update by run id, if the run's clients keep state.
+    `round_id` is "run_id/round", and `refusal` is None if the update was accepted. `at` becomes the time of suspension
+    after too many refusals in a row. `update` has the accepted update by run id, if the run's clients keep state.
     """
     if row.settled == round_id:
         return row

@@ -15,7 +15,9 @@ from edgetrain.server.validation.places import explain_missing_place
 def compare_at_owners(
     stores: RoundStores, run: RunRecord, new: Manifest, live: Manifest | None, *, has_failed: bool
 ) -> Decision | Evaluation:
-    """Return the decision, or the evaluation that has to run first. If the last one `has_failed`, no other is asked for.
+    """Return the decision, or the evaluation that has to run first.
+
+    If the last one `has_failed`, no other is asked for.
 
     The decision names no client, because every caller of the API may read it.
     """

@@ -1,4 +1,6 @@
-"""EvaluateModel: measure the round's model on the test set and on the clients' own test data, and decide whether the run continues."""
+"""EvaluateModel: measure the round's model on the test set and on the clients' own test data,
+and decide whether the run continues.
+"""
 
 import math
 import time
@@ -84,7 +86,8 @@ Model = dict[str, npt.NDArray[np.float32]]
 Examples = tuple[Inputs, dict[str, npt.NDArray[Any]]]
 #: Calls `compute_client_tally` for the model of a round and these test sets, in other processes.
 MeasureClients = Callable[[RunRecord, int, ModelPointer, Sequence[ClientData]], Iterable[Tally]]
-#: The round number that seeds the sample of evaluation clients. Cohorts use rounds from 1 on, so this sample is independent of them.
+#: The round number that seeds the sample of evaluation clients.
+#: Cohorts use rounds from 1 on, so this sample is independent of them.
 EVALUATION_SAMPLE_ROUND = 0
 
 
@@ -97,9 +100,12 @@ def evaluate_model(
     clock: Clock = time.time,
     measure: MeasureClients | None = None,
 ) -> RunPosition:
-    """Write the round's metrics, once. Returns the run's position: its next round, and whether a fresh execution takes over.
+    """Write the round's metrics, once.
 
-    A client's data are read in the client's own session. A simulation may pass `measure` to evaluate clients in other processes.
+    Returns the run's position: its next round, and whether a fresh execution takes over.
+
+    A client's data are read in the client's own session.
+    A simulation may pass `measure` to evaluate clients in other processes.
 
     Raises:
         ModelDiverged: a metric is NaN or infinite.
@@ -132,7 +138,10 @@ def evaluate_model(
 def _find_latest_result(
     stores: RoundStores, run: RunRecord, request: RoundRequest, evaluated: EvaluatedRound
 ) -> RowResult | None:
-    """Return the result of the newest round that has all its metrics. Sites and devices report a round's metrics one round later."""
+    """Return the result of the newest round that has all its metrics.
+
+    Sites and devices report a round's metrics one round later.
+    """
     finished: FinishedRound | None = FinishedRound.of(evaluated)
     if run.is_reported:
         number = request.round if request.is_last else request.round - 1
@@ -142,7 +151,10 @@ def _find_latest_result(
 
 
 def _advance_run_row(row: RunRow, number: int, result: RowResult | None) -> RunRow:
-    """Return the run's row with round `number` done and its `result` set. A late retry of an earlier round does not change the row."""
+    """Return the run's row with round `number` done and its `result` set.
+
+    A late retry of an earlier round does not change the row.
+    """
     results = (one for one in (row.result, result) if one is not None)
     newest = max(results, key=lambda one: one.round, default=None)
     return row.model_copy(update={"rounds_done": max(row.rounds_done, number), "result": newest})
@@ -157,7 +169,9 @@ def _record_final_quality(
     measure: MeasureClients | None,
     began: float,
 ) -> None:
-    """Write the reference and the quality report of the published model, that of round `number`, once and only if privacy allows it."""
+    """Write the reference and the quality report of the published model, that of round `number`,
+    once and only if privacy allows it.
+    """
     key = keys.round_quality(run.run_id, number)
     if stores.runs.find(key) is not None:
         return
@@ -213,7 +227,9 @@ def _collect_client_tallies(
     closed: ClosedRound,
     measure: MeasureClients | None,
 ) -> dict[str, Tally]:
-    """Evaluate a round's model on every client's own test set, and return their tallies (the counts behind the metrics)."""
+    """Evaluate a round's model on every client's own test set,
+    and return their tallies (the counts behind the metrics).
+    """
     tests = index.client_tests
     local_tallies = (
         compute_client_tally(
@@ -234,7 +250,9 @@ def _evaluate_round(
     clock: Clock,
     measure: MeasureClients | None,
 ) -> EvaluatedRound:
-    """Measure the model of round `number`, and return the record with its metrics, its cost and the best round so far."""
+    """Measure the model of round `number`, and return the record with its metrics,
+    its cost and the best round so far.
+    """
     closed = read_record(stores.runs, keys.closed_round(run.run_id, number), ClosedRound)
     if run.trainer is not None and not stores.is_simulated:  # only clients run its code
         now = clock()
@@ -294,7 +312,9 @@ def _evaluate_round(
 def compute_client_tally(
     stores: RoundStores, programs: ProgramCache, run: RunRecord, number: int, model: ModelPointer, test: ClientData
 ) -> Tally:
-    """Evaluate the global model of round `number` on one client's test set, and return its detailed tally. Only simulations do so.
+    """Evaluate the global model of round `number` on one client's test set, and return its detailed tally.
+
+    Only simulations do so.
 
     Raises:
         TaskInvalid: the task's code fails to evaluate the model. The message names the client.
@@ -319,10 +339,11 @@ def _compute_private_metric(
     number: int,
     privacy: ModelPrivacy | None,
 ) -> dict[str, float]:
-    """Return the task's first metric, averaged over sampled clients' own test sets, with noise for differential privacy.
+    """Return the task's first metric, averaged over sampled clients' own test sets,
+    with noise for differential privacy.
 
-    The result is empty unless the round was charged for this measurement. A client is left out of the mean if it has no test set, or if the
-    metric is undefined or the model diverges on its examples.
+    The result is empty unless the round was charged for this measurement. A client is left out of the mean if it has no
+    test set, or if the metric is undefined or the model diverges on its examples.
     """
     noise = privacy.share.metric_noise if privacy is not None and privacy.is_measured else None
     if noise is None or run.input.privacy is None:
@@ -358,7 +379,8 @@ def _evaluate_on_clients(
     model: Model,
     number: int,
 ) -> tuple[ClientEvaluation, ...]:
-    """Measure the model on the test data of `evaluation_clients` clients, the same ones in every round, so that rounds are comparable.
+    """Measure the model on the test data of `evaluation_clients` clients, the same ones in every round,
+    so that rounds are comparable.
 
     A personalised run also measures each client's own model, and samples some clients by default, unless it is private.
     """
@@ -399,7 +421,10 @@ def _may_be_last_round(run: RunRecord, number: int) -> bool:
 def _choose_detector_thresholds(
     data: ObjectStore, program: Program, run: RunRecord, index: DataIndex, model: Model
 ) -> Thresholds | None:
-    """Choose a detector's thresholds on the validation images, if any. Returns None in a private run: no noise would protect them."""
+    """Choose a detector's thresholds on the validation images, if any.
+
+    Returns None in a private run: no noise would protect them.
+    """
     if program.spec.kind != "detection" or index.validation is None or run.input.privacy is not None:
         return None
     x, y = _read_examples(data, program, index.validation.key, index.validation.sha256)
@@ -432,7 +457,10 @@ def _read_examples(data: ObjectStore, program: Program, key: str, sha256: str) -
 
 
 def _decode_examples(program: Program, body: bytes) -> Examples:
-    """Decode stored examples into inputs and targets by name. A task that reads its own data has no separate targets."""
+    """Decode stored examples into inputs and targets by name.
+
+    A task that reads its own data has no separate targets.
+    """
     if program.spec.reads_own_data:
         return OwnData.decoded(body), {}
     tensors = weights.decode_as_views(body)
@@ -440,7 +468,9 @@ def _decode_examples(program: Program, body: bytes) -> Examples:
 
 
 def adapt_norm_statistics(run: RunRecord, program: Program, model: Model, examples: Examples) -> Model:
-    """Return the model with normalisation statistics computed from these examples if `norm_statistics` is local, or else unchanged."""
+    """Return the model with normalisation statistics computed from these examples if `norm_statistics` is local,
+    or else unchanged.
+    """
     if run.input.norm_statistics != "local" or isinstance(program, SelfTrainingProgram):
         return model
     return with_statistics_of(program, model, as_array(examples[0]), examples[1])
@@ -449,7 +479,10 @@ def adapt_norm_statistics(run: RunRecord, program: Program, model: Model, exampl
 def _store_norm_statistics(
     runs: ObjectStore, run: RunRecord, number: int, program: Program, model: Model
 ) -> ModelPointer | None:
-    """Store the model's normalisation statistics if they are local. The first write counts: another CPU may compute other bits."""
+    """Store the model's normalisation statistics if they are local.
+
+    The first write counts: another CPU may compute other bits.
+    """
     names = list_local_statistics(program.spec, run.input.norm_statistics)
     if not names:
         return None

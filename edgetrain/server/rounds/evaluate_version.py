@@ -1,4 +1,6 @@
-"""Evaluate a published version in a run that has no rounds: on the imported test set, or on the data of sites or devices."""
+"""Evaluate a published version in a run that has no rounds: on the imported test set,
+or on the data of sites or devices.
+"""
 
 import tempfile
 from pathlib import Path
@@ -37,7 +39,8 @@ from edgetrain.storage.base import read_record, read_verified, write_record
 def evaluate_version(stores: RoundStores, programs: ProgramCache, run: RunRecord, request: RoundRequest) -> None:
     """Evaluate the version that the run names as `base_version`, and write its metrics as `reported.json`, once.
 
-    Single examples and results by client go into `quality.json`, which an erasure replaces. A private version gets none.
+    Single examples and results by client go into `quality.json`, which an erasure replaces.
+    A private version gets none.
 
     Raises:
         QuorumNotReached: no site or device has measured the version, or fewer than `min_clients`.
@@ -121,7 +124,9 @@ def _measure_version(
 
 
 def _measure_test_set(stores: RoundStores, programs: ProgramCache, run: RunRecord) -> ReportedRound:
-    """Measure the run's initial model on the stored test set, and return its metrics with an assessment, or a detector's findings."""
+    """Measure the run's initial model on the stored test set, and return its metrics with an assessment,
+    or a detector's findings.
+    """
     spec = read_spec(stores, run.task, run.program_id)
     examples = weights.decode_as_views(read_test_set(stores, read_run_index(stores, run).test))
     x = examples["x"]
@@ -173,7 +178,10 @@ def _read_manifest(stores: RoundStores, run: RunRecord) -> Manifest:
 
 
 def _measure_export(stores: RoundStores, run: RunRecord, spec: TaskSpec, x: Array, y: Array) -> Measured:
-    """Measure the version's `model.tflite`. Raises `InvalidRunInput` if the stored examples cannot give it its input exactly."""
+    """Measure the version's `model.tflite`.
+
+    Raises `InvalidRunInput` if the stored examples cannot give it its input exactly.
+    """
     # Here, so that rounds do not import the readers of tables.
     from edgetrain.server.live_comparison import NotComparable, measure_version
 

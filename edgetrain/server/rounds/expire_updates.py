@@ -19,9 +19,12 @@ RUNS_AT_ONCE: Final = 8
 def expire_updates(
     runs: ObjectStore, state_table: StateTable, request: ExpireUpdatesRequest, *, clock: Clock = time.time
 ) -> dict[str, int]:
-    """Delete the updates and partial sums of every round whose first update is older than `days`. Returns the number of these rounds.
+    """Delete the updates and partial sums of every round whose first update is older than `days`.
 
-    Masked updates expire, too, because the mask keeper could unmask them. Updates to which clients added noise are kept.
+    Returns the number of these rounds.
+
+    Masked updates expire, too, because the mask keeper could unmask them.
+    Updates to which clients added noise are kept.
     """
     now = clock()
     cutoff = now - request.days * DAY_SECONDS

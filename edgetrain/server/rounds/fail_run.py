@@ -33,6 +33,9 @@ def fail_run(stores: RoundStores, request: FailRunRequest) -> RunFailure:
 
 
 def resolve_run_id(execution_arn: str, given: Any) -> str:
-    """Return the run id in the execution's input `given`, or else the one derived from its name. The run need not exist."""
+    """Return the run id in the execution's input `given`, or else the one derived from its name.
+
+    The run need not exist.
+    """
     named = given.get("run_id") if isinstance(given, dict) else None
     return str(named or run_id_from(execution_arn.rsplit(":", 1)[-1]))

@@ -1,4 +1,7 @@
-"""Secure aggregation: choose a run's masks, and check before sealing that a round's masks can be removed. It does not import NumPy."""
+"""Secure aggregation: choose a run's masks, and check before sealing that a round's masks can be removed.
+
+It does not import NumPy.
+"""
 
 import secrets
 from collections.abc import Sequence
@@ -48,7 +51,8 @@ def collect_mask_seeds(
 ) -> tuple[list[Receipt], list[Refusal], dict[str, str]]:
     """Read the encrypted mask seed of each update, and refuse the updates whose seed the mask keeper cannot decrypt.
 
-    Returns the accepted receipts, the refusals, and the accepted seeds by client. Without a mask keeper, all receipts are accepted.
+    Returns the accepted receipts, the refusals, and the accepted seeds by client.
+    Without a mask keeper, all receipts are accepted.
 
     Raises:
         MasksDiffer: the sites mask against each other, and their masks do not cancel.
@@ -82,14 +86,16 @@ def collect_mask_seeds(
 
 
 def _require_same_mask_context(stores: RoundStores, cohort: Cohort, receipts: Sequence[Receipt]) -> None:
-    """Raise `MasksDiffer` unless the headers of all peers' updates name the same masking context, so that the masks cancel."""
+    """Raise `MasksDiffer` unless the headers of all peers' updates name the same masking context,
+    so that the masks cancel.
+    """
     with ThreadPoolExecutor(REQUESTS_AT_ONCE) as pool:
         headers = pool.map(partial(_read_update_header, stores), receipts)
         contexts = {one.client: header.metadata.get(CONTEXT) for one, header in zip(receipts, headers, strict=True)}
     if (mismatch := find_context_mismatch(contexts)) is not None:
         raise MasksDiffer(
-            f"round {cohort.round}: {mismatch}: ask their owners to compare `edgetrain site peers` and their versions of Edgetrain, and "
-            "start a new run"
+            f"round {cohort.round}: {mismatch}: "
+            "ask their owners to compare `edgetrain site peers` and their versions of Edgetrain, and start a new run"
         )
 
 
@@ -99,7 +105,10 @@ def _read_update_header(stores: RoundStores, receipt: Receipt) -> Header:
 
 
 def build_keeper_request_fields(masks: Masks, cohort: Cohort) -> dict[str, Any]:
-    """Return the fields common to a round's requests to the mask keeper. Version 1 omits the newer fields, which its keeper refuses."""
+    """Return the fields common to a round's requests to the mask keeper.
+
+    Version 1 omits the newer fields, which its keeper refuses.
+    """
     newer = {"version": masks.version, "masked_bytes": cohort.number_format.masked_bytes} if masks.version > 1 else {}
     return {
         **newer,

@@ -69,7 +69,10 @@ def fetch_mask_sum(
 def unmask_partial_sums(
     store: ObjectStore, partials: Sequence[ByteSource], masks: ModelPointer | None, number_format: NumberFormat
 ) -> Sequence[ByteSource]:
-    """Return partial sums in the format of unmasked updates. `masks` points to the keeper's sum of masks; it is None for peers."""
+    """Return partial sums in the format of unmasked updates.
+
+    `masks` points to the keeper's sum of masks; it is None for peers.
+    """
     if number_format.masked_bytes is None:
         return partials
     found = None if masks is None else open_verified(store, masks.key, masks.sha256)

@@ -10,7 +10,8 @@ from edgetrain.storage.base import read_record
 
 
 def find_run_position(stores: RoundStores, record: RunRecord, row: RunRow, now: float) -> RunPosition:
-    """Return the run's next round, and whether it is due: a run ends at its number of rounds, its target, its patience or its budget.
+    """Return the run's next round, and whether it is due: a run ends at its number of rounds, its target,
+    its patience or its budget.
 
     A finished round that the run's row does not count yet is repeated, from its records.
     """
@@ -48,7 +49,9 @@ def _find_position(stores: RoundStores, record: RunRecord, row: RunRow) -> RunPo
 
 
 def _read_reported_metrics(stores: RoundStores, run: RunRecord, number: int) -> dict[str, float]:
-    """Return the metrics that sites or devices reported for the model of round `number`; empty if they do not report."""
+    """Return the metrics that sites or devices reported for the model of round `number`;
+    empty if they do not report.
+    """
     if not run.is_reported or not number:
         return {}
     return read_record(stores.runs, keys.reported_round(run.run_id, number), ReportedRound).metrics

@@ -1,4 +1,5 @@
-"""The special steps when a private round is closed: add noise to the sum, choose its divisor, and record the privacy loss.
+"""The special steps when a private round is closed: add noise to the sum, choose its divisor,
+and record the privacy loss.
 
 `edgetrain.server.rounds.verification` repeats these steps with the same functions.
 """
@@ -48,7 +49,8 @@ def read_round_secret(records: ObjectStore, seeds: OpenSeedStore | None, cohort:
 
 
 def build_noise_sources(run: RunRecord, cohort: Cohort, spec: TaskSpec, secret: bytes) -> list[ByteSource]:
-    """Return the noise of a private round as a list of one partial sum, which is added to the partial sums of the updates.
+    """Return the noise of a private round as a list of one partial sum,
+    which is added to the partial sums of the updates.
 
     The list is empty if the round is not private, or if the mask keeper adds the noise.
     """
@@ -62,12 +64,16 @@ def build_noise_sources(run: RunRecord, cohort: Cohort, spec: TaskSpec, secret: 
 
 
 def choose_sum_divisor(cohort: Cohort, summed: int) -> int:
-    """Return the divisor of the round's sum: the total weight `summed`, or in a private round the fixed expected number of clients."""
+    """Return the divisor of the round's sum: the total weight `summed`,
+    or in a private round the fixed expected number of clients.
+    """
     return summed if cohort.privacy is None else cohort.privacy.expected_clients
 
 
 class TileClipCounts(Protocol):
-    """What adaptive clipping needs of a tile: its accepted clients, and how many of their updates were within the clip norm."""
+    """What adaptive clipping needs of a tile:
+    its accepted clients, and how many of their updates were within the clip norm.
+    """
 
     @property
     def accepted(self) -> tuple[str, ...]: ...
@@ -79,7 +85,9 @@ class TileClipCounts(Protocol):
 def compute_spent_privacy(
     run: RunRecord, cohort: Cohort, tiles: Iterable[TileClipCounts], secret: bytes
 ) -> SpentPrivacy | None:
-    """Return the epsilon and delta spent up to this round, and the next round's clip norm; None if the run is not private."""
+    """Return the epsilon and delta spent up to this round, and the next round's clip norm;
+    None if the run is not private.
+    """
     settings = run.input.privacy
     privacy = cohort.privacy
     if settings is None or privacy is None:

@@ -1,4 +1,6 @@
-"""PromoteResult: make a run's version the live version if it passes its self-test and is no worse than the current live version."""
+"""PromoteResult: make a run's version the live version if it passes its self-test and is no worse than the
+current live version.
+"""
 
 import time
 
@@ -37,7 +39,8 @@ from edgetrain.storage.base import parse_record, read_record
 def promote_result(stores: RoundStores, promotions: Promotions, request: PromoteResultRequest) -> PublishedModel:
     """Promote the version or not, and end the run with the reason in its row. A decision is made only once.
 
-    If devices or sites have to measure a version first, the reply has that `evaluation`, and the state machine calls again after it.
+    If devices or sites have to measure a version first, the reply has that `evaluation`,
+    and the state machine calls again after it.
     If `request.error` is set, an earlier call has failed permanently, and this one only records that.
 
     Raises:
@@ -69,7 +72,10 @@ def promote_result(stores: RoundStores, promotions: Promotions, request: Promote
 def _promote_if_good_enough(
     stores: RoundStores, promotions: Promotions, run: RunRecord, manifest: Manifest, request: PromoteResultRequest
 ) -> RunPromotion | Evaluation:
-    """Promote the version if it is good enough and there was no earlier error. Return the outcome, or the evaluation that it needs."""
+    """Promote the version if it is good enough and there was no earlier error.
+
+    Return the outcome, or the evaluation that it needs.
+    """
     before = promotions.standing(run.task)
     pointer = None if before is None else parse_record(before.encode(), keys.served_pointer(run.task), ServedPointer)
     if pointer is not None and pointer.version == manifest.version:
@@ -119,7 +125,10 @@ def _judge_version(
 
 
 def _find_replaced(stores: RoundStores, run: RunRecord) -> Manifest | None:
-    """Return the live version. For a comparison at the owners, one that was only rolled out to all devices counts, too."""
+    """Return the live version.
+
+    For a comparison at the owners, one that was only rolled out to all devices counts, too.
+    """
     if run.compared_at is None:
         return find_live(stores.models, run.task)
     version = find_live_version(stores.models, stores.devices, run.task)

@@ -48,7 +48,8 @@ from edgetrain.storage.base import copy_verified, find_record, parse_record, rea
 
 
 def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: Clock = time.time) -> PublishedModel:
-    """Store program, weights and frozen model under the next version number, and finally the manifest, which makes the version valid.
+    """Store program, weights and frozen model under the next version number, and finally the manifest,
+    which makes the version valid.
 
     Raises:
         InvalidRunInput: the run is not private, and its data have a privacy budget by now.
@@ -100,7 +101,10 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
 
 
 def _end_evaluation(stores: RoundStores, run: RunRecord, version: int, clock: Clock) -> PublishedModel:
-    """Mark a run that only evaluates `version` as succeeded. The reply names that version, or the new one with the run's thresholds."""
+    """Mark a run that only evaluates `version` as succeeded.
+
+    The reply names that version, or the new one with the run's thresholds.
+    """
     reported = read_record(stores.runs, keys.reported_round(run.run_id, EVALUATION_ROUND), ReportedRound)
     metrics = reported.metrics
     result = RowResult(round=EVALUATION_ROUND, metric=main_metric(metrics), value=metrics.get(main_metric(metrics)))
@@ -135,7 +139,10 @@ def _publish_thresholds(
 
 
 def _set_published_version(row: RunRow, version: int, promote: bool) -> RunRow:
-    """Return the row of a run that has published a version. With `promote`, the run ends only when PromoteResult has decided."""
+    """Return the row of a run that has published a version.
+
+    With `promote`, the run ends only when PromoteResult has decided.
+    """
     promotion = row.promotion if row.model_version == version else None
     row = row.model_copy(update={"model_version": version, "promotion": promotion})
     if promote and promotion is None:
@@ -144,7 +151,9 @@ def _set_published_version(row: RunRow, version: int, promote: bool) -> RunRow:
 
 
 def _read_reported_round(stores: RoundStores, run: RunRecord, last: EvaluatedRound) -> ReportedRound | EvaluatedRound:
-    """Return the metrics that sites or devices reported for the published round, or the server's evaluation if they do not report."""
+    """Return the metrics that sites or devices reported for the published round,
+    or the server's evaluation if they do not report.
+    """
     key = keys.reported_round(run.run_id, last.closed.round)
     return read_record(stores.runs, key, ReportedRound) if last.is_reported else last
 
@@ -154,7 +163,8 @@ def _resolve_thresholds(
 ) -> tuple[float | None, float | None]:
     """Return a detector's score threshold, and the score below which a detection counts as uncertain.
 
-    They are the measured ones, or else those of the version that the run started from, which a private run does not inherit.
+    They are the measured ones, or else those of the version that the run started from,
+    which a private run does not inherit.
     """
     if measured.min_score is None:
         return read_base_thresholds(stores.models, run)
@@ -162,7 +172,9 @@ def _resolve_thresholds(
 
 
 def _read_version_weights(stores: RoundStores, run: RunRecord, last: EvaluatedRound) -> bytes:
-    """Return the weights file to publish: without auxiliary tensors, and with the normalisation statistics used in its evaluation."""
+    """Return the weights file to publish: without auxiliary tensors,
+    and with the normalisation statistics used in its evaluation.
+    """
     body = read_verified(stores.runs, last.closed.next.key, last.closed.next.sha256)
     if last.statistics is None:
         return encode(drop_auxiliary_tensors(decode_as_views(body))) if run.client.further or run.learner else body
@@ -227,7 +239,9 @@ def _set_detector_threshold(detector: bytes, min_score: float | None) -> bytes:
 def _store_version_file(
     stores: RoundStores, task: str, version: int, name: str, body: bytes | ModelPointer
 ) -> FileEntry:
-    """Store one file of a version, from bytes or as a verified copy of a run's model, and return its entry for the manifest."""
+    """Store one file of a version, from bytes or as a verified copy of a run's model,
+    and return its entry for the manifest.
+    """
     key = keys.model_file(task, version, name)
     if isinstance(body, ModelPointer):
         size = copy_verified(stores.runs, body.key, body.sha256, stores.models, key).size
@@ -245,7 +259,9 @@ def _build_lineage(
     quality: ModelResults | None,
     metrics: Iterable[str],
 ) -> dict[str, Any]:
-    """Return the manifest's lineage: the run, data and program that made the version, its quality, and its privacy loss."""
+    """Return the manifest's lineage: the run, data and program that made the version, its quality,
+    and its privacy loss.
+    """
     base = run.input.base_version
     privacy = last.closed.privacy
     lineage = {

@@ -1,4 +1,7 @@
-"""Record the metrics that sites or devices report. They measure a model when they get it: in the next round, or in a last evaluation."""
+"""Record the metrics that sites or devices report.
+
+They measure a model when they get it: in the next round, or in a last evaluation.
+"""
 
 from collections.abc import Mapping
 from dataclasses import replace
@@ -48,7 +51,9 @@ def record_reported_metrics(stores: RoundStores, run: RunRecord, request: RoundR
 
 
 def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> ReportedRound:
-    """Sum the tallies (evaluation counts) that sites or devices sent in this round or final evaluation, and return their metrics."""
+    """Sum the tallies (evaluation counts) that sites or devices sent in this round or final evaluation,
+    and return their metrics.
+    """
     number = _get_measured_round(request)
     reports = get_awaited_participants(run).read_reports(stores, request)
     spec = set_thresholds(read_spec(stores, run.task, run.program_id), run.thresholds)
@@ -120,7 +125,10 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
 def _read_omissions(
     stores: RoundStores, run: RunRecord, spec: TaskSpec, summed: TallySum, number: int
 ) -> Omissions | None:
-    """Return what the owners have left out, as others may see it. None: it is unknown, or the run's epsilon does not cover it."""
+    """Return what the owners have left out, as others may see it.
+
+    None: it is unknown, or the run's epsilon does not cover it.
+    """
     if summed.omissions is None or run.is_protected:
         return None
     told = decode_omissions(summed.omissions, summed.telling, _name_unit(spec))
@@ -143,7 +151,10 @@ def _get_measured_round(request: RoundRequest) -> int:
 
 
 def _sum_valid_tallies(stores: RoundStores, spec: TaskSpec, reports: MetricReports, *, from_devices: bool) -> TallySum:
-    """Sum the tallies that do not contradict themselves. If there is no usable sum, `total` is None and `why` has the reason."""
+    """Sum the tallies that do not contradict themselves.
+
+    If there is no usable sum, `total` is None and `why` has the reason.
+    """
     size = tally_size(spec, constant_box=from_devices)
 
     def find_tally_problem(tally: Tally) -> str | None:

@@ -1,4 +1,6 @@
-"""ReservePrivacy: charge a private round to the data's budget before any training, reserve the run's other rounds, and draw the clients."""
+"""ReservePrivacy: charge a private round to the data's budget before any training, reserve the run's other rounds,
+and draw the clients.
+"""
 
 import hashlib
 import secrets
@@ -38,11 +40,13 @@ def reserve_privacy(
 ) -> dict[str, int]:
     """Write the round's privacy parameters, once. Returns how many clients were drawn.
 
-    A round is charged once, however often its run is retried or resumed. `seeds` opens the store with the run's secret, by default
-    `stores.runs`. `describe` looks up the executions of other runs, so that a stopped run loses its reservation in the budget.
+    A round is charged once, however often its run is retried or resumed.
+    `seeds` opens the store with the run's secret, by default `stores.runs`.
+    `describe` looks up the executions of other runs, so that a stopped run loses its reservation in the budget.
 
     Raises:
-        PrivacyBudgetSpent: with this round the run would exceed its epsilon, or the data's budget has no room for its remaining rounds.
+        PrivacyBudgetSpent: with this round the run would exceed its epsilon,
+            or the data's budget has no room for its remaining rounds.
         InvalidRunInput: no amount of noise gives the run its epsilon.
         DataInvalid: the run's secret has changed.
     """
@@ -60,7 +64,9 @@ def reserve_privacy(
 def _reserve_round(
     stores: RoundStores, seeds: ObjectStore, request: RoundRequest, describe: Describe | None
 ) -> ReservedRound:
-    """Sample the round's clients, check the run's epsilon, charge the privacy budget, and return the round's privacy parameters."""
+    """Sample the round's clients, check the run's epsilon, charge the privacy budget,
+    and return the round's privacy parameters.
+    """
     run = read_run_record(stores.runs, request.run_id)
     number = request.round
     settings = run.input.privacy
@@ -78,8 +84,8 @@ def _reserve_round(
     epsilon = compute_epsilon(Uses(runs=(share,)), settings.delta)
     if settings.epsilon is not None and epsilon > settings.epsilon:
         raise PrivacyBudgetSpent(
-            f"round {number} would bring run {run.run_id!r} to epsilon {epsilon:.3g}, but its input allows {settings.epsilon:g}: start "
-            "another run from its model (base_version)"
+            f"round {number} would bring run {run.run_id!r} to epsilon {epsilon:.3g}, "
+            f"but its input allows {settings.epsilon:g}: start another run from its model (base_version)"
         )
     privacy = RoundPrivacy(
         clip_norm=_choose_clip_norm(stores, run, settings, number),
@@ -106,7 +112,9 @@ def _read_or_create_secret(seeds: ObjectStore, run: RunRecord, before: RoundPriv
 
 
 def _find_prior_share(run: RunRecord, clients: int, before: RoundPrivacy | None) -> RunShare:
-    """Return the run's entry for the privacy accountant, as it was before this round. In the first round, the noise is calibrated.
+    """Return the run's entry for the privacy accountant, as it was before this round.
+
+    In the first round, the noise is calibrated.
 
     `clients` is the number of imported clients, and `before` has the previous round's privacy parameters.
     """
@@ -124,7 +132,9 @@ def _find_prior_share(run: RunRecord, clients: int, before: RoundPrivacy | None)
 
 
 def _compute_model_privacy(run: RunRecord, share: RunShare, delta: float, *, is_measured: bool) -> ModelPrivacy | None:
-    """Return the privacy loss of the round's model, including that of the task's column statistics and of the versions it descends from."""
+    """Return the privacy loss of the round's model, including that of the task's column statistics and of the versions
+    it descends from.
+    """
     if run.origins is None:
         return None
     loss = None if run.origins.unprotected else compute_privacy_loss(run.origins.earlier.including(share), delta)
@@ -132,7 +142,9 @@ def _compute_model_privacy(run: RunRecord, share: RunShare, delta: float, *, is_
 
 
 def _choose_clip_norm(stores: RoundStores, run: RunRecord, settings: PrivacySettings, number: int) -> float:
-    """Return the clip norm of round `number`: the fixed one, or with adaptive clipping the one that the previous round computed."""
+    """Return the clip norm of round `number`:
+    the fixed one, or with adaptive clipping the one that the previous round computed.
+    """
     if settings.clip_norm != ADAPTIVE:
         return float(settings.clip_norm)
     if number == 1:

@@ -1,6 +1,7 @@
 """A federated run from its start to its published model: the state machine `FederatedTraining` as a loop.
 
-The steps are the deployed ones, so this is the quickest way to read how a run works. `edgetrain.sdk.simulation` uses it.
+The steps are the deployed ones, so this is the quickest way to read how a run works.
+`edgetrain.sdk.simulation` uses it.
 """
 
 from collections.abc import Callable, Mapping

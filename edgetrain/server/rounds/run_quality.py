@@ -1,4 +1,6 @@
-"""Record how well a run's published detector does at its score threshold, for the version's manifest and the run's report."""
+"""Record how well a run's published detector does at its score threshold,
+for the version's manifest and the run's report.
+"""
 
 from typing import Any, Final
 
@@ -39,10 +41,12 @@ DetectionsAndTruth = tuple[list[tuple[Detection, ...]], npt.NDArray[Any]]
 def record_detector_quality(
     stores: RoundStores, sessions: ClientSessions, program: Program | None, spec: TaskSpec, run: RunRecord, number: int
 ) -> None:
-    """Write `quality.json` of a detector after round `number`, if the cloud's test set or clients' tallies have measured it.
+    """Write `quality.json` of a detector after round `number`,
+    if the cloud's test set or clients' tallies have measured it.
 
     `program` is None if the task has its own trainer and the run is not simulated: then only clients run the model.
-    A run with `privacy` uses only a public test set. No private run reads training images for it, or names images to show.
+    A run with `privacy` uses only a public test set.
+    No private run reads training images for it, or names images to show.
     """
     key = keys.round_quality(run.run_id, number)
     last = read_record(stores.runs, keys.evaluated_round(run.run_id, number), EvaluatedRound)
@@ -67,7 +71,9 @@ def record_detector_quality(
 
 
 def read_published_weights(stores: RoundStores, last: EvaluatedRound) -> dict[str, npt.NDArray[np.float32]]:
-    """Return an evaluated round's weights as they are published: with the normalisation statistics used in its evaluation."""
+    """Return an evaluated round's weights as they are published:
+    with the normalisation statistics used in its evaluation.
+    """
     found: dict[str, npt.NDArray[np.float32]] = {}
     for part in filter(None, (last.closed.next, last.statistics)):
         found |= drop_auxiliary_tensors(weights.decode_as_views(read_verified(stores.runs, part.key, part.sha256)))
@@ -84,7 +90,9 @@ class _PublishedDetector:
         self._weights = read_published_weights(stores, last)
 
     def detect(self, examples: bytes, max_images: int | None = None, part: slice = ALL_ROWS) -> DetectionsAndTruth:
-        """Return the detections and the ground truth for the rows `part` of a file of examples, or for `max_images` spread over it."""
+        """Return the detections and the ground truth for the rows `part` of a file of examples,
+        or for `max_images` spread over it.
+        """
         tensors = weights.decode_as_views(examples)
         rows = part if max_images is None else spread_rows(len(tensors["x"]), max_images)
         objects = np.array(tensors[self.spec.y[0].name][rows])
@@ -99,7 +107,10 @@ def _measure_in_cloud(
     index: DataIndex,
     reported: ReportedRound | None,
 ) -> RunQuality:
-    """Measure the detector on the test set. Unless the run is private, also measure training images, and list the worst images."""
+    """Measure the detector on the test set.
+
+    Unless the run is private, also measure training images, and list the worst images.
+    """
     chosen = model.last.min_score or (None if reported is None else reported.min_score)
     min_score, chosen_on = resolve_threshold(stores.models, run, chosen, "validation")
     labels = model.spec.labels
@@ -127,7 +138,9 @@ def _measure_in_cloud(
 def _detect_training_sample(
     sessions: ClientSessions, model: _PublishedDetector, run: RunRecord, index: DataIndex, closed: ClosedRound
 ) -> DetectionsAndTruth | None:
-    """Run the detector on a sample of the training images of the round's imported clients, each read in its client's session."""
+    """Run the detector on a sample of the training images of the round's imported clients,
+    each read in its client's session.
+    """
     trained = {update.client for update in closed.updates if not is_remote(update.kind)}
     members = [member for member in index.clients if member.client in trained]
     members = [members[row] for row in spread_rows(len(members), MAX_SAMPLED_CLIENTS)]
@@ -151,7 +164,10 @@ def _build_quality(
     test: Findings,
     training: Findings | None = None,
 ) -> Quality:
-    """Return a detector's quality record. Without findings on the `training` data, it says why: they are private or remote."""
+    """Return a detector's quality record.
+
+    Without findings on the `training` data, it says why: they are private or remote.
+    """
     unmeasured: Unmeasured | None = None
     if training is None:
         unmeasured = "private" if run.is_protected else "remote"

@@ -19,7 +19,8 @@ from edgetrain.storage.base import find_record, read_record, write_record
 
 
 def record_reference(stores: RoundStores, program: Program | None, spec: TaskSpec, run: RunRecord, number: int) -> None:
-    """Write `reference.json` for the model of round `number`, once: of a test set that the run may describe, or else of the training rows.
+    """Write `reference.json` for the model of round `number`, once: of a test set that the run may describe,
+    or else of the training rows.
 
     The cloud does not run a trainer, so its reference has only the input. That of its simulation is the same.
     """
@@ -47,7 +48,10 @@ def record_reference(stores: RoundStores, program: Program | None, spec: TaskSpe
 
 
 def _may_describe(run: RunRecord, index: DataIndex) -> bool:
-    """Return whether a run may publish statistics of its test set without noise. No epsilon would cover those of clients' data."""
+    """Return whether a run may publish statistics of its test set without noise.
+
+    No epsilon would cover those of clients' data.
+    """
     if run.input.privacy is not None:
         return run.origins is not None and run.origins.metrics == "public"
     return not run.is_protected or has_public_test(index)

@@ -95,10 +95,13 @@ def select_clients(stores: RoundStores, request: RoundRequest, *, clock: Clock =
 
 
 def _compute_max_pause(batches: int, round_seconds: int) -> int:
-    """Return the longest pause, in seconds, before a throttled batch is retried. `batches` is the number that run concurrently.
+    """Return the longest pause, in seconds, before a throttled batch is retried.
 
-    Each attempt costs state transitions, so many batches pause longer. The last pause may delay the round's end, so none is longer than
-    a fifth of the round. A round of hours has longer pauses, so that a batch's attempts fit into the execution's history.
+    `batches` is the number that run concurrently.
+
+    Each attempt costs state transitions, so many batches pause longer.
+    The last pause may delay the round's end, so none is longer than a fifth of the round.
+    A round of hours has longer pauses, so that a batch's attempts fit into the execution's history.
     """
     return max(2, min(max(limits.THROTTLED_PAUSE_SECONDS, batches // 4, round_seconds // 400), round_seconds // 5))
 

@@ -36,7 +36,8 @@ Clock = Callable[[], float]
 
 @dataclass(frozen=True)
 class RoundStores:
-    """The stores of the steps. Data, runs and models are buckets; tickets are in the state table. Steps record metrics in `measures`.
+    """The stores of the steps. Data, runs and models are buckets; tickets are in the state table.
+    Steps record metrics in `measures`.
 
     `keeper` is set if a mask keeper is deployed.
     """
@@ -69,7 +70,9 @@ class RoundStores:
 
 
 class ClientSessions(Protocol):
-    """Opens the stores on behalf of one client, with access to only its data, its updates and its state table rows of one run."""
+    """Opens the stores on behalf of one client, with access to only its data,
+    its updates and its state table rows of one run.
+    """
 
     def open_stores(self, run_id: str, client: str) -> RoundStores:
         """Return the stores for this client in this run. They can also read what all clients of the run share.
@@ -89,7 +92,10 @@ class ProgramFiles:
 
 
 def read_run_index(stores: RoundStores, run: RunRecord) -> DataIndex:
-    """Return the index of the run's data. It never changes, and may list 100,000 clients, so it is read once for all rounds."""
+    """Return the index of the run's data.
+
+    It never changes, and may list 100,000 clients, so it is read once for all rounds.
+    """
     if run.index_key not in stores.indexes:
         stores.indexes.clear()
         stores.indexes[run.index_key] = read_index_of(stores.data, run)
@@ -97,18 +103,26 @@ def read_run_index(stores: RoundStores, run: RunRecord) -> DataIndex:
 
 
 def list_caveats(stores: RoundStores, run: RunRecord) -> tuple[str, ...]:
-    """Return why a run's figures on the imported test set may not hold. They come from the data, so a private run publishes none."""
+    """Return why a run's figures on the imported test set may not hold.
+
+    They come from the data, so a private run publishes none.
+    """
     return () if run.is_protected else read_run_index(stores, run).list_caveats(run.input.base_version)
 
 
 def with_lacking_classes(results: ResultsT, run: RunRecord, index: DataIndex, spec: TaskSpec) -> ResultsT:
-    """Name the classes that a run's examples lack. The index shows those of the training only if nothing else was trained on."""
+    """Name the classes that a run's examples lack.
+
+    The index shows those of the training only if nothing else was trained on.
+    """
     has_other_data = run.input.devices or run.input.sites or run.input.base_version is not None
     return name_lacking_classes(results, spec.labels, () if has_other_data or run.is_protected else index.untrained)
 
 
 def read_test_set(stores: RoundStores, test: FileEntry) -> bytes:
-    """Return a test set's file. It is read and verified once for all rounds, unless it is large, or its object is replaced or deleted.
+    """Return a test set's file.
+
+    It is read and verified once for all rounds, unless it is large, or its object is replaced or deleted.
 
     Raises:
         ObjectNotFound: the file does not exist.
@@ -130,7 +144,9 @@ def read_spec(stores: RoundStores, task: str, program_id: str) -> TaskSpec:
 
 
 def read_exchanged_spec(stores: RoundStores, run: RunRecord) -> TaskSpec:
-    """Return the task's spec with the tensors that the run's global models and updates have, including the strategy's auxiliary ones."""
+    """Return the task's spec with the tensors that the run's global models and updates have,
+    including the strategy's auxiliary ones.
+    """
     return read_spec(stores, run.task, run.program_id).exchanged(run.client)
 
 
@@ -149,7 +165,10 @@ def require_privacy(stores: RoundStores, run_input: RunInput) -> None:
 def require_quorum(
     accepted: int, refused: Sequence[Refusal], quorum: int, round_number: int, absence: str = ""
 ) -> None:
-    """Raise `QuorumNotReached` if fewer than `quorum` updates are left. The message names refusals, and the `absence` of clients."""
+    """Raise `QuorumNotReached` if fewer than `quorum` updates are left.
+
+    The message names refusals, and the `absence` of clients.
+    """
     if accepted < quorum:
         site_reasons = by_cause((one.client, f"{one.error}: {one.message}") for one in refused if one.kind == "site")
         reasons = site_reasons or "; ".join(

@@ -80,7 +80,10 @@ def start_run(stores: RoundStores, request: StartRunRequest, *, clock: Clock = t
 
 
 def _parse_run_input(given: Any) -> RunInput:
-    """Parse the run's input. If its only errors are unknown fields, the message adds that the deployment may be out of date."""
+    """Parse the run's input.
+
+    If its only errors are unknown fields, the message adds that the deployment may be out of date.
+    """
     try:
         return parse_input(given, stored=True)
     except InvalidRunInput as error:
@@ -94,7 +97,10 @@ def _parse_run_input(given: Any) -> RunInput:
 
 
 def _continue_after_hand_over(stores: RoundStores, given: Mapping[str, Any], now: float) -> RunPosition:
-    """Return the position of a handed-over run. Its row keeps naming the execution that handed it over, whose status is the run's."""
+    """Return the position of a handed-over run.
+
+    Its row keeps naming the execution that handed it over, whose status is the run's.
+    """
     try:
         part = ContinuedRun.model_validate(given)
     except ValidationError as error:
@@ -226,10 +232,12 @@ def _make_initial_model(stores: RoundStores, record: RunRecord, sha256: str | No
 
 
 def _take_over_run(execution_arn: str, rounds: int, row: RunRow) -> RunRow:
-    """Return the row of a run that this execution runs from now on, until `rounds` or its previous number of rounds are done.
+    """Return the row of a run that this execution runs from now on,
+    until `rounds` or its previous number of rounds are done.
 
-    A completed run stays unchanged, unless it gets more rounds. It also stays unchanged if this execution has already recorded its end,
-    or lost the run to another execution: then this is a late or repeated request, and nothing would record the run's end again.
+    A completed run stays unchanged, unless it gets more rounds.
+    It also stays unchanged if this execution has already recorded its end, or lost the run to another execution:
+    then this is a late or repeated request, and nothing would record the run's end again.
     """
     refuse_deleted_run(row, "resumed")
     if _is_complete(row, rounds) or execution_arn in (row.execution_arn, *row.earlier_executions):

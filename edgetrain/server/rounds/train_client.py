@@ -1,7 +1,7 @@
 """TrainClient: train the clients of one batch, one after the other, each with its own receipt and its own failure.
 
-While a client trains, the previous client's update is stored, which mostly means waiting for S3. A large update is stored before the next
-client begins, so that only one is in memory.
+While a client trains, the previous client's update is stored, which mostly means waiting for S3.
+A large update is stored before the next client begins, so that only one is in memory.
 """
 
 import logging
@@ -83,7 +83,9 @@ class ProgramCache:
         self._held = None
 
     def model(self, stores: RoundStores, pointer: ModelPointer) -> Tensors:
-        """Return a global model's weights, read only if it is not the cached one: one environment trains several batches of a round."""
+        """Return a global model's weights, read only if it is not the cached one:
+        one environment trains several batches of a round.
+        """
         if self._model[0] != pointer.sha256:
             self._model = "", {}  # one at a time
             self._model = (
@@ -107,8 +109,8 @@ def train_client(
 ) -> dict[str, int]:
     """Train every client of the batch that has no receipt yet, each in its own session.
 
-    Returns how many clients have a receipt now, and how many were finally refused. `note` receives a trainer's warnings, which are
-    meant only for the owner of the data.
+    Returns how many clients have a receipt now, and how many were finally refused.
+    `note` receives a trainer's warnings, which are meant only for the owner of the data.
 
     Raises:
         TransientError: some clients failed in a way that a retry may fix. The others are done.
@@ -138,7 +140,10 @@ def train_client(
 
 
 def _run_client_steps(clients: Iterable[ClientSteps[None]], *, overlap: bool) -> None:
-    """Train each client, and store its update. With `overlap`, another thread stores it while the next client trains."""
+    """Train each client, and store its update.
+
+    With `overlap`, another thread stores it while the next client trains.
+    """
     with ThreadPoolExecutor(1, thread_name_prefix="storing") as pool:
         storing: Future[None] | None = None
         for steps in clients:
@@ -155,7 +160,9 @@ def _run_client_steps(clients: Iterable[ClientSteps[None]], *, overlap: bool) ->
 
 @dataclass(frozen=True)
 class _BatchWork:
-    """The values that the clients of a batch share. `base` is the global model, and `code` the source of a user's own strategy."""
+    """The values that the clients of a batch share.
+    `base` is the global model, and `code` the source of a user's own strategy.
+    """
 
     run: RunRecord
     cohort: Cohort
@@ -172,7 +179,9 @@ class _BatchWork:
 def _read_batch_work(
     stores: RoundStores, programs: ProgramCache, request: TrainClientRequest, clock: Clock, note: Callable[[str], None]
 ) -> _BatchWork:
-    """Read what the clients of a batch share: the run, the cohort, the training program, the global model and any own strategy's code."""
+    """Read what the clients of a batch share: the run, the cohort, the training program,
+    the global model and any own strategy's code.
+    """
     run = read_run_record(stores.runs, request.run_id)
     cohort = read_record(stores.runs, keys.cohort(run.run_id, request.round), Cohort)
     program = programs.get(stores, run.task, run.program_id, run.thresholds)
@@ -191,7 +200,10 @@ def _read_batch_work(
 
 
 def _train_or_refuse(stores: RoundStores, work: _BatchWork, client: str) -> ClientSteps[bool]:
-    """Train a client and return True, or record a refusal and return False. An error that a retry may fix is recorded and raised."""
+    """Train a client and return True, or record a refusal and return False.
+
+    An error that a retry may fix is recorded and raised.
+    """
     try:
         yield from _train_one(stores, work, client)
     except PermanentError as error:
@@ -207,7 +219,10 @@ def _train_or_refuse(stores: RoundStores, work: _BatchWork, client: str) -> Clie
 
 
 def _train_one(stores: RoundStores, work: _BatchWork, client: str) -> ClientSteps[None]:
-    """Train a client, yield, and then store its state, update and receipt. A client that already has a receipt is skipped."""
+    """Train a client, yield, and then store its state, update and receipt.
+
+    A client that already has a receipt is skipped.
+    """
     run = work.run
     cohort = work.cohort
     started = work.clock()
@@ -267,7 +282,9 @@ def _make_update(stores: RoundStores, work: _BatchWork, member: ClientData) -> T
 
 
 def _store_update(stores: RoundStores, cohort: Cohort, member: ClientData, update: Body) -> StoredObject:
-    """Store the update, or return the stored one: a retry on another kind of CPU computes other bits, and the first ones count."""
+    """Store the update, or return the stored one: a retry on another kind of CPU computes other bits,
+    and the first ones count.
+    """
     key = keys.update(cohort.run_id, cohort.round, member.client)
     stored = stores.runs.put_once(key, update).stored
     if not stored.sha256:
@@ -278,7 +295,10 @@ def _store_update(stores: RoundStores, cohort: Cohort, member: ClientData, updat
 
 
 def read_client_examples(stores: RoundStores, program: Program, member: ClientData) -> ClientExamples:
-    """Read a client's verified examples as inputs and targets, with any sample weights. Raise `DataInvalid` if the index disagrees."""
+    """Read a client's verified examples as inputs and targets, with any sample weights.
+
+    Raise `DataInvalid` if the index disagrees.
+    """
     try:
         body = read_verified(stores.data, member.key, member.sha256)
     except ObjectNotFound as error:
@@ -294,7 +314,10 @@ def read_client_examples(stores: RoundStores, program: Program, member: ClientDa
 
 
 def _record_refusal(stores: RoundStores, cohort: Cohort, client: str, error: Exception) -> None:
-    """Store a client's refusal in the state table. An error that is not an `UpdateRefused` is recorded as `TrainingFailed`."""
+    """Store a client's refusal in the state table.
+
+    An error that is not an `UpdateRefused` is recorded as `TrainingFailed`.
+    """
     if not isinstance(error, UpdateRefused):
         error = TrainingFailed(f"{type(error).__name__}: {error}")
     error.client = client

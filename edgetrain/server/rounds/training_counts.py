@@ -10,7 +10,10 @@ from edgetrain.storage.base import ObjectStore, find_record, write_record
 
 
 def has_training_counts(run: RunRecord) -> bool:
-    """Return whether a run's sums may describe all that its model has learned. A base version has learned from other rows."""
+    """Return whether a run's sums may describe all that its model has learned.
+
+    A base version has learned from other rows.
+    """
     return run.learner is not None and run.trains_at_owners and not run.is_protected and run.input.base_version is None
 
 

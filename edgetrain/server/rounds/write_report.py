@@ -13,7 +13,8 @@ from edgetrain.server.rounds.shared import RoundStores
 def write_report(stores: RoundStores, request: WriteReportRequest) -> WrittenReport:
     """Write the report, once for each execution that ends: a run that failed and was resumed has two.
 
-    No report is written for an execution that was refused before the run existed, or that does not own the run it names.
+    No report is written for an execution that was refused before the run existed,
+    or that does not own the run it names.
     """
     run_id = resolve_run_id(request.execution_arn, request.input)
     try:

@@ -1,4 +1,7 @@
-"""Makes the pretrained detectors of a new deployment live. Each step can be repeated, and none replaces anything of the user's."""
+"""Makes the pretrained detectors of a new deployment live.
+
+Each step can be repeated, and none replaces anything of the user's.
+"""
 
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, replace
@@ -22,7 +25,9 @@ from edgetrain.storage.base import ObjectStore
 
 @dataclass(frozen=True, kw_only=True)
 class FirstDetectors:
-    """Serves the detectors in a deployment that has the shared endpoint. `own_endpoints` are the tasks that have another one."""
+    """Serves the detectors in a deployment that has the shared endpoint.
+    `own_endpoints` are the tasks that have another one.
+    """
 
     data: ObjectStore
     models: ObjectStore

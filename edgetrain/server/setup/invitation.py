@@ -1,4 +1,7 @@
-"""Gives the owner of an e-mail address the operator role. Cognito mails the first password, so that no log or output has it."""
+"""Gives the owner of an e-mail address the operator role.
+
+Cognito mails the first password, so that no log or output has it.
+"""
 
 import hashlib
 import re
@@ -103,7 +106,10 @@ class OperatorInvitation:
 
 
 def list_names(address: str) -> tuple[str, str]:
-    """Return the names that an address can get, the better one first. A name cannot be an address, because that is its alias."""
+    """Return the names that an address can get, the better one first.
+
+    A name cannot be an address, because that is its alias.
+    """
     name = re.sub(r"[^a-z0-9._-]", "-", address.partition("@")[0]).lstrip("._-")[:MAX_NAME_CHARACTERS] or "operator"
     return name, f"{name}-{hashlib.sha256(address.encode()).hexdigest()[:6]}"
 

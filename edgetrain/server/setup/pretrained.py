@@ -1,4 +1,7 @@
-"""Registers a pretrained detector as a version of a task. Each function can be repeated, and continues an interrupted call."""
+"""Registers a pretrained detector as a version of a task.
+
+Each function can be repeated, and continues an interrupted call.
+"""
 
 import hashlib
 import json
@@ -26,7 +29,9 @@ Clock = Callable[[], float]
 
 @dataclass(frozen=True, kw_only=True)
 class PretrainedDetector:
-    """A detector with its origin, and its expected detections in `golden_image`. `load` is only called if its files are needed."""
+    """A detector with its origin, and its expected detections in `golden_image`.
+    `load` is only called if its files are needed.
+    """
 
     lineage: Mapping[str, Any]
     golden: GoldenTest
@@ -97,7 +102,8 @@ def register_next_version(
         if detector.is_version(manifest):
             return Registered(manifest, is_new=False)
     files = detector.load()
-    # Imports of the same bytes get the same number, so an interrupted one is continued, and concurrent ones write the same files.
+    # Imports of the same bytes get the same number, so an interrupted one is continued,
+    # and concurrent ones write the same files.
     digest = hashlib.sha256(b"".join(files[name] for name in sorted(files))).hexdigest()
     version = state_table.claim_version(task, f"{detector.source}#{digest}")
     return _publish(models, task, version, detector, files, clock)
@@ -121,7 +127,10 @@ def _publish(
 
 
 def store_version_file(models: ObjectStore, task: str, version: int, name: str, body: bytes, source: str) -> FileEntry:
-    """Store a file from `source` in a version, and return its entry. Raises `DataInvalid` if another content is there."""
+    """Store a file from `source` in a version, and return its entry.
+
+    Raises `DataInvalid` if another content is there.
+    """
     key = keys.model_file(task, version, name)
     if not models.put_once(key, body).created and models.get(key) != body:
         raise DataInvalid(f"{key} has unexpected content: it differs from the file in {source}")
@@ -130,15 +139,18 @@ def store_version_file(models: ObjectStore, task: str, version: int, name: str, 
 
 def _make_version_taken_error(detector: PretrainedDetector, why: str) -> UsageError:
     return UsageError(
-        f"version {FIRST_VERSION} of task {PRETRAINED_TASK!r} is not the pretrained detector {detector.source} ({why}): "
-        "the pretrained detector can only be registered as the first version"
+        f"version {FIRST_VERSION} of task {PRETRAINED_TASK!r} is not the pretrained detector {detector.source} "
+        f"({why}): the pretrained detector can only be registered as the first version"
     )
 
 
 def register_small_detector(
     models: ObjectStore, state_table: StateTable, detector: PretrainedDetector, say: Callable[[str], None]
 ) -> bool:
-    """Register the small detector, unless the deployment has a version of its task. Returns whether it was registered."""
+    """Register the small detector, unless the deployment has a version of its task.
+
+    Returns whether it was registered.
+    """
     if read_manifests(models, PRETRAINED_TASK):
         return False
     manifest = register_first_version(models, state_table, detector).manifest

@@ -25,7 +25,8 @@ class Sample:
 
     data: Mapping[str, bytes]
     models: Mapping[str, bytes]
-    #: The id of the same program before an import has added the names of its data, as `edgetrain tasks build` stores it.
+    #: The id of the same program before an import has added the names of its data,
+    #: as `edgetrain tasks build` stores it.
     bare_program_id: str
 
     def to_entries(self) -> dict[str, bytes]:
@@ -59,7 +60,8 @@ def is_sample_in_use(data: ObjectStore, models: ObjectStore) -> bool:
 def add_sample(data: ObjectStore, models: ObjectStore, load: Callable[[], Sample], say: Callable[[str], None]) -> bool:
     """Store the sample, unless its task has data, versions or a program of the user's. Returns whether it did.
 
-    The pointers are written last, and only where there are none: runs never see a part, and an import of the user's wins.
+    The pointers are written last, and only where there are none:
+    runs never see a part, and an import of the user's wins.
 
     Raises:
         DataInvalid: a stored object of the sample was modified.

@@ -74,7 +74,9 @@ def make_config(sign_in_url: str, client_id: str, own_endpoints: Iterable[str]) 
 
 @dataclass(frozen=True, kw_only=True)
 class Published:
-    """A change of a site: the keys that were `uploaded` and `removed`, the number of other files, and the id of the invalidation."""
+    """A change of a site: the keys that were `uploaded` and `removed`, the number of other files,
+    and the id of the invalidation.
+    """
 
     url: str
     bucket: str
@@ -150,7 +152,10 @@ class SitePublisher:
         )
 
     def publish_unless_custom(self, load: Callable[[], Mapping[str, bytes]], say: Say) -> bool:
-        """Publish the application's web app, and return True. A page of the user's stays, and gets only the configuration."""
+        """Publish the application's web app, and return True.
+
+        A page of the user's stays, and gets only the configuration.
+        """
         stored = dict(self._list_objects())
         if INDEX not in stored or self._s3.head_object(Bucket=self._site.bucket, Key=INDEX).get("Metadata") != CUSTOM:
             self.publish(load(), say)
@@ -173,7 +178,10 @@ class SitePublisher:
         )
 
     def _upload(self, file: WebFile, stored: Mapping[str, str], say: Say) -> bool:
-        """Upload a file, unless it is stored as it should be. `stored` has the entity tags. Return whether it was uploaded."""
+        """Upload a file, unless it is stored as it should be.
+
+        `stored` has the entity tags. Return whether it was uploaded.
+        """
         if self._is_stored(file, stored.get(file.key)):
             return False
         say(f"uploading {file.key}")
@@ -198,7 +206,10 @@ class SitePublisher:
         return self._read_superseded_time(file.key) is None
 
     def _retire(self, keys: list[str]) -> list[str]:
-        """Mark files that the site no longer uses. Returns the keys of those that were marked long enough ago to be deleted."""
+        """Mark files that the site no longer uses.
+
+        Returns the keys of those that were marked long enough ago to be deleted.
+        """
         gone = []
         for key in keys:
             since = self._read_superseded_time(key)

@@ -1,4 +1,6 @@
-"""The ended attempts of a task's schedules, and one row that sums them up, so that no reader needs them all (ADR 86)."""
+"""The ended attempts of a task's schedules, and one row that sums them up,
+so that no reader needs them all (ADR 86).
+"""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -124,7 +126,10 @@ class AttemptStore:
         return self._read_row(task).unread_after is None
 
     def add_up_earlier(self, task: str) -> int:
-        """Add the next page of attempts from earlier releases to a task's totals. Return their number, which is 0 at the end."""
+        """Add the next page of attempts from earlier releases to a task's totals.
+
+        Return their number, which is 0 at the end.
+        """
         known = self._read_row(task)
         if known.unread_after is None:
             return 0

@@ -1,4 +1,7 @@
-"""Carry a stored version's weights over to a stored program (`edgetrain.models.warm_start`). Importing this module imports NumPy."""
+"""Carry a stored version's weights over to a stored program (`edgetrain.models.warm_start`).
+
+Importing this module imports NumPy.
+"""
 
 from functools import partial
 

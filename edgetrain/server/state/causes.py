@@ -12,8 +12,9 @@ CAUSE_CHARACTERS = 2000
 def failure_of(error: str, cause: str) -> RunFailure:
     """Extract the error's original name and message from what a `Catch` received.
 
-    A Lambda function's cause is JSON with the message in it. A nested execution's cause is its description, which contains the error and
-    the message with which it ended; a training job's is similar. Anything else is the message itself.
+    A Lambda function's cause is JSON with the message in it. A nested execution's cause is its description,
+    which contains the error and the message with which it ended; a training job's is similar.
+    Anything else is the message itself.
     """
     document = _object(cause)
     if isinstance(document.get("errorMessage"), str):

@@ -33,7 +33,10 @@ class ChangeStore:
         return ChangesDocument(changes=tuple(changes), next=last)
 
     def search(self, targets: Mapping[str, str], limit: int, after: str | None = None) -> ChangesDocument:
-        """Return at most `limit` changes that have any of these details. One call reads a bounded part of the record."""
+        """Return at most `limit` changes that have any of these details.
+
+        One call reads a bounded part of the record.
+        """
         page = self.page(limits.SEARCHED_CHANGES, after)
         found = [one for one in page.changes if targets.items() & one.details.items()]
         following = found[limit - 1].id if len(found) > limit else page.next
@@ -41,5 +44,8 @@ class ChangeStore:
 
 
 def new_position(now: float) -> str:
-    """Return the position of a change. It cannot be guessed, so a function that cannot read the record cannot overwrite others'."""
+    """Return the position of a change.
+
+    It cannot be guessed, so a function that cannot read the record cannot overwrite others'.
+    """
     return f"{END_OF_TIME - round(now * 10**6):017d}-{secrets.token_hex(8)}"

@@ -35,8 +35,8 @@ def read_index(data: ObjectStore, task: str) -> DataIndex:
         )
     if index is None and task == SAMPLE_TASK:
         raise DataNotFound(
-            f"DataBucket has no data for task {task!r}: run `edgetrain setup`, on AWS `edgetrain setup --cloud aws`, which imports them; "
-            f"or import some with `edgetrain data import --task {task}`"
+            f"DataBucket has no data for task {task!r}: run `edgetrain setup`, on AWS `edgetrain setup --cloud aws`, "
+            f"which imports them; or import some with `edgetrain data import --task {task}`"
         )
     if index is None:
         raise DataNotFound(
@@ -52,7 +52,10 @@ def find_index(data: ObjectStore, task: str) -> DataIndex | None:
 
 
 def write_index(data: ObjectStore, index: DataIndex) -> DataIndex:
-    """Store the index unless it exists, and return the stored one. A retired one is replaced, because its objects are stored again."""
+    """Store the index unless it exists, and return the stored one.
+
+    A retired one is replaced, because its objects are stored again.
+    """
     stored = write_record(data, keys.dataset_index(index.task, index.dataset_id), index)
     if stored.is_retired:
         replace_index(data, index)
@@ -69,8 +72,8 @@ def replace_index(data: ObjectStore, index: DataIndex) -> None:
 def read_program(models: ObjectStore, index: DataIndex) -> tuple[ProgramPointer, TaskSpec]:
     """Return the program that a run trains on these data: the task's current one, or the previous one.
 
-    An import that was interrupted between its two pointers leaves a new program next to the previous data, which still use the previous
-    program.
+    An import that was interrupted between its two pointers leaves a new program next to the previous data,
+    which still use the previous program.
 
     Raises:
         TaskNotBuilt: there is none.
@@ -79,7 +82,8 @@ def read_program(models: ObjectStore, index: DataIndex) -> tuple[ProgramPointer,
     program = find_record(models, keys.program_pointer(index.task), ProgramPointer)
     if program is None:
         raise TaskNotBuilt(
-            f"ModelsBucket has no training program for task {index.task!r}: build it first with `edgetrain tasks build {index.task}`"
+            f"ModelsBucket has no training program for task {index.task!r}: "
+            f"build it first with `edgetrain tasks build {index.task}`"
         )
     spec = _read_spec(models, program)
     if difference(index, spec) is not None and program.previous is not None:
@@ -117,7 +121,9 @@ def find_spec_by_hash(models: ObjectStore, task: str, sha256: str) -> TaskSpec |
 
 
 def may_have_notes(models: ObjectStore, wanted: RunInput) -> bool:
-    """Return whether `check_run` chooses among the defaults of the task's current program, or may have other notes on a run."""
+    """Return whether `check_run` chooses among the defaults of the task's current program,
+    or may have other notes on a run.
+    """
     if (spec := find_current_spec(models, wanted.task)) is None:
         return False
     if wanted.personal or describe_score(wanted, spec) or normalises_batches(spec):
@@ -138,7 +144,9 @@ def find_base_version(models: ObjectStore, run_input: RunInput) -> Manifest | No
 
 
 def find_job_archive(models: ObjectStore, program: ProgramPointer) -> str | None:
-    """Return the key of the archive that a training job gets for this program (`edgetrain.tasks.files.job_archive`), if there is one."""
+    """Return the key of the archive that a training job gets for this program (`edgetrain.tasks.files.job_archive`),
+    if there is one.
+    """
     key = keys.job_archive(program.task, program.program_id, program.task_sha256)
     return None if models.find(key) is None else key
 

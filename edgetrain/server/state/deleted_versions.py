@@ -21,7 +21,8 @@ def refuse_deleted_version(get: Callable[[str], bytes], task: str, version: int)
     """Raise `ModelNotFound` if a version was deleted. `get` reads ModelsBucket."""
     if (deleted_at := read_deletion_time(get, task, version)) is not None:
         raise ModelNotFound(
-            f"version {version} of task {task!r} was deleted on {deleted_at[:10]}: choose another from `edgetrain models list`"
+            f"version {version} of task {task!r} was deleted on {deleted_at[:10]}: "
+            "choose another from `edgetrain models list`"
         )
 
 

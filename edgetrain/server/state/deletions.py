@@ -28,7 +28,10 @@ def content_of(runs: ObjectStore, run_id: str) -> dict[int, RoundContent]:
 
 
 def delete_content(runs: ObjectStore, run_id: str, deletion: Deletion, content: RoundContent) -> None:
-    """Write the record, then delete the updates, then the sums. In this order, a verification never misses an object without a cause."""
+    """Write the record, then delete the updates, then the sums.
+
+    In this order, a verification never misses an object without a cause.
+    """
     write_record(runs, keys.deletion(run_id, deletion.round, deletion.client), deletion)
     runs.delete(content.updates)
     runs.delete(content.sums)

@@ -1,4 +1,7 @@
-"""Choose how a run without rounds measures a version whose task may have changed (ADR 65). Importing this module imports NumPy."""
+"""Choose how a run without rounds measures a version whose task may have changed (ADR 65).
+
+Importing this module imports NumPy.
+"""
 
 from dataclasses import replace
 
@@ -38,7 +41,10 @@ def plan_evaluation(
 def _choose_program(
     models: ObjectStore, base: Manifest, own: TaskSpec, program: ProgramPointer, spec: TaskSpec, *, is_remote: bool
 ) -> EvaluationPlan:
-    """Return the plan without regard to thresholds. `own` is the version's spec, and `spec` that of the task's current `program`."""
+    """Return the plan without regard to thresholds.
+
+    `own` is the version's spec, and `spec` that of the task's current `program`.
+    """
     classes = match_classes(own, spec)
     inputs = match_inputs(own, spec)
     loss = _explain_loss(own, spec)

@@ -46,13 +46,17 @@ def require_live_version(models: ObjectStore, devices: DeviceStore | None, task:
     """Return the task's live version, or raise `ModelNotFound`."""
     if (version := find_live_version(models, devices, task)) is None:
         raise ModelNotFound(
-            f"task {task!r} has no live version: promote one, roll one out to all devices, or name a version by its number"
+            f"task {task!r} has no live version: promote one, roll one out to all devices, "
+            "or name a version by its number"
         )
     return version
 
 
 def resolve_base_version(models: ObjectStore, devices: DeviceStore | None, given: Input) -> Input:
-    """Return the input with a number in place of the `base_version` `live`. Raises `ModelNotFound` if no version is live."""
+    """Return the input with a number in place of the `base_version` `live`.
+
+    Raises `ModelNotFound` if no version is live.
+    """
     if given.base_version != LIVE_VERSION:
         return given
     return given.model_copy(update={"base_version": require_live_version(models, devices, given.task)})

@@ -74,7 +74,10 @@ PURPOSE: Final = {"purpose": "edgetrain mask keeper"}
 
 
 def read_private_key(rows: TableRows, kms: Any, key_id: str, fresh: bytes) -> bytes:
-    """Return the keeper's private key, which is `fresh` if it has none yet. KMS decrypts it only for the keeper's role."""
+    """Return the keeper's private key, which is `fresh` if it has none yet.
+
+    KMS decrypts it only for the keeper's role.
+    """
     partition, sort = row_keys.KEEPER_KEY
     with translated("the mask keeper's key"):
         row = rows.get(partition, sort, SealedKey)

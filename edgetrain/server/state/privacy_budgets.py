@@ -15,7 +15,10 @@ Describe = Callable[[str], Execution | None]
 
 
 def running_runs(state_table: StateTable, budget: PrivacyBudget, describe: Describe | None) -> set[str]:
-    """Return the runs that have reserved rounds and are in progress. Only `describe` shows that an execution was stopped."""
+    """Return the runs that have reserved rounds and are in progress.
+
+    Only `describe` shows that an execution was stopped.
+    """
 
     def is_running(run_id: str) -> bool:
         row = find_row(state_table, run_id)
@@ -27,7 +30,9 @@ def running_runs(state_table: StateTable, budget: PrivacyBudget, describe: Descr
 
 
 def charged_devices(tickets: TicketStore, budget: PrivacyBudget) -> list[DeviceRounds]:
-    """Return the private rounds of a task's devices and browsers; of a large fleet, only those of the busiest, from the index."""
+    """Return the private rounds of a task's devices and browsers; of a large fleet, only those of the busiest,
+    from the index.
+    """
     if not any(share.has_devices for share in budget.runs):
         return []
     clients = [*islice(tickets.all_checked_in(budget.task), limits.SAMPLED_DEVICES + 1)]

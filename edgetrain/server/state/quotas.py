@@ -8,7 +8,8 @@ from edgetrain.storage.failures import code_of, translated
 
 
 def concurrency_quota(functions: Any) -> int | None:
-    """Return the concurrent executions that functions without a reservation share, or None if the caller may not read them.
+    """Return the concurrent executions that functions without a reservation share,
+    or None if the caller may not read them.
 
     `functions` is a client of Lambda.
 

@@ -11,7 +11,10 @@ from edgetrain.storage.base import ObjectStore
 
 
 def warn_if_still_served(models: ObjectStore, schedules: Iterable[TaskSchedule], rollout: Rollout | None) -> str | None:
-    """Return a sentence if the API serves the version that a roll-out has rejected. `schedules` are those of its task."""
+    """Return a sentence if the API serves the version that a roll-out has rejected.
+
+    `schedules` are those of its task.
+    """
     if rollout is None or rollout.rejected_version is None:
         return None
     pointer = read_served_pointer(models, rollout.ordered.task)
@@ -32,7 +35,10 @@ def announce_pause(schedules: Iterable[TaskSchedule]) -> str | None:
     """Return a sentence if a rollback will pause one of its task's `schedules`."""
     for one in schedules:
         if one.purpose == "retrain" and not (one.is_paused or one.is_removed):
-            return f"The schedule that retrains task {one.task} pauses: `edgetrain schedule {one.task} --now` continues it."
+            return (
+                f"The schedule that retrains task {one.task} pauses: "
+                f"`edgetrain schedule {one.task} --now` continues it."
+            )
     return None
 
 

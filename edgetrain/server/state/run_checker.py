@@ -34,7 +34,10 @@ class RunChecker:
 
 
 def settle_default_masks(checker: RunChecker, run_input: dict[str, Any], say: Callable[[str], None]) -> dict[str, Any]:
-    """Say whether a learner's new run masks its sums. Return its input, which declines masks if only they would need more devices."""
+    """Say whether a learner's new run masks its sums.
+
+    Return its input, which declines masks if only they would need more devices.
+    """
     wanted = parse_input(run_input)
     spec = find_current_spec(checker.stores.models, wanted.task)
     if spec is None or spec.learner is None:

@@ -109,7 +109,10 @@ class StoredContext:
         return add_task_devices(self.stores, given, time.time())
 
     def index(self, run_input: RunInput) -> DataIndex:
-        """Return the task's current data. Only functions need some, but any run uses their test set if there are some."""
+        """Return the task's current data.
+
+        Only functions need some, but any run uses their test set if there are some.
+        """
         task = run_input.task
         if not run_input.devices and not has_trainer(self.stores.models, task):
             return read_index(self.stores.data, task)

@@ -48,8 +48,9 @@ def settled(
 ) -> RunState:
     """Return the state of a run.
 
-    An aborted or timed-out execution cannot update the run's row. If the row says RUNNING, look at the execution (`describe`, see
-    `Executions`), and if that has ended read the row again: it may have recorded its end, or another may have resumed the run.
+    An aborted or timed-out execution cannot update the run's row. If the row says RUNNING,
+    look at the execution (`describe`, see `Executions`), and if that has ended read the row again:
+    it may have recorded its end, or another may have resumed the run.
     """
     while row.status == "RUNNING":
         execution = describe(row.execution_arn) or assume_execution(row, clock())
@@ -104,8 +105,8 @@ def refuse_deleted_run(row: RunRow | None, action: str, error: type[PermanentErr
     """Raise `error` if only a run's records are left. `action` is a participle, such as "resumed"."""
     if row is not None and row.deleted_at is not None:
         raise error(
-            f"run {row.run_id!r} was deleted on {row.deleted_at[:10]}, so it cannot be {action}: `edgetrain runs show {row.run_id}` shows "
-            "its records, and a new run needs another id"
+            f"run {row.run_id!r} was deleted on {row.deleted_at[:10]}, so it cannot be {action}: "
+            f"`edgetrain runs show {row.run_id}` shows its records, and a new run needs another id"
         )
 
 
@@ -122,7 +123,10 @@ def read_index_of(data: ObjectStore, run: RunRecord) -> DataIndex:
 
 
 def last_updates(runs: ObjectStore, run: RunRecord, round_number: int) -> dict[str, CountedUpdate]:
-    """Return each client's last counted update after a round. There are none before the first, or if clients keep no state."""
+    """Return each client's last counted update after a round.
+
+    There are none before the first, or if clients keep no state.
+    """
     if not round_number or not run.client.has_state:
         return {}
     return read_record(runs, keys.counted_updates(run.run_id, round_number), CountedUpdates).clients

@@ -69,7 +69,9 @@ class _Count(Contract):
 
 
 class StoredRunIndex(RunIndex):
-    """The index in the state table. It is computed until the first start of a run has added those of earlier versions."""
+    """The index in the state table.
+    It is computed until the first start of a run has added those of earlier versions.
+    """
 
     def __init__(self, rows: TableRows, list_rows: Callable[[], list[RunRow]]) -> None:
         super().__init__(list_rows)
@@ -148,7 +150,10 @@ class StoredRunIndex(RunIndex):
         return find_cause(row, {place.run_id: place for place in places})
 
     def _claim_number(self, row: RunRow) -> RunPlace:
-        """Take the task's next number. Of two runs that start at the same time, one gets it, and the other tries again."""
+        """Take the task's next number.
+
+        Of two runs that start at the same time, one gets it, and the other tries again.
+        """
         prefix = row_keys.dynamo_run_numbers(row.task)
         while True:
             recent, _ = self._rows.page(INDEX, RunPlace, limit=RECENT_NUMBERS, prefix=prefix)

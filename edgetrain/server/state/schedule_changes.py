@@ -27,7 +27,8 @@ def change_schedule(
         if row is None or row.is_removed:
             kind, option = (" that only measures", " and --rounds 0") if name == "evaluate" else ("", "")
             raise UsageError(
-                f"task {task!r} has no schedule{kind}: set one with `edgetrain schedule {task} --every 7d --monthly-dollars 5`{option}"
+                f"task {task!r} has no schedule{kind}: "
+                f"set one with `edgetrain schedule {task} --every 7d --monthly-dollars 5`{option}"
             )
         return row.model_copy(update=choose_fields(row))
 
@@ -35,7 +36,10 @@ def change_schedule(
 
 
 def pause_schedule(store: ScheduleStore, task: str, name: ScheduleName, now: datetime) -> ScheduleEntry:
-    """Let a schedule begin no further attempt. One that is paused already keeps its reason. Raises as `change_schedule` does."""
+    """Let a schedule begin no further attempt.
+
+    One that is paused already keeps its reason. Raises as `change_schedule` does.
+    """
     fields = {"is_paused": True, "is_paused_by_operator": True, "paused_at": format_time(now), "asked_at": None}
     return store.summarise(change_schedule(store, task, name, lambda row: {} if row.is_paused else fields), now)
 

@@ -1,4 +1,7 @@
-"""Check a schedule as far as that is possible before its first attempt, and store it. The command and the API both do so here."""
+"""Check a schedule as far as that is possible before its first attempt, and store it.
+
+The command and the API both do so here.
+"""
 
 import re
 from collections.abc import Mapping
@@ -91,7 +94,8 @@ def refuse_own_fields(given: Mapping[str, Any]) -> None:
 def split_consent(
     document: Mapping[str, Any], options: Mapping[str, Any], *, has_stages: bool
 ) -> tuple[dict[str, Any], dict[str, Any]]:
-    """Return a run's `document` without `DECIDED_BY_ATTEMPTS`, and the field with the user's answer to a change of interface, if any.
+    """Return a run's `document` without `DECIDED_BY_ATTEMPTS`,
+    and the field with the user's answer to a change of interface, if any.
 
     The `options` override the document's fields.
 
@@ -162,7 +166,10 @@ def _check_epsilon(checked: CheckedRun, total: float | None) -> None:
 
 
 def _describe_attempts(checked: CheckedRun, find_site: places.FindSite) -> list[str]:
-    """Return what is known now about the attempts' results. Raises `UsageError` if a private version must not be measured."""
+    """Return what is known now about the attempts' results.
+
+    Raises `UsageError` if a private version must not be measured.
+    """
     run = checked.input
     spec = checked.spec
     said = [*checked.notes, *checked.carried, *(checked.site_needs.sentences() if checked.site_needs else ())]

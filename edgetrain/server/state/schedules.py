@@ -53,7 +53,10 @@ class ScheduleStore:
         return {item["SK"]["S"]: item.get(BODY, {}).get("S", "") for item in items}
 
     def schedules(self, task: str | None = None) -> list[TaskSchedule]:
-        """Return the schedules of a task, or of all tasks. An unreadable one is logged here, and makes RunSchedules fail."""
+        """Return the schedules of a task, or of all tasks.
+
+        An unreadable one is logged here, and makes RunSchedules fail.
+        """
         found = []
         for key, body in self.read_unparsed(task).items():
             try:
@@ -92,7 +95,10 @@ class ScheduleStore:
         return self.change(schedule.task, schedule.name, lambda row: (row or schedule).model_copy(update=fields))
 
     def delete(self, schedule: TaskSchedule) -> None:
-        """Delete a schedule unless it has changed since it was read. Its attempts stay, and count against later budgets."""
+        """Delete a schedule unless it has changed since it was read.
+
+        Its attempts stay, and count against later budgets.
+        """
         key = row_keys.dynamo_task_entry(schedule.task, schedule.name)
         self.rows.delete(row_keys.DYNAMO_SCHEDULES, key, known=schedule)
         self.rows.delete(row_keys.DYNAMO_APPOINTMENTS, key)
@@ -148,7 +154,9 @@ class ScheduleStore:
 
 
 def allow_rollouts(models: ObjectStore, schedule: TaskSchedule) -> None:
-    """Store whether and how a retraining schedule may roll out, outside the state table, whose writers must not get orders signed."""
+    """Store whether and how a retraining schedule may roll out, outside the state table,
+    whose writers must not get orders signed.
+    """
     if schedule.name == "retrain":
         body = "null" if schedule.rollout is None else schedule.rollout.model_dump_json()
         models.put(keys.allowed_rollout(schedule.task), body.encode(), content_type="application/json")

@@ -1,7 +1,8 @@
-"""Sessions of a role, one for each set of session tags, so that a function can act for one client without access to the others' data.
+"""Sessions of a role, one for each set of session tags, so that a function can act for one client without access to
+the others' data.
 
-Creating a boto3 client takes milliseconds and a function trains many clients. So there is only one boto3 client; its calls are signed with
-the keys of the session that makes them (`acting`).
+Creating a boto3 client takes milliseconds and a function trains many clients. So there is only one boto3 client;
+its calls are signed with the keys of the session that makes them (`acting`).
 """
 
 import time
@@ -89,7 +90,9 @@ def shared_session(own: Session) -> Session:
 
 
 class _Acting:
-    """A boto3 client whose calls use one session's keys. It has no paginators, because those sign later than they are created."""
+    """A boto3 client whose calls use one session's keys.
+    It has no paginators, because those sign later than they are created.
+    """
 
     def __init__(self, client: Any, keys: ReadOnlyCredentials) -> None:
         self._client = client

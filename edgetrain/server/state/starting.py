@@ -1,7 +1,8 @@
 """Start and resume runs. A call for a run that is in progress joins it.
 
-A run's executions are numbered (`name_execution`). Step Functions uses a name for only one execution, and answers a second start with
-the same name and input with the first one. So if two callers start or resume a run at the same time, one starts it and the other joins.
+A run's executions are numbered (`name_execution`). Step Functions uses a name for only one execution,
+and answers a second start with the same name and input with the first one.
+So if two callers start or resume a run at the same time, one starts it and the other joins.
 """
 
 import itertools
@@ -84,7 +85,8 @@ start_run = start_or_resume
 
 
 def resume_run(access: RunAccess, run_id: str, rounds: int | None = None) -> StartedRun:
-    """Continue after the run's last finished step with the input in its record, until `rounds` rounds are done in total.
+    """Continue after the run's last finished step with the input in its record,
+    until `rounds` rounds are done in total.
 
     A run that has no record yet takes the input of its latest execution.
 
@@ -119,7 +121,9 @@ def resume_run(access: RunAccess, run_id: str, rounds: int | None = None) -> Sta
 
 
 def _find_unrecorded_rounds(executions: Executions, row: RunRow) -> int | None:
-    """Return the larger total of rounds with which a run was resumed, if StartRun has neither recorded nor refused it."""
+    """Return the larger total of rounds with which a run was resumed,
+    if StartRun has neither recorded nor refused it.
+    """
     if not parse_execution_number(row.run_id, row.execution_arn):  # the numbered ones may be older
         return None
     latest = find_latest_execution(executions, row.run_id, after=row.execution_arn)
@@ -140,7 +144,8 @@ def _resume(access: RunAccess, wanted: RunInput, document: str) -> StartedRun:
     if state.status == "RUNNING" and access.executions.describe(row.execution_arn) is not None:
         if wanted.rounds > row.rounds:
             raise RunInputDiffers(
-                f"run {run_id!r} is running: rounds was {row.rounds}, now {wanted.rounds}: expected the same number until the run has ended"
+                f"run {run_id!r} is running: rounds was {row.rounds}, now {wanted.rounds}: "
+                "expected the same number until the run has ended"
             )
         return StartedRun(run_id, row.execution_arn, "attached")
     return _start(access, wanted, document, after=row.execution_arn)

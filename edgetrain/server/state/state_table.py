@@ -32,7 +32,9 @@ class StateTable(Protocol):
         ...
 
     def change_run(self, run_id: str, change: Callable[[RunRow], RunRow]) -> RunRow:
-        """Replace a run's row by the result of `change`, without losing what other executions write. Return the new row.
+        """Replace a run's row by the result of `change`, without losing what other executions write.
+
+        Return the new row.
 
         `change` may be called more than once.
 
@@ -166,7 +168,8 @@ class DynamoStateTable:
         return self._rows.get_many(wanted, Refusal)
 
     def seal(self, run_id: str, round_number: int, missing: Iterable[str]) -> None:
-        """See `StateTable`. The key of each missing receipt is blocked, so either the receipt or the block is written, never both.
+        """See `StateTable`.
+        The key of each missing receipt is blocked, so either the receipt or the block is written, never both.
 
         Receipts thus share no item. Transactions that all checked one seal would cancel one another.
         """
@@ -180,7 +183,9 @@ class DynamoStateTable:
     # --- versions
 
     def claim_version(self, task: str, run_id: str) -> int:
-        """See `StateTable`. If two runs publish at the same time, only one gets the number, and the other takes the next."""
+        """See `StateTable`. If two runs publish at the same time, only one gets the number,
+        and the other takes the next.
+        """
         partition = row_keys.dynamo_model(task)
         while True:
             taken = self._versions(partition)

@@ -19,12 +19,15 @@ def read_strategy_code(models: ObjectStore, settings: StrategySettings) -> bytes
         return read_verified(models, keys.strategy_file(settings.code), settings.code)
     except ObjectNotFound as error:
         raise StrategyInvalid(
-            f"strategy.code is {settings.code}: ModelsBucket does not have this file: start the run with `edgetrain federate "
-            "--strategy FILE`, which stores it"
+            f"strategy.code is {settings.code}: ModelsBucket does not have this file: "
+            "start the run with `edgetrain federate --strategy FILE`, which stores it"
         ) from error
 
 
 def read_client_code(models: ObjectStore, run: RunRecord) -> bytes:
-    """Return the source of a user's strategy if clients run a part of it, otherwise nothing. Raises as `read_strategy_code` does."""
+    """Return the source of a user's strategy if clients run a part of it, otherwise nothing.
+
+    Raises as `read_strategy_code` does.
+    """
     client_side = run.client.strategy
     return b"" if client_side is None or client_side.code is None else read_strategy_code(models, run.input.strategy)

@@ -34,7 +34,9 @@ REPLACED_ENTRIES: Final = frozenset({ASSESSMENT, PROBABILITIES, THRESHOLDS, TASK
 
 @dataclass(frozen=True)
 class Measurement:
-    """What a run without rounds has measured with the new thresholds. `dataset_id` is set if it has used an imported test set."""
+    """What a run without rounds has measured with the new thresholds.
+    `dataset_id` is set if it has used an imported test set.
+    """
 
     run_id: str
     reported: ReportedRound
@@ -57,7 +59,9 @@ def publish_with_thresholds(
     now: datetime,
     measurement: Measurement | None,
 ) -> Manifest:
-    """Publish the files of `base` with `spec`, which is its own with other thresholds. Repeated with one `owner`, it gives one version.
+    """Publish the files of `base` with `spec`, which is its own with other thresholds.
+
+    Repeated with one `owner`, it gives one version.
 
     The lineage still names the run and the data of the weights, so the same privacy, access, erasure and pruning apply.
     """
@@ -91,7 +95,9 @@ def publish_with_thresholds(
 
 
 def drop_answer_counts(reference: Reference) -> Reference:
-    """Return a reference without the histograms of the answers, from which those by other thresholds would seem to drift."""
+    """Return a reference without the histograms of the answers,
+    from which those by other thresholds would seem to drift.
+    """
     histograms = tuple(one for one in reference.counts.histograms if one.subject != "answer")
     return reference.model_copy(update={"counts": reference.counts.model_copy(update={"histograms": histograms})})
 
@@ -117,7 +123,9 @@ def _describe_choice(models: ObjectStore, base: Manifest, spec: TaskSpec) -> dic
 
 
 def _read_task_thresholds(models: ObjectStore, base: Manifest, spec: TaskSpec) -> Thresholds | None:
-    """Return the thresholds of the task's current program; or else, without one for these classes, those that `base` has recorded."""
+    """Return the thresholds of the task's current program; or else, without one for these classes,
+    those that `base` has recorded.
+    """
     pointer = find_record(models, keys.program_pointer(base.task), ProgramPointer)
     if pointer is not None:
         current = find_record(models, keys.program_file(base.task, pointer.program_id, keys.SPEC_FILE), TaskSpec)

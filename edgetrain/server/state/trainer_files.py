@@ -1,4 +1,7 @@
-"""The files that a task's trainers name, in ModelsBucket. Each content is stored once for all programs and versions of the task."""
+"""The files that a task's trainers name, in ModelsBucket.
+
+Each content is stored once for all programs and versions of the task.
+"""
 
 from edgetrain import keys
 from edgetrain.common.delivery import Delivery

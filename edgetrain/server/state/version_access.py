@@ -1,4 +1,6 @@
-"""Decide who may download a version: its weights can reveal the rows that they were trained on (docs/security.md#who-can-download)."""
+"""Decide who may download a version:
+its weights can reveal the rows that they were trained on (docs/security.md#who-can-download).
+"""
 
 from collections.abc import Callable
 from typing import Final
@@ -18,7 +20,8 @@ OF_PRIVATE_RUNS: Final = ("epsilon", "privacy", "example_uses")
 def is_open(manifest: Manifest, get_model: Get, get_run: Get) -> bool:
     """Return whether everybody who can sign in may download a version.
 
-    An operator's decision counts first. Without one, a version is open if it was ever rolled out, or reveals no owner's data.
+    An operator's decision counts first. Without one, a version is open if it was ever rolled out,
+    or reveals no owner's data.
     """
     task = manifest.task
     version = manifest.version

@@ -15,7 +15,10 @@ from edgetrain.storage.base import ObjectStore, find_record, parse_record
 
 
 def find_live(models: ObjectStore, task: str) -> Manifest | None:
-    """Return the version that answers now, by the task's `served.json`. The pretrained detector does so without a promotion."""
+    """Return the version that answers now, by the task's `served.json`.
+
+    The pretrained detector does so without a promotion.
+    """
     pointer = find_record(models, keys.served_pointer(task), ServedPointer)
     if pointer is None and task != PRETRAINED_TASK:
         return None
@@ -25,7 +28,9 @@ def find_live(models: ObjectStore, task: str) -> Manifest | None:
 
 
 def find_change(get: Callable[[str], bytes], new: Manifest | TaskSpec, old: Manifest | None) -> InterfaceChange | None:
-    """Return how a version, or a model that is not yet published, differs from an `old` one. `get` returns the bytes stored at a key.
+    """Return how a version, or a model that is not yet published, differs from an `old` one.
+
+    `get` returns the bytes stored at a key.
 
     A damaged version must not prevent its own replacement, so the result names the damage.
     """

@@ -16,6 +16,7 @@ def describe_batch_parts(spec: TaskSpec, client: ClientSettings) -> list[str]:
     size = "N" if client.full_batch else client.batch_size
     meaning = ", where N is the most examples of a client" if client.full_batch else ""
     return [
-        f"Batch normalisation sees {batch} in parts of {spec.program_batch}, so a step differs from Keras's. For the same step, set "
-        f"program_batch = {size} in the task's file, or pass program_batch={size} with a Keras model{meaning}."
+        f"Batch normalisation sees {batch} in parts of {spec.program_batch}, so a step differs from Keras's. "
+        f"For the same step, set program_batch = {size} in the task's file, "
+        f"or pass program_batch={size} with a Keras model{meaning}."
     ]

@@ -1,4 +1,7 @@
-"""The settings of a run's clients, from its input, its task and its strategy. Only runs with a client side import NumPy here."""
+"""The settings of a run's clients, from its input, its task and its strategy.
+
+Only runs with a client side import NumPy here.
+"""
 
 from collections.abc import Sequence
 from typing import Final
@@ -50,7 +53,8 @@ def settings_of_run(run_input: RunInput, spec: TaskSpec, code: bytes) -> ClientS
         )
     if client.scaling is not None:
         raise InvalidRunInput(
-            f"task {spec.task!r} has scaling in its client settings: remove it there, and give its run_defaults a dp_sgd"
+            f"task {spec.task!r} has scaling in its client settings: "
+            "remove it there, and give its run_defaults a dp_sgd"
         )
     if (scaling := plan_scaling(run_input, spec)) is not None:
         client = client.model_copy(update={"scaling": scaling, "shared_moments": False})
@@ -63,7 +67,10 @@ def settings_of_run(run_input: RunInput, spec: TaskSpec, code: bytes) -> ClientS
 
 
 def merged_settings(run_input: RunInput, of_task: ClientSettings) -> ClientSettings:
-    """Return the task's settings with the input's. A task's `shared_moments` apply only with Adam, and where the run allows them."""
+    """Return the task's settings with the input's.
+
+    A task's `shared_moments` apply only with Adam, and where the run allows them.
+    """
     settings = run_input.client.over(of_task)
     if run_input.strategy.name == "fedprox" and run_input.client.proximal_mu is None and not settings.proximal_mu:
         settings = settings.model_copy(update={"proximal_mu": PROXIMAL_MU})
@@ -103,6 +110,6 @@ def _check_optimizers(
         check_optimizer(name_of(client_side), optimizers, spec.trainer)
     if client.optimizer not in optimizers:
         raise InvalidRunInput(
-            f"the clients' optimizer is {client.optimizer}: expected {' or '.join(optimizers)} with {name_of(client_side)}; give "
-            f"--optimizer {optimizers[0]}, and a --learning-rate for it"
+            f"the clients' optimizer is {client.optimizer}: expected {' or '.join(optimizers)} with "
+            f"{name_of(client_side)}; give --optimizer {optimizers[0]}, and a --learning-rate for it"
         )

@@ -79,8 +79,8 @@ def _without_model_to_promote(run: Draft) -> str:
     if run.spec is None or run.spec.trainer is None:
         return f"promote: expected none, because the versions of task {run.input.task!r} have no model.tflite to serve"
     return (
-        f"promote is set, but {_trainer(run)}, whose export functions do not run: leave it out, let export(weights, folder) write "
-        f"model.onnx, and run `edgetrain models promote {run.spec.trainer.file}` afterwards"
+        f"promote is set, but {_trainer(run)}, whose export functions do not run: leave it out, let export(weights, "
+        f"folder) write model.onnx, and run `edgetrain models promote {run.spec.trainer.file}` afterwards"
     )
 
 
@@ -89,8 +89,8 @@ def _local_statistics_of_trainer(run: Draft) -> str:
     statistics = () if run.spec is None else run.spec.statistics
     remark = remark_on_statistics(statistics)
     return (
-        f"{why}, but {_trainer(run)}, whose {'statistics' if remark else statistics[0]} Edgetrain cannot compute: expected a model "
-        f"without such weights, as with GroupNorm in place of BatchNorm{remark and '. '}{remark}"
+        f"{why}, but {_trainer(run)}, whose {'statistics' if remark else statistics[0]} Edgetrain cannot compute: "
+        f"expected a model without such weights, as with GroupNorm in place of BatchNorm{remark and '. '}{remark}"
     )
 
 
@@ -248,8 +248,8 @@ CONFLICTS: Final = (
             field_feature("patience"),
             private,
             "no epsilon covers the round in which it stops",
-            f"patience: expected none with {private.name.strip('`')}, whose epsilon would not cover the round in which the run stops; "
-            "choose --rounds in a simulation on public or made-up data",
+            f"patience: expected none with {private.name.strip('`')}, whose epsilon would not cover the round in which "
+            "the run stops; choose --rounds in a simulation on public or made-up data",
         )
         for private in (PRIVACY, EXAMPLE_PRIVACY)
     ),
@@ -264,7 +264,8 @@ CONFLICTS: Final = (
             Feature("`keep` `best`", lambda run: run.input.keep == "best"),
             private,
             "no epsilon covers the choice of a round",
-            f"keep is 'best': expected last, or nothing, with {private.name.strip('`')}, whose epsilon would not cover the choice",
+            f"keep is 'best': expected last, or nothing, with {private.name.strip('`')}, "
+            "whose epsilon would not cover the choice",
         )
         for private in (PRIVACY, EXAMPLE_PRIVACY)
     ),
@@ -303,8 +304,8 @@ CONFLICTS: Final = (
         ROBUST_RULE,
         "the noise is calculated for a mean",
         lambda run: (
-            f"strategy.name is {run.input.strategy.name!r}: expected fedavg or another strategy of the mean in a run with privacy, "
-            "because its noise is calculated for a mean"
+            f"strategy.name is {run.input.strategy.name!r}: expected fedavg or another strategy of the mean in a run "
+            "with privacy, because its noise is calculated for a mean"
         ),
     ),
     Conflict(
@@ -323,16 +324,16 @@ CONFLICTS: Final = (
         MASKS,
         privacy_feature("`privacy.clip_norm` `adaptive`", "clip_norm", ADAPTIVE),
         "the service cannot see which updates were clipped",
-        "privacy.clip_norm is 'adaptive': expected a number with secure_aggregation, because the service cannot see which updates "
-        "were clipped",
+        "privacy.clip_norm is 'adaptive': expected a number with secure_aggregation, "
+        "because the service cannot see which updates were clipped",
     ),
     Conflict(
         MASKS,
         ROBUST_RULE,
         "the rule has to read each update",
         lambda run: (
-            f"strategy.name is {run.input.strategy.name}: expected fedavg or another strategy of the mean with secure_aggregation, "
-            "because a robust rule has to read each client's update"
+            f"strategy.name is {run.input.strategy.name}: expected fedavg or another strategy of the mean with "
+            "secure_aggregation, because a robust rule has to read each client's update"
         ),
     ),
     Conflict(
@@ -343,7 +344,8 @@ CONFLICTS: Final = (
         ),
         "the mask keeper cannot leave the moving statistics out of its noise",
         lambda run: (
-            f"privacy and secure_aggregation: expected one of them for task {run.input.task!r}, whose model has moving means and "
+            f"privacy and secure_aggregation: expected one of them for task {run.input.task!r}, "
+            "whose model has moving means and "
             'variances (BatchNormalization), or privacy.where "client"'
         ),
     ),
@@ -352,8 +354,8 @@ CONFLICTS: Final = (
         MASKS,
         "masked numbers have their own format",
         lambda run: (
-            f"update_format is {run.input.update_format!r}: expected float32, or nothing, with secure_aggregation, whose masked "
-            "numbers have their own format"
+            f"update_format is {run.input.update_format!r}: expected float32, or nothing, with secure_aggregation, "
+            "whose masked numbers have their own format"
         ),
     ),
     Conflict(
@@ -361,8 +363,8 @@ CONFLICTS: Final = (
         PRIVACY,
         "rounding can make a clipped update longer",
         lambda run: (
-            f"update_format is {run.input.update_format!r}: expected float32, or nothing, in a run with privacy, because rounding "
-            "can make a clipped update longer"
+            f"update_format is {run.input.update_format!r}: expected float32, or nothing, in a run with privacy, "
+            "because rounding can make a clipped update longer"
         ),
     ),
     Conflict(
@@ -407,8 +409,8 @@ CONFLICTS: Final = (
         ),
         "only sites and devices measure its models",
         lambda run: (
-            f"target is set, but {_trainer(run)}, so only sites and devices can measure a model, and this run does not ask them: "
-            "expected none"
+            f"target is set, but {_trainer(run)}, so only sites and devices can measure a model, "
+            "and this run does not ask them: expected none"
         ),
     ),
     Conflict(
@@ -422,8 +424,8 @@ CONFLICTS: Final = (
             Feature("`device_metrics` `true`", lambda run: run.input.device_metrics),
             private,
             "no epsilon covers the metrics of devices",
-            f"device_metrics is true: expected false, or nothing, with {private.name.strip('`')}, whose epsilon would not cover the "
-            "devices' test examples",
+            f"device_metrics is true: expected false, or nothing, with {private.name.strip('`')}, "
+            "whose epsilon would not cover the devices' test examples",
         )
         for private in (PRIVACY, EXAMPLE_PRIVACY)
     ),
@@ -432,7 +434,8 @@ CONFLICTS: Final = (
             EXAMPLE_PRIVACY,
             client_feature(field),
             "batches are drawn at random, by `sampling_rate`",
-            f"client.{field}: expected none with example_privacy, whose batches are drawn at random by its sampling_rate",
+            f"client.{field}: expected none with example_privacy, "
+            "whose batches are drawn at random by its sampling_rate",
         )
         for field in ("batch_size", "shuffle")
     ),
@@ -440,7 +443,8 @@ CONFLICTS: Final = (
         EXAMPLE_PRIVACY,
         Feature("`client.full_batch`", lambda run: run.client and run.client.full_batch),
         "batches are drawn at random, by `sampling_rate`",
-        "client.full_batch is true: expected steps or epochs with example_privacy; one step at sampling_rate 1 has all examples",
+        "client.full_batch is true: expected steps or epochs with example_privacy; "
+        "one step at sampling_rate 1 has all examples",
     ),
     Conflict(
         EXAMPLE_PRIVACY,
@@ -473,8 +477,8 @@ CONFLICTS: Final = (
         ),
         BY_EXAMPLES,
         "the examples of those that miss a round are unknown",
-        "strategy.weighting is 'examples': expected uniform, or nothing, because scaffold does not know the examples of the devices or "
-        "sites that miss a round",
+        "strategy.weighting is 'examples': expected uniform, or nothing, "
+        "because scaffold does not know the examples of the devices or sites that miss a round",
     ),
     Conflict(
         field_feature("local_layers"),

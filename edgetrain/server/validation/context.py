@@ -20,7 +20,9 @@ from edgetrain.server.validation.evaluations import EvaluationPlan
 
 
 class RunContext(Protocol):
-    """Provides the checks with the facts of a deployment or a simulation. `edgetrain.server.state.run_context` implements it."""
+    """Provides the checks with the facts of a deployment or a simulation.
+    `edgetrain.server.state.run_context` implements it.
+    """
 
     @property
     def is_simulated(self) -> bool: ...
@@ -40,7 +42,10 @@ class RunContext(Protocol):
         ...
 
     def add_task_devices(self, given: Any) -> dict[str, Any]:
-        """Return an input with its task's devices, if only they have data. Raises `DataNotFound` if none of them may train."""
+        """Return an input with its task's devices, if only they have data.
+
+        Raises `DataNotFound` if none of them may train.
+        """
         ...
 
     def index(self, run_input: RunInput) -> DataIndex:
@@ -48,7 +53,10 @@ class RunContext(Protocol):
         ...
 
     def program(self, index: DataIndex) -> tuple[ProgramPointer, TaskSpec]:
-        """Return the program for these data. Raises `TaskNotBuilt` if it is missing, or `TaskChanged` if it does not match them."""
+        """Return the program for these data.
+
+        Raises `TaskNotBuilt` if it is missing, or `TaskChanged` if it does not match them.
+        """
         ...
 
     def strategy_code(self, run_input: RunInput) -> bytes:
@@ -84,7 +92,10 @@ class RunContext(Protocol):
         ...
 
     def plan_carry(self, base: Manifest, program: ProgramPointer) -> tuple[str, ...]:
-        """Return how a version's weights will be adapted to a program, if at all. Raises `InvalidRunInput` if they cannot be."""
+        """Return how a version's weights will be adapted to a program, if at all.
+
+        Raises `InvalidRunInput` if they cannot be.
+        """
         ...
 
     def plan_evaluation(
@@ -102,7 +113,10 @@ class RunContext(Protocol):
         ...
 
     def keeper_terms(self) -> KeeperTerms | None:
-        """Return the mask keeper's terms, or None if it may not be asked. Raises `InvalidRunInput` if none is deployed."""
+        """Return the mask keeper's terms, or None if it may not be asked.
+
+        Raises `InvalidRunInput` if none is deployed.
+        """
         ...
 
     def budget(self, task: str) -> PrivacyBudget:

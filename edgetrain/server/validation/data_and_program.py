@@ -22,8 +22,8 @@ IMPORT_OPTIONS: Final = "options"
 def check_belong(index: DataIndex, trained: TaskLike, whose: str, task: str) -> None:
     """Check that a data set was stored for the labels and shapes of `trained`.
 
-    `whose` names the program or the file in the message, and `task` is the argument with which the data are imported again. Fields that a
-    data set of an earlier version lacks are not compared.
+    `whose` names the program or the file in the message, and `task` is the argument with which the data are imported
+    again. Fields that a data set of an earlier version lacks are not compared.
 
     Raises:
         TaskChanged: they differ. The message has both values, and the command that fixes it.
@@ -31,7 +31,8 @@ def check_belong(index: DataIndex, trained: TaskLike, whose: str, task: str) -> 
     differing = difference(index, trained)
     if differing is not None and trained.x == NO_INPUT:
         raise TaskChanged(
-            f"task {index.task!r} has imported data, and {whose} now reads its own with `read`: give it another name, as in "
+            f"task {index.task!r} has imported data, and {whose} now reads its own with `read`: "
+            "give it another name, as in "
             f'name = "{index.task}_2"'
         )
     if differing is not None:
@@ -50,7 +51,9 @@ def check_belong(index: DataIndex, trained: TaskLike, whose: str, task: str) -> 
 
 
 def other_model(version: int, base: str, current: str, index: DataIndex) -> str:
-    """Return why a detector's version of the model `base` cannot be the base of a training of `current`, with the remedies."""
+    """Return why a detector's version of the model `base` cannot be the base of a training of `current`,
+    with the remedies.
+    """
     has_data = index.dataset_id != AT_SITES
     command = import_command(index.task, index.source) if has_data else f"edgetrain tasks build {index.task}"
     return (

@@ -20,8 +20,9 @@ def check_without_data(wanted: RunInput) -> None:
     """Check that a run needs nothing that only an import gives: clients for functions, or a test set."""
     if wanted.functions:
         raise DataNotFound(
-            f"cohort.lambda is {wanted.functions}, but task {wanted.task!r} has no imported data for functions to train on: leave out "
-            "--clients-per-round, so that only devices train, or import some with `edgetrain data import`"
+            f"cohort.lambda is {wanted.functions}, "
+            f"but task {wanted.task!r} has no imported data for functions to train on: leave out --clients-per-round, "
+            "so that only devices train, or import some with `edgetrain data import`"
         )
     if wanted.privacy is not None and wanted.privacy.max_error is not None:
         raise InvalidRunInput(
@@ -56,13 +57,13 @@ def check_metrics(wanted: RunInput, index: DataIndex, spec: TaskSpec) -> None:
     if wanted.evaluation_clients > len(index.client_tests):
         how = "--test-share in a simulation" if spec.reads_own_data else "`edgetrain data hold-out`"
         raise InvalidRunInput(
-            f"evaluation_clients is {wanted.evaluation_clients}: expected at most {len(index.client_tests)}, the number of clients "
-            f"with their own test set in the data of task {wanted.task!r} (create them with {how})"
+            f"evaluation_clients is {wanted.evaluation_clients}: expected at most {len(index.client_tests)}, the "
+            f"number of clients with their own test set in the data of task {wanted.task!r} (create them with {how})"
         )
     if wanted.target is not None and wanted.device_metrics is False and not index.test_examples:
         raise InvalidRunInput(
-            f"target is set, but device_metrics is false and task {wanted.task!r} has no test set here, so nothing measures a model: "
-            "leave out one of them"
+            f"target is set, but device_metrics is false and task {wanted.task!r} has no test set here, "
+            "so nothing measures a model: leave out one of them"
         )
     if wanted.target is not None and wanted.target.metric not in {"loss", *spec.metrics}:
         raise InvalidRunInput(

@@ -54,14 +54,17 @@ def check_evaluation(given: RunInput, index: DataIndex, spec: TaskSpec) -> None:
     """Raise `InvalidRunInput` unless there are examples to measure on."""
     if not given.devices and spec.trainer is not None:
         raise InvalidRunInput(
-            f"task {given.task!r} has its own trainer, which functions do not run: expected sites or devices, {ON_FILES}"
+            f"task {given.task!r} has its own trainer, which functions do not run: "
+            f"expected sites or devices, {ON_FILES}"
         )
     if not given.devices and not index.test_examples:
         raise InvalidRunInput(f"task {given.task!r} has no imported test set: expected sites or devices, {ON_FILES}")
 
 
 def check_same_devices(given: RunInput, other: RunRecord | None, devices: tuple[str, ...]) -> None:
-    """Raise `InvalidRunInput` unless the `devices` that have measured in the `other` run can measure on the same examples again."""
+    """Raise `InvalidRunInput` unless the `devices` that have measured in the `other` run can measure on the same
+    examples again.
+    """
     named = f"same_devices_as is {given.same_devices_as!r}"
     if other is None or other.task != given.task or not other.input.is_evaluation or not devices:
         raise InvalidRunInput(
@@ -73,6 +76,6 @@ def check_same_devices(given: RunInput, other: RunRecord | None, devices: tuple[
         )
     if given.most_updates != other.input.most_updates:
         raise InvalidRunInput(
-            f"{named}, which asked {other.input.most_updates} devices: expected the same number, because it decides how many "
-            "examples each holds out"
+            f"{named}, which asked {other.input.most_updates} devices: expected the same number, "
+            "because it decides how many examples each holds out"
         )

@@ -14,7 +14,9 @@ from edgetrain.contracts import (
 
 @dataclass(frozen=True)
 class Draft:
-    """The known parts of a new run. A feature counts as absent until its parts are known, so the checks can run at every stage."""
+    """The known parts of a new run. A feature counts as absent until its parts are known,
+    so the checks can run at every stage.
+    """
 
     input: RunInput
     place: Literal["deployment", "simulation"] | None = None

@@ -28,7 +28,9 @@ EXACT: Final = 2.0**53
 
 
 def parse_input(given: Any, *, stored: bool = False) -> RunInput:
-    """Parse and check the input of a run. With `stored`, the run may exist already, so only the format is checked, and no rule.
+    """Parse and check the input of a run.
+
+    With `stored`, the run may exist already, so only the format is checked, and no rule.
 
     Raises:
         InvalidRunInput: the message names the first invalid field.
@@ -40,12 +42,17 @@ def parse_input(given: Any, *, stored: bool = False) -> RunInput:
 
 
 def check_named_clients(given: RunInput) -> None:
-    """Raise `InvalidRunInput` for settings that do not fit the kinds of clients that an input names, without any devices of its task."""
+    """Raise `InvalidRunInput` for settings that do not fit the kinds of clients that an input names,
+    without any devices of its task.
+    """
     check_input(_assume_enough_clients(given))
 
 
 def _assume_devices(given: RunInput) -> RunInput:
-    """Return the input with the devices that its settings need, if its task may supply them. `check_run` knows whether it does."""
+    """Return the input with the devices that its settings need, if its task may supply them.
+
+    `check_run` knows whether it does.
+    """
     has_device_rounds = given.privacy is not None and given.privacy.device_rounds is not None
     if given.names_clients or not (given.min_devices or given.device_goal or given.device_metrics or has_device_rounds):
         return given
@@ -56,7 +63,10 @@ def _assume_devices(given: RunInput) -> RunInput:
 
 
 def _assume_enough_clients(given: RunInput) -> RunInput:
-    """Return the input with room for its quorum, if the task chooses the size of a round. `check_run` knows that size."""
+    """Return the input with room for its quorum, if the task chooses the size of a round.
+
+    `check_run` knows that size.
+    """
     if given.cohort is not None or given.cohorts is not None or "clients_per_round" in given.model_fields_set:
         return given
     return (
@@ -89,7 +99,9 @@ def check_input(run_input: RunInput) -> None:
 
 
 def check_rounds(run_input: RunInput) -> None:
-    """Raise `InvalidRunInput` unless each round has its cohort, if these are given, and an execution's history has room for all."""
+    """Raise `InvalidRunInput` unless each round has its cohort, if these are given,
+    and an execution's history has room for all.
+    """
     cohorts = run_input.cohorts
     rounds = run_input.rounds
     if cohorts is not None and len(cohorts) < rounds:
@@ -123,15 +135,15 @@ def _check_sizes(given: RunInput) -> None:
         raise InvalidRunInput(f"min_clients: expected at most clients_per_round ({given.clients_per_round}){remedy}")
     if given.quorum > given.most_updates:
         raise InvalidRunInput(
-            f"device_goal is {given.device_goal}: a round would close with {given.most_updates} updates, fewer than it needs: expected "
-            "a larger goal, or a smaller min_clients"
+            f"device_goal is {given.device_goal}: a round would close with {given.most_updates} updates, "
+            "fewer than it needs: expected a larger goal, or a smaller min_clients"
         )
     if given.privacy is not None and given.privacy.device_rounds is not None and not given.devices:
         raise InvalidRunInput("privacy.device_rounds: expected none in a run without devices")
     if given.secure_aggregation and given.fewest_masked < MIN_MASKED:
         raise InvalidRunInput(
-            f"min_clients is {given.fewest_masked}: expected {MIN_MASKED} or more with secure_aggregation, because the sum of a "
-            "single update is this update"
+            f"min_clients is {given.fewest_masked}: expected {MIN_MASKED} or more with secure_aggregation, "
+            "because the sum of a single update is this update"
         )
 
 
@@ -155,8 +167,8 @@ def _check_robust_rule(run_input: RunInput) -> None:
     bound = limits.MAX_COMPARED if strategy.name in DISTANCE_RULES or strategy.rule == "weigh" else limits.MAX_COMBINED
     if strategy.is_robust and most > bound:
         raise InvalidRunInput(
-            f"clients_per_round is {most}: expected at most {bound:,} with {strategy.name}, which keeps all updates of a round in "
-            "memory"
+            f"clients_per_round is {most}: expected at most {bound:,} with {strategy.name}, "
+            "which keeps all updates of a round in memory"
         )
     for updates in range(run_input.quorum, most + 1) if strategy.name in UPDATES_PER_BYZANTINE_CLIENT else ():
         liars = convert_share_to_count(strategy.liars or 0.0, updates)
@@ -165,8 +177,8 @@ def _check_robust_rule(run_input: RunInput) -> None:
             purpose = f" to withstand {liars} malicious ones" if liars else ""
             smaller = f", or a strategy.liars below {strategy.liars}" if liars else ""
             raise InvalidRunInput(
-                f"{strategy.name} needs {needed} updates{purpose}, but a round may have only {updates}: expected more clients, or a "
-                f"larger min_clients{smaller}"
+                f"{strategy.name} needs {needed} updates{purpose}, but a round may have only {updates}: "
+                f"expected more clients, or a larger min_clients{smaller}"
             )
 
 

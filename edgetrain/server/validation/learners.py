@@ -1,4 +1,6 @@
-"""Check that a run has no more rounds than its learner can use, and no more examples than its sums can hold; refuse central training."""
+"""Check that a run has no more rounds than its learner can use, and no more examples than its sums can hold;
+refuse central training.
+"""
 
 from heapq import nlargest
 
@@ -20,8 +22,9 @@ def advise_network(spec: TaskSpec) -> str:
             f"`--task {name}.py --example-epsilon 3` and without --model trains it (docs/privacy.md#public-values)"
         )
     return (
-        "protect single examples with `--example-epsilon 3`, which trains the layer by DP-SGD. To protect whole clients, remove "
-        f"`learner` from the task's file, or for logs and sound generate another task with `--task {name} --model small`"
+        "protect single examples with `--example-epsilon 3`, which trains the layer by DP-SGD. "
+        "To protect whole clients, remove `learner` from the task's file, "
+        f"or for logs and sound generate another task with `--task {name} --model small`"
     )
 
 
@@ -29,26 +32,29 @@ def check_learner_rounds(learner: LearnerSpec | None, rounds: int) -> None:
     """Raise `InvalidRunInput` if further rounds would add nothing."""
     if learner is not None and learner.max_rounds is not None and rounds > learner.max_rounds:
         raise InvalidRunInput(
-            f"rounds is {rounds}: expected at most {learner.max_rounds}, after which the learner {learner.name} has its result; leave "
-            "out --rounds, and start a new run for new data"
+            f"rounds is {rounds}: expected at most {learner.max_rounds}, after which the learner {learner.name} has "
+            "its result; leave out --rounds, and start a new run for new data"
         )
 
 
 def check_room_in_sums(learner: LearnerSpec | None, wanted: RunInput, index: DataIndex) -> None:
-    """Raise `InvalidRunInput` if a client has more examples than an update may, or if a round's total could overflow."""
+    """Raise `InvalidRunInput` if a client has more examples than an update may,
+    or if a round's total could overflow.
+    """
     if learner is None or wanted.is_evaluation:
         return
     largest = nlargest(wanted.functions, index.clients, key=lambda client: client.num_examples)
     if largest and largest[0].num_examples > wanted.max_examples:
         raise InvalidRunInput(
-            f"client {largest[0].client} has {largest[0].num_examples:,} examples: expected at most {wanted.max_examples:,} "
-            f"(max_examples); divide them among more clients, which gives the learner {learner.name} the same model"
+            f"client {largest[0].client} has {largest[0].num_examples:,} examples: "
+            f"expected at most {wanted.max_examples:,} (max_examples); divide them among more clients, "
+            f"which gives the learner {learner.name} the same model"
         )
     if (most := wanted.count_most_examples(largest)) > learner.max_examples:
         option = "--max-device-examples" if wanted.devices else "--clients-per-round"
         raise InvalidRunInput(
-            f"a round may have {most:,} examples: expected at most {learner.max_examples:,}, for which the sums of the learner "
-            f"{learner.name} have room; give a smaller {option}"
+            f"a round may have {most:,} examples: expected at most {learner.max_examples:,}, "
+            f"for which the sums of the learner {learner.name} have room; give a smaller {option}"
         )
 
 
@@ -56,6 +62,6 @@ def refuse_central_training(task: str, learner: LearnerSettings | LearnerSpec | 
     """Raise `InvalidRunInput` if the task has a learner."""
     if learner is not None:
         raise InvalidRunInput(
-            f"task {task!r} has the learner {learner.name}, which central training does not run: `edgetrain federate --task {task}` "
-            "gives the model of all its data together"
+            f"task {task!r} has the learner {learner.name}, which central training does not run: "
+            f"`edgetrain federate --task {task}` gives the model of all its data together"
         )

@@ -1,7 +1,7 @@
 """The memory that a run's functions need for its model, and the refusal of a run for which they have too little.
 
-The estimates count copies of the model. They count examples and activations only for heavy frozen layers, so a run that passes
-may still need more.
+The estimates count copies of the model. They count examples and activations only for heavy frozen layers,
+so a run that passes may still need more.
 """
 
 from collections.abc import Iterator
@@ -22,7 +22,8 @@ RUNTIME_MB: Final = 80
 CLIENT_COPIES: Final = 3
 #: Copies of the model that a built-in strategy's client side adds, without its auxiliary tensors.
 CLIENT_SIDE_COPIES: Final = {"fednova": 1, "ditto": 4, "scaffold": 4}
-#: Copies of a learner's sums, in int64: those of a batch, the learner's scratch space, their total, a mask, and the file.
+#: Copies of a learner's sums, in int64: those of a batch, the learner's scratch space, their total,
+#: a mask, and the file.
 SUMS_COPIES: Final = 5
 #: Beside heavy frozen layers: room for the head's activations, and for freed memory that the allocator keeps.
 FROZEN_MARGIN: Final = 1.4
@@ -36,7 +37,9 @@ def check_memory(
     client: ClientSettings,
     frozen: FunctionMemory = NOTHING,
 ) -> None:
-    """Check that the functions can hold the run's model, and what its `frozen` layers add. Other clients have their own memory.
+    """Check that the functions can hold the run's model, and what its `frozen` layers add.
+
+    Other clients have their own memory.
 
     Raises:
         InvalidRunInput: they cannot; the message names the settings that change this.
@@ -86,15 +89,17 @@ def check_example_memory(
         if needed <= limits.LAMBDA_MEMORY_MB:
             remedy += f", or deploy with -c client_memory_size={_with_room(needed)}"
         raise InvalidRunInput(
-            f"a client of task {spec.task!r} has {examples:,} examples: training on them needs at least {needed:,} MB, and "
-            f"client_memory_size is {memory.client_mb:,}: {remedy}"
+            f"a client of task {spec.task!r} has {examples:,} examples: training on them needs at least {needed:,} MB, "
+            f"and client_memory_size is {memory.client_mb:,}: {remedy}"
         )
 
 
 def estimate_frozen_memory(
     run_input: RunInput, spec: TaskSpec, client: ClientSettings, index: DataIndex, cost: FrozenCost
 ) -> FunctionMemory:
-    """Return the megabytes that heavy frozen layers add: their interpreter, features, and examples at one byte for each number."""
+    """Return the megabytes that heavy frozen layers add: their interpreter, features,
+    and examples at one byte for each number.
+    """
     largest = count_largest_client(run_input, index)
     batch = largest if client.full_batch else min(largest, client.batch_size)
     features = 2 * limits.KEPT_FEATURES_BYTES  # the cache, and those that inference reads from it at once
@@ -108,16 +113,17 @@ def _check_tensors(run_input: RunInput, spec: TaskSpec) -> None:
     largest = max(spec.weights, key=lambda tensor: tensor.size, default=None)
     if run_input.strategy.name == "fedmuon" and largest is not None and largest.size > limits.MUON_TENSOR:
         raise InvalidRunInput(
-            f"weight {largest.name} has {largest.size:,} numbers: expected at most {limits.MUON_TENSOR:,} with fedmuon, which holds "
-            "whole tensors in memory; use fedadam"
+            f"weight {largest.name} has {largest.size:,} numbers: "
+            f"expected at most {limits.MUON_TENSOR:,} with fedmuon, which holds whole tensors in memory; use fedadam"
         )
 
 
 def _check_update(run_input: RunInput, exchanged: TaskSpec) -> None:
     if (size := _compute_update_share(run_input) * exchanged.model_bytes) > limits.S3_PUT_BYTES:
         raise InvalidRunInput(
-            f"an update of task {exchanged.task!r} has at least {size / 1e9:.1f} GB: expected at most {limits.S3_PUT_BYTES / 1e9:.1f}, "
-            "which S3 takes in one request; train fewer weights, such as an adapter beside `frozen` ones"
+            f"an update of task {exchanged.task!r} has at least {size / 1e9:.1f} GB: "
+            f"expected at most {limits.S3_PUT_BYTES / 1e9:.1f}, which S3 takes in one request; "
+            "train fewer weights, such as an adapter beside `frozen` ones"
         )
 
 
@@ -142,7 +148,8 @@ def client_mb(run_input: RunInput, spec: TaskSpec, client: ClientSettings) -> in
 def server_mb(spec: TaskSpec, client: ClientSettings) -> int:
     """Return the least megabytes of the other functions that hold the whole model.
 
-    Besides the global model, freezing takes the weights in LiteRT's order and the finished file, and evaluating the engine's weights.
+    Besides the global model, freezing takes the weights in LiteRT's order and the finished file,
+    and evaluating the engine's weights.
     A trainer's weights without auxiliary tensors are only copied, in parts.
     """
     if spec.trainer is not None and not spec.frozen and not client.further:

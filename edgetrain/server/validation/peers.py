@@ -1,4 +1,7 @@
-"""Check a run or a question against the peers that its sites have declared, before any site is asked. The sites enforce the same."""
+"""Check a run or a question against the peers that its sites have declared, before any site is asked.
+
+The sites enforce the same.
+"""
 
 from collections.abc import Sequence
 from typing import Final
@@ -30,15 +33,15 @@ def group_of(sites: Sequence[SiteRow], error: type[EdgetrainError]) -> str | Non
             )
     if lacking := [name for name in declared if name not in pinning]:
         raise error(
-            f"sites: {', '.join(pinning)} would refuse (masks: peers mask against each other), because {', '.join(lacking)} has "
-            f"pinned no peers: ask its owner for `edgetrain site peer NAME KEY`; {TELL}"
+            f"sites: {', '.join(pinning)} would refuse (masks: peers mask against each other), because "
+            f"{', '.join(lacking)} has pinned no peers: ask its owner for `edgetrain site peer NAME KEY`; {TELL}"
         )
     for name, own in declared.items():
         for peer, key in own.peers.items():
             if key != declared[peer].key:
                 raise error(
-                    f"sites: {name} would refuse (masks: it has pinned another key than {peer} has): its owner has to get the key "
-                    f"from that of {peer}, for `edgetrain site peer {peer} KEY`; {TELL}"
+                    f"sites: {name} would refuse (masks: it has pinned another key than {peer} has): "
+                    f"its owner has to get the key from that of {peer}, for `edgetrain site peer {peer} KEY`; {TELL}"
                 )
     return group_hash({name: own.key or "" for name, own in declared.items()})
 
@@ -58,18 +61,19 @@ def check_peer_run(wanted: RunInput, sites: Sequence[SiteRow]) -> str | None:
         )
     if wanted.quorum < len(sites):
         raise InvalidRunInput(
-            f"min_clients is {wanted.quorum}: expected {len(sites)} or none, because the sites mask against each other, so there is "
-            "no sum without all of them"
+            f"min_clients is {wanted.quorum}: expected {len(sites)} or none, "
+            "because the sites mask against each other, so there is no sum without all of them"
         )
     if wanted.privacy is not None and wanted.privacy.where == "server":
         raise InvalidRunInput(
-            "privacy.where is 'server': expected client, because the sites mask against each other, so no mask keeper adds noise"
+            "privacy.where is 'server': expected client, because the sites mask against each other, "
+            "so no mask keeper adds noise"
         )
     exact = [row.name for row in sites if (own := row.declared) and own.budget is None and not own.has_site_budget]
     if exact and (reweighting := _reweighting(wanted)) is not None:
         raise InvalidRunInput(
-            f"{reweighting}, because {', '.join(exact)} would refuse (noise: peers allow that only with a privacy budget, since two "
-            "sums with different weights show single sites)"
+            f"{reweighting}, because {', '.join(exact)} would refuse (noise: "
+            "peers allow that only with a privacy budget, since two sums with different weights show single sites)"
         )
     return group
 

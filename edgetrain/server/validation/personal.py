@@ -19,7 +19,9 @@ def check_held_out_examples(wanted: RunInput, index: DataIndex, *, is_simulated:
 
 
 def choose_personal_settings(run: RunRecord, spec: TaskSpec) -> ClientSettings:
-    """Return how a network trains in the local step: as in the run, unless that is made for a server's optimizer or for noise."""
+    """Return how a network trains in the local step:
+    as in the run, unless that is made for a server's optimizer or for noise.
+    """
     if spec.has_table_defaults or run.input.strategy.has_server_optimizer or run.input.example_privacy is not None:
         return spec.client
     return run.client
@@ -30,7 +32,9 @@ def describe_personal_models(wanted: RunInput, index: DataIndex) -> Iterator[str
     if not wanted.personal:
         return
     if wanted.sites:
-        yield "Each site makes its personal model after the last round. A site with Edgetrain 0.7 or earlier makes none."
+        yield (
+            "Each site makes its personal model after the last round. A site with Edgetrain 0.7 or earlier makes none."
+        )
     elif wanted.devices:
         yield (
             "--personal does not reach devices and browsers. A device makes its own model with "
@@ -38,8 +42,8 @@ def describe_personal_models(wanted: RunInput, index: DataIndex) -> Iterator[str
         )
     if wanted.functions and index.test_row_clients:
         yield (
-            "Only the test clients get personal models, as new clients would. The others have no test examples to choose "
-            "one on: --test-share gives them some."
+            "Only the test clients get personal models, as new clients would. "
+            "The others have no test examples to choose one on: --test-share gives them some."
         )
     if wanted.privacy is not None or wanted.example_privacy is not None:
         yield "Epsilon does not cover personal models, which have no noise: give each one only to its client."

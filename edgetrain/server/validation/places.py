@@ -49,7 +49,9 @@ def explain_unmeasurable(private: Manifest, run: RunInput, index: DataIndex, fin
 
 
 def make_evaluation_input(run: RunInput, place: TestedBy, version: int) -> dict[str, Any]:
-    """Return the input that measures a version in the cloud, or at the sites or devices of a run, with its masks and its patience."""
+    """Return the input that measures a version in the cloud, or at the sites or devices of a run,
+    with its masks and its patience.
+    """
     given: dict[str, Any] = {"task": run.task, "rounds": 0, "base_version": version}
     if place == "cloud":
         return given

@@ -34,7 +34,8 @@ class PlannedRun:
 
 
 def check_plan(context: RunContext, given: Any) -> PlannedRun:
-    """Make every check that a run meets before a client trains: those of StartRun, and those of ReservePrivacy, which has the accounting.
+    """Make every check that a run meets before a client trains: those of StartRun, and those of ReservePrivacy,
+    which has the accounting.
 
     Raises:
         PermanentError: see `check_run`, `check_resumable` and `share_of_run`.

@@ -1,4 +1,6 @@
-"""Give a run that protects single examples its task's `dp_sgd`, and let it train a `Linear` task's layer in steps (ADR 96)."""
+"""Give a run that protects single examples its task's `dp_sgd`,
+and let it train a `Linear` task's layer in steps (ADR 96).
+"""
 
 from math import sqrt
 from typing import Final
@@ -11,7 +13,8 @@ from edgetrain.errors import InvalidRunInput
 from edgetrain.federated.privacy.example_settings import find_task_obstacle
 from edgetrain.server.validation.run_options import FLAGS
 
-#: A run has at least this many rounds for each that scales, so that scaling takes a small share of a short run's budget, too.
+#: A run has at least this many rounds for each that scales,
+#: so that scaling takes a small share of a short run's budget, too.
 ROUNDS_PER_SCALING_ROUND: Final = 5
 #: The factor on the server's steps if a run continues a trained model.
 CONTINUED: Final = 0.5
@@ -28,7 +31,8 @@ def find_dp_sgd(spec: TaskSpec) -> DpSgd | None:
 
 
 def replace_linear(spec: TaskSpec) -> TaskSpec:
-    """Return the spec as a run with `example_privacy` sees it: `Linear` gives way to a `dp_sgd`, and any other task stays as it is.
+    """Return the spec as a run with `example_privacy` sees it: `Linear` gives way to a `dp_sgd`,
+    and any other task stays as it is.
 
     Raises:
         InvalidRunInput: nothing says how large the numbers are that `Linear` would solve for, or they are forecasts.
@@ -42,13 +46,14 @@ def replace_linear(spec: TaskSpec) -> TaskSpec:
     start = f"task {spec.task!r} cannot learn with example_privacy"
     if spec.kind == "regression" and label_scale is None:
         raise InvalidRunInput(
-            f"{start}, because the size of its labels is unknown: add `label_scale = LabelScale(mean=..., deviation=...)` with "
-            "rough, public values to its file, and end its model with Rescaling(label_scale.deviation, label_scale.mean)"
+            f"{start}, because the size of its labels is unknown: "
+            "add `label_scale = LabelScale(mean=..., deviation=...)` with rough, public values to its file, "
+            "and end its model with Rescaling(label_scale.deviation, label_scale.mean)"
         )
     if TABLE_COLUMNS in spec.preprocessing and spec.features is None:
         raise InvalidRunInput(
-            f"{start}, because its layer gets the columns in their own units: give each Number a rough, public mean and deviation, "
-            "and begin its model with Normalization(mean=columns.means, variance=columns.variances)"
+            f"{start}, because its layer gets the columns in their own units: give each Number a rough, public mean "
+            "and deviation, and begin its model with Normalization(mean=columns.means, variance=columns.variances)"
         )
     changed = {
         "learner": None,
@@ -60,7 +65,9 @@ def replace_linear(spec: TaskSpec) -> TaskSpec:
 
 
 def _find_label_scale(spec: TaskSpec, linear: RescaledLinear) -> LabelScale | None:
-    """Return the `Rescaling` behind the layer of a `Linear` regression; None if it has neither that nor a `label_scale`."""
+    """Return the `Rescaling` behind the layer of a `Linear` regression;
+    None if it has neither that nor a `label_scale`.
+    """
     is_known = spec.label_scale is not None or (linear.scale, linear.offset) != (1, 0)
     if spec.kind != "regression" or not is_known or linear.scale <= 0:
         return None
@@ -68,9 +75,11 @@ def _find_label_scale(spec: TaskSpec, linear: RescaledLinear) -> LabelScale | No
 
 
 def choose_dp_sgd(wanted: RunInput, spec: TaskSpec, *, is_linear: bool) -> tuple[RunDefaults | None, tuple[str, ...]]:
-    """Return the defaults with a task's `dp_sgd` for a run that protects single examples, or else a sentence on why it gets none.
+    """Return the defaults with a task's `dp_sgd` for a run that protects single examples,
+    or else a sentence on why it gets none.
 
-    `spec` is the result of `replace_linear`. A task that `is_linear` has no other settings to train with, and always scales.
+    `spec` is the result of `replace_linear`. A task that `is_linear` has no other settings to train with,
+    and always scales.
 
     Raises:
         InvalidRunInput: such a task would not scale.
@@ -79,8 +88,8 @@ def choose_dp_sgd(wanted: RunInput, spec: TaskSpec, *, is_linear: bool) -> tuple
         return None, ()
     if not is_linear and (conflict := _find_conflict(wanted)) is not None:
         return None, (
-            f"Because of {FLAGS.get(conflict, conflict)}, the run uses the task's `client` settings, and not its `dp_sgd`, which "
-            "usually learns much more at the same epsilon.",
+            f"Because of {FLAGS.get(conflict, conflict)}, the run uses the task's `client` settings, "
+            "and not its `dp_sgd`, which usually learns much more at the same epsilon.",
         )
     is_given = "rounds" in wanted.model_fields_set or wanted.cohorts is not None
     rounds = wanted.rounds if is_given else dp_sgd.rounds
@@ -105,7 +114,9 @@ def _find_conflict(wanted: RunInput) -> str | None:
 
 
 def plan_scaling(run_input: RunInput, spec: TaskSpec) -> Scaling | None:
-    """Return the scaling of a run's clients, if its `example_privacy` has rounds for it. `spec` is the result of `replace_linear`.
+    """Return the scaling of a run's clients, if its `example_privacy` has rounds for it.
+
+    `spec` is the result of `replace_linear`.
 
     Raises:
         InvalidRunInput: the task's model cannot be scaled, or no round would be left to train it.
@@ -118,13 +129,13 @@ def plan_scaling(run_input: RunInput, spec: TaskSpec) -> Scaling | None:
     dp_sgd = find_dp_sgd(spec)
     if dp_sgd is None or not dp_sgd.scaling_rounds or not (size := find_layout(spec).size):
         raise InvalidRunInput(
-            f"example_privacy.scaling_rounds is {rounds}: expected none, because task {spec.task!r} has no `dp_sgd` with "
-            "scaling_rounds in its run_defaults, or nothing that they could scale"
+            f"example_privacy.scaling_rounds is {rounds}: expected none, because task {spec.task!r} has no `dp_sgd` "
+            "with scaling_rounds in its run_defaults, or nothing that they could scale"
         )
     if rounds >= run_input.rounds:
         raise InvalidRunInput(
-            f"rounds is {run_input.rounds}: expected more than the {rounds} in which this private run centres and scales its "
-            f"numbers; without --rounds it takes {dp_sgd.rounds}"
+            f"rounds is {run_input.rounds}: expected more than the {rounds} in which this private run centres and "
+            f"scales its numbers; without --rounds it takes {dp_sgd.rounds}"
         )
     return Scaling(rounds=rounds, size=size, label=spec.label_scale)
 
@@ -136,6 +147,6 @@ def describe_scaling(client: ClientSettings, rounds: int) -> tuple[str, ...]:
     first = "round" if client.scaling.rounds == 1 else f"{client.scaling.rounds} rounds"
     numbers = "inputs" if client.scaling.label is None else "inputs and labels"
     return (
-        f"The model does not learn in the first {first} of {rounds}, in which clients measure the centre and scale of its {numbers} "
-        "with noise. Epsilon includes that.",
+        f"The model does not learn in the first {first} of {rounds}, "
+        f"in which clients measure the centre and scale of its {numbers} with noise. Epsilon includes that.",
     )

@@ -16,8 +16,8 @@ EARLIER_DEFAULTS: Final = {"round_timeout_seconds": 600}
 def check_resumable(record: RunRecord, given: Any) -> RunInput:
     """Check that the input `given` can resume a stored run, and return it with that run's defaults filled in.
 
-    The input must equal the stored one, except that it may ask for more rounds. Only that change is checked against the current limits,
-    so a run that an earlier version accepted can still be resumed.
+    The input must equal the stored one, except that it may ask for more rounds. Only that change is checked against the
+    current limits, so a run that an earlier version accepted can still be resumed.
 
     Raises:
         InvalidRunInput: the input differs and would be invalid for a new run too, or it asks for too many rounds.
@@ -72,7 +72,9 @@ def _dump_all_fields(given: Contract) -> dict[str, Any]:
 def _find_differences(
     original: dict[str, Any], given: dict[str, Any], prefix: str = ""
 ) -> Iterator[tuple[str, Any, Any]]:
-    """Yield the dotted path, the original value and the given value of each field that differs between two nested dicts."""
+    """Yield the dotted path, the original value and the given value of each field that differs between
+    two nested dicts.
+    """
     for name in dict.fromkeys([*original, *given]):  # a field that is left out is null
         was = original.get(name)
         now = given.get(name)

@@ -1,4 +1,7 @@
-"""The one check of a new run. StartRun calls `check_run`, also in a simulation; `plan` and the console call it through `check_plan`."""
+"""The one check of a new run.
+
+StartRun calls `check_run`, also in a simulation; `plan` and the console call it through `check_plan`.
+"""
 
 from dataclasses import dataclass
 from typing import Any
@@ -218,7 +221,9 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
 
 
 def _parse_within_quota(context: RunContext, given: Any) -> RunInput:
-    """Parse a run's input. Without `max_concurrency`, it gets as many functions as leave room for the API and the ticks."""
+    """Parse a run's input.
+    Without `max_concurrency`, it gets as many functions as leave room for the API and the ticks.
+    """
     wanted = parse_input(given)
     if "max_concurrency" in wanted.model_fields_set:
         return wanted
@@ -259,7 +264,8 @@ def _make_room_for_largest_client(wanted: RunInput, index: DataIndex) -> RunInpu
         return wanted
     if largest > limits.MAX_CLIENT_EXAMPLES:
         raise InvalidRunInput(
-            f"a client has {largest:,} examples: expected at most {limits.MAX_CLIENT_EXAMPLES:,}; divide them among more clients"
+            f"a client has {largest:,} examples: expected at most {limits.MAX_CLIENT_EXAMPLES:,}; "
+            "divide them among more clients"
         )
     return wanted.model_copy(update={"max_examples": 1 << (largest - 1).bit_length()})
 
@@ -284,7 +290,8 @@ def _check_sites(context: RunContext, wanted: RunInput) -> list[SiteRow]:
         row = context.site(name)
         if row is None or row.left_at is not None:
             raise InvalidRunInput(
-                f"sites: {name} has {'not joined' if row is None else 'left'}: expected sites of `edgetrain sites list`, or invite it"
+                f"sites: {name} has {'not joined' if row is None else 'left'}: "
+                "expected sites of `edgetrain sites list`, or invite it"
             )
         if row.suspended_at is not None:
             raise InvalidRunInput(
@@ -311,8 +318,8 @@ def _first_weights(
     if version is None:
         if (weights := context.initial_weights(program, wanted.initial_seed)) is None:
             raise InvalidRunInput(
-                f"initial_seed is {wanted.initial_seed}, but no weights were drawn with it, which needs Keras: start the first such run "
-                "with `edgetrain federate --initial-seed`"
+                f"initial_seed is {wanted.initial_seed}, but no weights were drawn with it, which needs Keras: "
+                "start the first such run with `edgetrain federate --initial-seed`"
             )
         return weights
     files = {} if base is None else {entry.name: entry for entry in base.files}
@@ -346,7 +353,7 @@ def _keeper(context: RunContext, wanted: RunInput) -> KeeperTerms | None:
     keeper = context.keeper_terms() if wanted.secure_aggregation else None
     if keeper is not None and (small := default_masks.find_small_size(wanted, keeper.fewest)):
         raise InvalidRunInput(
-            f"{small}: expected {keeper.fewest} or more with secure_aggregation, because the mask keeper's owner allows "
-            "no sum of fewer clients (mask_keeper_min_clients)"
+            f"{small}: expected {keeper.fewest} or more with secure_aggregation, "
+            "because the mask keeper's owner allows no sum of fewer clients (mask_keeper_min_clients)"
         )
     return keeper

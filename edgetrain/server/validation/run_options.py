@@ -1,4 +1,6 @@
-"""The options of a run: one table for `simulate`, `federate` and `plan`, in Python and on the command line, and for reports."""
+"""The options of a run: one table for `simulate`, `federate` and `plan`, in Python and on the command line,
+and for reports.
+"""
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -67,8 +69,8 @@ class OtherRunOptions(TypedDict, total=False):
         bool | None,
         Option(
             PERSONAL,
-            "After the run, give each client the best of the shared model, that model trained further on its own examples, and "
-            "one trained alone (docs/strategies.md).",
+            "After the run, give each client the best of the shared model, "
+            "that model trained further on its own examples, and one trained alone (docs/strategies.md).",
         ),
     ]
     pull: Annotated[
@@ -165,7 +167,8 @@ class OtherRunOptions(TypedDict, total=False):
         list[str] | Mapping[str, bool | int | float | str] | None,
         Option(
             CLIENTS,
-            "Change a setting that the task's own trainer declares (docs/own_trainer.md); it can be repeated. In Python it is a dict.",
+            "Change a setting that the task's own trainer declares (docs/own_trainer.md); it can be repeated. "
+            "In Python it is a dict.",
             "the trainer's defaults",
             metavar="NAME=VALUE",
             field="client.tunable",
@@ -243,7 +246,8 @@ class OtherRunOptions(TypedDict, total=False):
         float | None,
         Option(
             PRIVACY,
-            "Private runs that predict numbers, without a public test set: measure the error with noise, up to this much for each client.",
+            "Private runs that predict numbers, without a public test set: measure the error with noise, "
+            "up to this much for each client.",
             "not measured",
             field="privacy.max_error",
         ),
@@ -296,7 +300,8 @@ class OtherRunOptions(TypedDict, total=False):
         int | None,
         Option(
             ROUNDS,
-            "Time limit for the updates of a round; later updates are ignored. The default applies to every 30 clients of a function.",
+            "Time limit for the updates of a round; later updates are ignored. "
+            "The default applies to every 30 clients of a function.",
             "600",
             ("--round-timeout",),
             "SECONDS",
@@ -372,17 +377,17 @@ class OtherRunOptions(TypedDict, total=False):
 class RunOptions(OtherRunOptions, total=False):
     """The keywords of `simulate`, `Deployment.federate` and `Deployment.plan`; None means the default.
 
-    Each field of a run's input is one (docs/reference/run-input.md), and so is each run option of the commands, with underscores for
-    hyphens. `epochs=2` means `client={"epochs": 2}`.
+    Each field of a run's input is one (docs/reference/run-input.md), and so is each run option of the commands,
+    with underscores for hyphens. `epochs=2` means `client={"epochs": 2}`.
     """
 
     strategy: Annotated[
         str | Path | Mapping[str, Any] | None,
         Option(
             AGGREGATION,
-            "Aggregation strategy: fedavg, fedprox, fedavgm, fedadagrad, fedadam, fedyogi, fedmuon, scaffold, fednova, ditto; median, "
-            "trimmed_mean, krum, multi_krum, bulyan, geometric_median, which are robust against malicious clients; or a Python file with "
-            "your own.",
+            "Aggregation strategy: fedavg, fedprox, fedavgm, fedadagrad, fedadam, fedyogi, "
+            "fedmuon, scaffold, fednova, ditto; median, trimmed_mean, krum, multi_krum, bulyan, geometric_median, "
+            "which are robust against malicious clients; or a Python file with your own.",
             "fedavg, or the task's",
             metavar="NAME|FILE",
             field="strategy.name",

@@ -50,8 +50,8 @@ def needs_of(
 ) -> SiteNeeds | None:
     """Return what a run gets and spends because of these declarations of its sites; None if that is nothing.
 
-    Nothing is chosen for a run that reaches its quorum as it is. `defaults` are the task's for this run. `measurements` is
-    the number of versions that the sites measure at its end.
+    Nothing is chosen for a run that reaches its quorum as it is. `defaults` are the task's for this run.
+    `measurements` is the number of versions that the sites measure at its end.
 
     Raises:
         InvalidRunInput: the run cannot have what its sites require.
@@ -63,8 +63,8 @@ def needs_of(
         private = [site for site in tasks if site in budgets or declared[site].has_site_budget]
         if private and not _has_quorum(wanted, private):
             raise InvalidRunInput(
-                f"sites: {', '.join(private)} would refuse (noise: a privacy budget cannot cover the sums of the learner "
-                f"{spec.learner.name}): leave out such sites, or {advise_network(spec)}"
+                f"sites: {', '.join(private)} would refuse (noise: a privacy budget cannot cover the sums of the "
+                f"learner {spec.learner.name}): leave out such sites, or {advise_network(spec)}"
             )
     measuring = {site: [*list_measurement_steps(tasks[site].metrics_noise, spec)] * measurements for site in budgets}
     unmasked = [site for site in tasks if lacks_masks(wanted, declared[site])]
@@ -83,7 +83,10 @@ def needs_of(
 
 
 def list_sites_needing_noise(wanted: RunInput, spec: TaskSpec, declared: Declared) -> list[str]:
-    """Return the sites for whose budgets a run gets `example_privacy`. There are none if it reaches its quorum as it is, or has trees."""
+    """Return the sites for whose budgets a run gets `example_privacy`.
+
+    There are none if it reaches its quorum as it is, or has trees.
+    """
     if spec.is_standalone or _has_quorum(wanted, _list_refusing(wanted, declared)):
         return []
     return _list_noiseless(wanted, declared)
@@ -114,7 +117,9 @@ def lacks_masks(wanted: RunInput, site: SiteDeclaration) -> bool:
 
 
 def check_min_sites(wanted: RunInput, declared: Declared, keeper: KeeperTerms) -> None:
-    """Raise `InvalidRunInput` if a masked run cannot reach its quorum, because sites require larger sums than it guarantees."""
+    """Raise `InvalidRunInput` if a masked run cannot reach its quorum,
+    because sites require larger sums than it guarantees.
+    """
     fewest = max(wanted.fewest_masked, keeper.fewest)
     required = {site: one.tasks.get(wanted.task, DeclaredTask()).min_sites or 0 for site, one in declared.items()}
     refusing = [site for site, size in required.items() if size > fewest]
@@ -122,8 +127,8 @@ def check_min_sites(wanted: RunInput, declared: Declared, keeper: KeeperTerms) -
         needed = max(required.values())
         remedy = f"--min-clients {needed}" if needed <= len(wanted.sites) else f"at least {needed} sites"
         raise InvalidRunInput(
-            f"sites: {', '.join(refusing)} would refuse (cohort: a masked sum may have only {fewest} sites, fewer than min_sites): "
-            f"expected {remedy}"
+            f"sites: {', '.join(refusing)} would refuse (cohort: a masked sum may have only {fewest} sites, "
+            f"fewer than min_sites): expected {remedy}"
         )
 
 
@@ -142,8 +147,9 @@ def check_single_step(wanted: RunInput, spec: TaskSpec, client: ClientSettings, 
     remedy = f"--epochs {max([2, *required.values()])}"
     if not _has_quorum(wanted, refusing):
         raise InvalidRunInput(
-            f"sites: {', '.join(refusing)} would refuse (examples: a round has one step, fewer than min_steps): expected {remedy}; "
-            "or an owner can set min_steps = 1, deploy or start the site again, and report that with `edgetrain site join`"
+            f"sites: {', '.join(refusing)} would refuse (examples: a round has one step, fewer than min_steps): "
+            f"expected {remedy}; or an owner can set min_steps = 1, deploy or start the site again, "
+            "and report that with `edgetrain site join`"
         )
     if all(required.get(site) == 1 for site in wanted.sites):
         return ()
@@ -182,7 +188,8 @@ def _check_chosen(wanted: RunInput, spec: TaskSpec, unmasked: Sequence[str], noi
     """Check an input with the choices. A refusal says where they come from, since the user has not typed them."""
     if unmasked and len(wanted.sites) < MIN_MASKED:
         raise InvalidRunInput(
-            f"sites: {unmasked[0]} would refuse (masks: its updates leave only in a masked sum): expected at least {MIN_MASKED} sites"
+            f"sites: {unmasked[0]} would refuse (masks: its updates leave only in a masked sum): "
+            f"expected at least {MIN_MASKED} sites"
         )
     try:
         check_combinations(Draft(wanted, "deployment", spec))
@@ -215,7 +222,8 @@ def _uses(
             for site in short
         )
         raise PrivacyBudgetSpent(
-            f"sites: {by_cause(causes)}: expected a smaller --example-epsilon, or none, so that one is chosen; or {RAISE}"
+            f"sites: {by_cause(causes)}: expected a smaller --example-epsilon, or none, "
+            f"so that one is chosen; or {RAISE}"
         )
     return tuple(
         _use(site, budget, [(step, steps * wanted.rounds)], measuring[site]) for site, budget in budgets.items()

@@ -37,8 +37,8 @@ def choose_defaults(
             "The run uses the task's `fedsgd`: in each round, a client takes one step on all its examples.",
         )
     note = (
-        f"Because of {cause}, the run uses the task's `client` settings, and not its `fedsgd`, which usually learns more if clients "
-        f"differ.{remedy}"
+        f"Because of {cause}, the run uses the task's `client` settings, and not its `fedsgd`, "
+        f"which usually learns more if clients differ.{remedy}"
     )
     return defaults.model_copy(update={"fedsgd": None}), () if wanted.client.full_batch else (note,)
 
@@ -56,7 +56,10 @@ def _find_conflict(wanted: RunInput) -> str | None:
 
 
 def _find_drawback(wanted: RunInput, fedsgd: FedSgd, base_run: RunRecord | None) -> str | None:
-    """Return why a run gets `fedsgd` only on request. Owners' rounds are slow, and a single gradient shows more of their rows."""
+    """Return why a run gets `fedsgd` only on request.
+
+    Owners' rounds are slow, and a single gradient shows more of their rows.
+    """
     if wanted.devices:
         return "--sites" if wanted.sites else "--devices"
     if base_run is not None and base_run.client.full_batch:  # local epochs would undo what it has learned

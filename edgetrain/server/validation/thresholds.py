@@ -1,4 +1,6 @@
-"""Check the `thresholds` and `publish` of a run's input, and find the thresholds that take the place of the task's (ADR 53)."""
+"""Check the `thresholds` and `publish` of a run's input,
+and find the thresholds that take the place of the task's (ADR 53).
+"""
 
 from typing import Final
 
@@ -22,12 +24,14 @@ def check_publish(given: RunInput) -> None:
 def resolve_run_thresholds(
     context: RunContext, wanted: RunInput, index: DataIndex, base: Manifest | None, spec: TaskSpec
 ) -> KeptThresholds:
-    """Return the thresholds that the input names, or else those that a training keeps from the live version or from its `base`.
+    """Return the thresholds that the input names, or else those that a training keeps from the live version or
+    from its `base`.
 
     They are for the classes of `spec`.
 
     Raises:
-        InvalidRunInput: they do not fit the model, or a private version's epsilon would not cover the results that it gets.
+        InvalidRunInput: they do not fit the model, or a private version's epsilon would not cover the
+            results that it gets.
     """
     if wanted.thresholds is None:
         return KeptThresholds() if wanted.is_evaluation else _keep_earlier_thresholds(context, wanted.task, base, spec)
@@ -45,8 +49,8 @@ def resolve_run_thresholds(
         raise InvalidRunInput(str(error)) from error
     if wanted.publish and base is not None and is_private(base) and (wanted.devices or not has_public_test(index)):
         raise InvalidRunInput(
-            f"publish: version {base.version} is private, and its epsilon would not cover results on the clients' examples: "
-            f"expected {WITHOUT_MEASURING}"
+            f"publish: version {base.version} is private, "
+            f"and its epsilon would not cover results on the clients' examples: expected {WITHOUT_MEASURING}"
         )
     return KeptThresholds(move_thresholds(thresholds, match_classes(own, spec).places, len(spec.labels)))
 

@@ -1,4 +1,7 @@
-"""Check that a task's own trainer takes the run's settings and suits its strategy. This module does not import NumPy."""
+"""Check that a task's own trainer takes the run's settings and suits its strategy.
+
+This module does not import NumPy.
+"""
 
 from collections.abc import Sequence
 
@@ -24,20 +27,23 @@ def check_trainer_settings(run_input: RunInput, spec: TaskSpec) -> None:
 
 
 def check_corrections(strategy: str, client: ClientSettings, trainer: TrainerSpec) -> None:
-    """Raise `InvalidRunInput` if a strategy changes gradients, and the trainer cannot. A user's strategy shows that only as it runs."""
+    """Raise `InvalidRunInput` if a strategy changes gradients, and the trainer cannot.
+
+    A user's strategy shows that only as it runs.
+    """
     client_side = client.strategy
     if trainer.counts and client_side is not None and client_side.code is not None:
         raise InvalidRunInput(
-            f"strategy {strategy} has a client side, whose work.examples is not known before the ClientApp of {trainer.file} has "
-            "trained: expected a strategy without one"
+            f"strategy {strategy} has a client side, whose work.examples is not known before the ClientApp of "
+            f"{trainer.file} has trained: expected a strategy without one"
         )
     corrects = client_side is not None and (
         client_side.name == "scaffold" or (client_side.name == "ditto" and client_side.settings["pull"] > 0)
     )
     if (corrects and "correct" not in trainer.takes) or (client.proximal_mu and unread(trainer.takes, "proximal_mu")):
         raise InvalidRunInput(
-            f"strategy {strategy} changes each gradient: give train in {trainer.file} the parameter `correct`, and call it before "
-            "each step (docs/own_trainer.md)"
+            f"strategy {strategy} changes each gradient: give train in {trainer.file} the parameter `correct`, "
+            "and call it before each step (docs/own_trainer.md)"
         )
 
 
@@ -49,6 +55,6 @@ def check_optimizer(strategy: str, optimizers: Sequence[str], trainer: TrainerSp
         )
     if not trainer.uses_sgd:
         raise InvalidRunInput(
-            f"{strategy} relies on steps of SGD: if train takes such steps, at its parameters learning_rate and momentum, write "
-            f"`uses_sgd = True` in {trainer.file}; otherwise choose another strategy"
+            f"{strategy} relies on steps of SGD: if train takes such steps, at its parameters learning_rate and "
+            f"momentum, write `uses_sgd = True` in {trainer.file}; otherwise choose another strategy"
         )

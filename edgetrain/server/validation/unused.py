@@ -11,7 +11,9 @@ from edgetrain.server.validation.run_options import FLAGS
 
 @dataclass(frozen=True)
 class Unused:
-    """A field of the input that has no effect in a run with a feature. It is accepted, so that one input serves several kinds of runs."""
+    """A field of the input that has no effect in a run with a feature.
+    It is accepted, so that one input serves several kinds of runs.
+    """
 
     field: str
     within: Feature
@@ -34,7 +36,9 @@ UNUSED: Final = (
 
 
 def notes_on_unused(run: Draft) -> Iterator[str]:
-    """Yield a sentence for each field that has no effect in this run, unless it has its default, as most fields of a stored input do."""
+    """Yield a sentence for each field that has no effect in this run, unless it has its default,
+    as most fields of a stored input do.
+    """
     defaults = {"round_timeout_seconds": run.input.default_deadline}
     for unused in UNUSED:
         field = unused.field

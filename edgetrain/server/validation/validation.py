@@ -33,7 +33,10 @@ def check_validation(wanted: RunInput, index: DataIndex, spec: TaskSpec, *, is_s
 def check_task_for_patience(
     wanted: RunInput, *, learner: LearnerSettings | LearnerSpec | None, is_measured_by_clients: bool
 ) -> None:
-    """Raise `InvalidRunInput` if a run has patience, and its task rules that out. This needs neither a program nor data."""
+    """Raise `InvalidRunInput` if a run has patience, and its task rules that out.
+
+    This needs neither a program nor data.
+    """
     if wanted.patience is None:
         return
     if learner is not None and learner.name == Linear.name:
@@ -52,7 +55,9 @@ def refuse_choice_for_own_models(wanted: RunInput) -> None:
 
 
 def describe_score(wanted: RunInput, spec: TaskSpec) -> list[str]:
-    """Return what a user should know at a run's start about the metrics that will choose its round, promote it or stop it."""
+    """Return what a user should know at a run's start about the metrics that will choose its round,
+    promote it or stop it.
+    """
     notes = []
     if (wanted.keep == "best" or wanted.promote) and (why := explain_score(spec.score, spec.metrics)) is not None:
         notes.append(why)
@@ -64,7 +69,8 @@ def describe_score(wanted: RunInput, spec: TaskSpec) -> list[str]:
         )
     if wanted.target is not None and not is_score(wanted.target.metric, classes=len(spec.labels)):
         notes.append(
-            f"Warning: the target may stop the run at a useless model, because {explain_one_sided(wanted.target.metric)}. "
+            "Warning: the target may stop the run at a useless model, "
+            f"because {explain_one_sided(wanted.target.metric)}. "
             f"A target for {spec.score} is safer."
         )
     return notes

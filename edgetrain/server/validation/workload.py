@@ -23,7 +23,9 @@ MANUAL: Final = "(docs/runs.md#large-models)"
 
 
 def count_measurable(cost: FrozenCost, spec: TaskSpec) -> int:
-    """Return the largest test set, and validation set, for which the default functions have time in a run and in a comparison."""
+    """Return the largest test set, and validation set, for which the default functions have time in a run and
+    in a comparison.
+    """
     passes = int(limits.MAX_BATCH_SECONDS / cost.seconds)
     parts = 1
     left = passes
@@ -35,7 +37,10 @@ def count_measurable(cost: FrozenCost, spec: TaskSpec) -> int:
 
 
 def count_largest_client(run_input: RunInput, index: DataIndex) -> int:
-    """Return the examples of the largest client that a function trains. A private run gets the mean, which shows no single client."""
+    """Return the examples of the largest client that a function trains.
+
+    A private run gets the mean, which shows no single client.
+    """
     named = {client for cohort in run_input.cohorts or () for client in cohort}
     sizes = [one.num_examples for one in index.clients if run_input.functions and (not named or one.client in named)]
     return ceil(fmean(sizes)) if sizes and run_input.privacy is not None else max(sizes, default=0)
@@ -49,7 +54,8 @@ def check_run_time(
     index: DataIndex,
     cost: FrozenCost,
 ) -> None:
-    """Check that functions can train a round's clients, measure its model, and compare the result with the live version.
+    """Check that functions can train a round's clients, measure its model,
+    and compare the result with the live version.
 
     Raises:
         InvalidRunInput: they cannot; the message names what changes this.
@@ -88,8 +94,8 @@ def check_comparison_time(
     if memory_mb < limits.LAMBDA_VCPU_MB:
         remedy = f"deploy with -c server_memory_size={limits.LAMBDA_VCPU_MB}"
     raise InvalidRunInput(
-        f"{_describe(index, cost)}, so comparing two versions on {index.test_examples:,} test examples needs about {seconds:,.0f} s, "
-        f"and a function has {limits.MAX_BATCH_SECONDS}: use a smaller model, or {remedy} {MANUAL}"
+        f"{_describe(index, cost)}, so comparing two versions on {index.test_examples:,} test examples needs about "
+        f"{seconds:,.0f} s, and a function has {limits.MAX_BATCH_SECONDS}: use a smaller model, or {remedy} {MANUAL}"
     )
 
 
@@ -139,7 +145,10 @@ def _count_encoded(examples: int, spec: TaskSpec, client: ClientSettings) -> flo
 
 
 def _count_measured(run_input: RunInput, spec: TaskSpec, index: DataIndex, megabytes: int) -> float:
-    """Return how often EvaluateModel runs the frozen layers after the last round. Its disk is as large as its memory."""
+    """Return how often EvaluateModel runs the frozen layers after the last round.
+
+    Its disk is as large as its memory.
+    """
     if run_input.is_evaluation:
         return index.test_examples
     common = index.test_examples + index.validation_examples
@@ -162,7 +171,10 @@ def _count_cached(spec: TaskSpec, disk_mb: int) -> int:
 
 
 def _estimate_seconds(cost: FrozenCost, passes: float, megabytes: int) -> float:
-    """Return a function's time for these passes. Its processor time grows with its memory, and each interpreter uses one vCPU."""
+    """Return a function's time for these passes.
+
+    Its processor time grows with its memory, and each interpreter uses one vCPU.
+    """
     interpreters = max(1, megabytes * limits.MIB // 2 // max(1, cost.memory_bytes))
     return passes * cost.seconds / min(megabytes / limits.LAMBDA_VCPU_MB, interpreters)
 

@@ -22,7 +22,9 @@ DEFAULT_METRICS: Final[Mapping[HeadKind, str]] = {
 
 
 def describe_head(outputs: Outputs, at: int, learned: Kind | None, *, wants_probabilities: bool) -> Head:
-    """Return the head of the output at this position. `learned` is the kind of task that its loss is for; None for a user's loss.
+    """Return the head of the output at this position.
+
+    `learned` is the kind of task that its loss is for; None for a user's loss.
 
     `wants_probabilities`: its loss reads the output as probabilities.
     """
@@ -53,7 +55,8 @@ def describe_head(outputs: Outputs, at: int, learned: Kind | None, *, wants_prob
 def apply_labels(heads: Sequence[Head], labels: Any, numbers: Sequence[str]) -> dict[str, Any]:
     """Return the `output_heads` and the `labels` of a task that states `labels`.
 
-    These are either a name for each of the `numbers` in the row of all outputs, or the labels of some heads by their names or positions.
+    These are either a name for each of the `numbers` in the row of all outputs,
+    or the labels of some heads by their names or positions.
 
     Raises:
         TaskInvalid: a dict names no head, or has too many or too few labels for one.
@@ -100,8 +103,8 @@ def complete_head_metrics(
 ) -> dict[str, Any]:
     """Return the `metrics` of a task with heads, their functions, and the heads with theirs.
 
-    The total loss comes first, because no single head can say whether the model is better. A head without metrics gets a usual one, and
-    heads that are alike also the usual ones for all together.
+    The total loss comes first, because no single head can say whether the model is better.
+    A head without metrics gets a usual one, and heads that are alike also the usual ones for all together.
     """
     metrics = {TOTAL_LOSS: task.loss, **compiled}
     measured = {one.output for one in compiled.values() if one is not None}

@@ -54,7 +54,8 @@ def compiled_loss(model: Any, outputs: Outputs, ending: str | None, kind: Kind |
     name = loss_named(names[0])
     if (ignored := _config(first).get("ignore_class")) in range(outputs.shapes[0][-1]):
         raise TaskInvalid(
-            f"the model's loss has ignore_class={ignored}: expected a mask, such as that of mask_zero=True, or a class_weight of 0"
+            f"the model's loss has ignore_class={ignored}: expected a mask, such as that of mask_zero=True, "
+            "or a class_weight of 0"
         )
     if outputs.kind == "classification":
         outputs = replace(outputs, is_sparse="sparse" in names[0].lower() if name else _takes_numbers(first, outputs))
@@ -82,7 +83,9 @@ def compiled_loss(model: Any, outputs: Outputs, ending: str | None, kind: Kind |
 
 
 def has_loss_for_classes(model: Any) -> bool:
-    """Return whether a model with one output is compiled with one of Keras's losses for classes or labels, such as a cross-entropy."""
+    """Return whether a model with one output is compiled with one of Keras's losses for classes or labels,
+    such as a cross-entropy.
+    """
     given = keras.tree.flatten(compiled_with(model)[0])
     if len(given) != 1 or given[0] is None or len(getattr(model, "outputs", None) or ()) > 1:
         return False
@@ -152,7 +155,10 @@ def _has_defaults(loss: Any) -> bool:
 
 
 def _kind(names: list[str], outputs: Outputs, ending: str | None) -> Kind:
-    """Return the kind of task by the losses' names, or else by the model's last activation. Several outputs are a row of numbers."""
+    """Return the kind of task by the losses' names, or else by the model's last activation.
+
+    Several outputs are a row of numbers.
+    """
     kinds = {LOSSES.get(loss_named(name) or "") for name in names}
     size = outputs.shapes[0][-1]
     if len(outputs.names) > 1:
@@ -162,8 +168,8 @@ def _kind(names: list[str], outputs: Outputs, ending: str | None) -> Kind:
     kind = kinds.pop() or by_ending.get(ending) or ("regression" if size == 1 else None)
     if kind is None:
         raise TaskInvalid(
-            'the model is compiled with a loss of your own, which does not show what the labels are: expected kind = "classification" or '
-            'kind = "regression" as well'
+            "the model is compiled with a loss of your own, which does not show what the labels are: "
+            'expected kind = "classification" or kind = "regression" as well'
         )
     if kind == "multilabel" and size > 2 and len(outputs.shapes[0]) > 1 and ending == "sigmoid":
         return "regression"  # such as the colours of each pixel

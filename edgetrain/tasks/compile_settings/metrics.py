@@ -1,6 +1,7 @@
 """Translate the metrics of a compiled model into a task's.
 
-A metric becomes one of Edgetrain's if both give the same value on random answers. Otherwise its function becomes part of the program.
+A metric becomes one of Edgetrain's if both give the same value on random answers.
+Otherwise its function becomes part of the program.
 """
 
 import re
@@ -93,7 +94,10 @@ def _translate_for_head(given: Any, outputs: Outputs, at: int) -> dict[str, Weig
 
 
 def _given(model: Any, outputs: Outputs) -> Iterator[tuple[int, Any]]:
-    """Yield each metric with the position of its output. Test examples have no weights, so weighted metrics are plain ones."""
+    """Yield each metric with the position of its output.
+
+    Test examples have no weights, so weighted metrics are plain ones.
+    """
     for given in measured_with(model):
         by_output = outputs.for_each(given or None, "metrics") if len(outputs.names) > 1 else [given]
         for output, metrics in enumerate(by_output):
@@ -177,14 +181,15 @@ def _sample(outputs: Outputs) -> tuple[Any, Any]:
 def _function_of(metric: Any) -> Any:
     if (thresholds := getattr(metric, "init_thresholds", None)) not in (None, 0, 1 / 2):
         raise TaskInvalid(
-            f"the model is compiled with {type(metric).__name__}(thresholds={thresholds}), and all metrics count the same predictions: "
-            "expected the metric without that argument. A classifier's own thresholds apply to all of them, as in "
-            "class_thresholds = {1: 0.3} in the task's file, or thresholds={1: 0.3} in `simulate`"
+            f"the model is compiled with {type(metric).__name__}(thresholds={thresholds}), and all metrics count the "
+            "same predictions: expected the metric without that argument. A classifier's own thresholds apply to all "
+            "of them, as in class_thresholds = {1: 0.3} in the task's file, or thresholds={1: 0.3} in `simulate`"
         )
     if not isinstance(metric, keras.metrics.MeanMetricWrapper):
         raise TaskInvalid(
-            f"the model is compiled with the metric {metric.name} ({type(metric).__name__}), which Edgetrain cannot compute with these "
-            "settings or outputs: expected one of docs/tasks.md, or a function that returns a number for each example"
+            f"the model is compiled with the metric {metric.name} ({type(metric).__name__}), "
+            "which Edgetrain cannot compute with these settings or outputs: expected one of docs/tasks.md, "
+            "or a function that returns a number for each example"
         )
     function = wrapped_function(metric)
     arguments = wrapped_arguments(metric)

@@ -34,7 +34,9 @@ DIGITS: Final = 6
 
 
 def client_settings(optimizer: Any, stated: Collection[str]) -> dict[str, Any]:
-    """Return the fields of `ClientSettings` that make a client's steps equal to the optimiser's. The task itself has `stated` some.
+    """Return the fields of `ClientSettings` that make a client's steps equal to the optimiser's.
+
+    The task itself has `stated` some.
 
     Raises:
         TaskInvalid: clients lack the optimiser, or one of its settings.
@@ -47,7 +49,8 @@ def client_settings(optimizer: Any, stated: Collection[str]) -> dict[str, Any]:
         )
     if excludes_from_decay(optimizer):
         raise TaskInvalid(
-            f"{compiled} and exclude_from_weight_decay, which clients do not have: expected one weight_decay for all weights"
+            f"{compiled} and exclude_from_weight_decay, which clients do not have: "
+            "expected one weight_decay for all weights"
         )
     config = optimizer.get_config()
     usual = type(optimizer)().get_config()
@@ -55,7 +58,8 @@ def client_settings(optimizer: Any, stated: Collection[str]) -> dict[str, Any]:
     for key, value in config.items():
         if key not in (*FIELDS, *IDLE) and value != usual[key]:
             raise TaskInvalid(
-                f"{compiled} and {key}={value!r}, which clients do not have: expected {INSTEAD.get(key, f'{key}={usual[key]!r}')}"
+                f"{compiled} and {key}={value!r}, which clients do not have: "
+                f"expected {INSTEAD.get(key, f'{key}={usual[key]!r}')}"
             )
         if key in FIELDS and value is not None and value != OPTIMIZERS[name].get(FIELDS[key]):
             settings[FIELDS[key]] = value
@@ -63,8 +67,8 @@ def client_settings(optimizer: Any, stated: Collection[str]) -> dict[str, Any]:
     if callable(given_rate(optimizer)):  # a schedule or a function
         if "learning_rate" not in stated:
             raise TaskInvalid(
-                f"{compiled} and a schedule as learning_rate, but clients begin anew in each round: expected a number, and the run's "
-                "field client.schedule"
+                f"{compiled} and a schedule as learning_rate, but clients begin anew in each round: "
+                "expected a number, and the run's field client.schedule"
             )
     else:
         settings["learning_rate"] = float(f"{rate:.{DIGITS}g}")

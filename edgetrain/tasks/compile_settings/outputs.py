@@ -23,8 +23,8 @@ TINY: Final = 1e-37
 class Outputs:
     """The outputs of a model: their `names` and `shapes` without the batch, and the `keys` if it returns a dict.
 
-    `is_sparse`: Keras gets classes as numbers, and not as a column for each. Several outputs have `endings`, each one's final softmax or
-    sigmoid, and `heads` once their losses are known.
+    `is_sparse`: Keras gets classes as numbers, and not as a column for each.
+    Several outputs have `endings`, each one's final softmax or sigmoid, and `heads` once their losses are known.
     """
 
     names: tuple[str, ...]
@@ -128,7 +128,8 @@ class WeightedSum:
         parts = self.outputs.split(answers)
         for at, head in enumerate(self.outputs.heads):
             if head.kind != "regression" and (ending := self.outputs.endings[at]) is not None:
-                # Keras's cross-entropies find the logits behind its own activations. Otherwise they clip, and lose their gradient.
+                # Keras's cross-entropies find the logits behind its own activations.
+                # Otherwise they clip, and lose their gradient.
                 parts[at] = activations.get(ending)(recover_logits(parts[at], ending))
         values = [
             term.weight * _of_each(term.function, truths[term.output], parts[term.output]) for term in self._terms

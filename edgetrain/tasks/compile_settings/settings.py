@@ -80,7 +80,8 @@ def with_compiled(task: Task, model: Any, ending: str | None) -> Task:
     if compiled is not None:
         if isinstance(compiled.loss, str) and (LOSSES[compiled.loss] == "regression") != (task.kind == "regression"):
             raise TaskInvalid(
-                f"the model is compiled with {compiled.loss}, and the task's kind is {task.kind}: expected another kind or loss"
+                f"the model is compiled with {compiled.loss}, and the task's kind is {task.kind}: "
+                "expected another kind or loss"
             )
         task = task.changed(**loss_attributes(compiled), origins={"loss": COMPILE})
         outputs = compiled.outputs

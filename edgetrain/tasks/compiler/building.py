@@ -61,7 +61,8 @@ def build_program(task: Task, model: str | None = None, *, progress: Progress | 
 
     Raises:
         UsageError: the task has no model of this name.
-        TaskInvalid: the task does not define a Keras model for its examples, or the model does something that programs do not.
+        TaskInvalid: the task does not define a Keras model for its examples,
+            or the model does something that programs do not.
         ExtraMissing: TensorFlow is not installed.
         LayerNotSupported: the model has a layer that no program can train; the message names it.
         ProgramInvalid: the result does not train as Keras does.
@@ -70,7 +71,10 @@ def build_program(task: Task, model: str | None = None, *, progress: Progress | 
 
 
 def _program(task: Task, name: str, progress: Progress | None, cache: Path | None) -> BuiltProgram:
-    """Build the task's Keras model. Return its program from `cache`, if that still equals the model, or else a new one."""
+    """Build the task's Keras model.
+
+    Return its program from `cache`, if that still equals the model, or else a new one.
+    """
     if isinstance(task, TrainerTask):
         return _of_trainer(task, progress or _say_nothing)
     if isinstance(task.learner, Trees):
@@ -118,7 +122,9 @@ def _prepared(task: Task, name: str) -> "AbstractContextManager[Prepared]":
 
 
 def _topic(task: Task, name: str, what: str) -> str | None:
-    """Return the topic under which this is remembered for one of a file's models, or None if the task has changes that are not plain."""
+    """Return the topic under which this is remembered for one of a file's models,
+    or None if the task has changes that are not plain.
+    """
     changes = None if known_file(task) is None else text_of(sorted(changes_of(task).items()))
     return changes and f"{what} {name} {task_sha256(task)} {changes}"
 
@@ -143,7 +149,8 @@ def _recall(task: Task, name: str, what: str) -> Any:
 def recalled_program(
     task: Task, model: str | None = None, *, cache: Path | None = None, progress: Progress | None = None
 ) -> BuiltProgram | None:
-    """Return the program of a task's file from the cache, and repeat the remarks of its build, if nothing that it depended on has changed.
+    """Return the program of a task's file from the cache, and repeat the remarks of its build,
+    if nothing that it depended on has changed.
 
     Raises:
         UsageError: the task has no model of this name.
@@ -236,13 +243,18 @@ def _checked(program: bytes, model: "Prepared", report: Progress) -> TaskSpec:
 
 
 def licence_files(model: Any) -> dict[str, bytes]:
-    """Return a version's file with the notices of the pretrained networks in a Keras model, by its name, if there are any."""
+    """Return a version's file with the notices of the pretrained networks in a Keras model, by its name,
+    if there are any.
+    """
     files = collect_notices(model)
     return {keys.LICENSE_FILE: files.get(keys.NOTICES_FILE) or files[keys.LICENSE_FILE]} if files else {}
 
 
 def collect_notices(model: Any) -> dict[str, bytes]:
-    """Return a program's files with notices. A copy or a part of a backbone adds only `NOTICES`, so that programs keep their ids."""
+    """Return a program's files with notices.
+
+    A copy or a part of a backbone adds only `NOTICES`, so that programs keep their ids.
+    """
     from edgetrain.tasks.keras_internals import layers_within
 
     own = dict.fromkeys(
@@ -258,9 +270,9 @@ def load_or_build(
 ) -> BuiltProgram:
     """Return the program from the cache, or build it as `build_program` does.
 
-    For Edgetrain's own tasks, TensorFlow is imported only to build. A user's Keras model may depend on any file or variable. It is built
-    unless `recalled_program` knows that none has changed, and then only its conversion is saved. `cache` is a folder, by default the
-    user's. A damaged entry is built again.
+    For Edgetrain's own tasks, TensorFlow is imported only to build. A user's Keras model may depend on any file or
+    variable. It is built unless `recalled_program` knows that none has changed, and then only its conversion is saved.
+    `cache` is a folder, by default the user's. A damaged entry is built again.
 
     Raises:
         UsageError, TaskInvalid, ExtraMissing, LayerNotSupported, ProgramInvalid: see `build_program`.
@@ -297,7 +309,8 @@ def built_before(task: Task, model: str | None = None) -> BuiltProgram | None:
 
 
 def described(task: Task, model: str | None = None, progress: Progress | None = None) -> tuple[Task, TaskSpec | None]:
-    """Return the task with what its model was compiled with, and the `task.json` of its program if that is known without a conversion.
+    """Return the task with what its model was compiled with,
+    and the `task.json` of its program if that is known without a conversion.
 
     Raises:
         TaskInvalid, LayerNotSupported: see `build_program`.
@@ -345,8 +358,8 @@ def chosen_model(task: Task, model: str | None) -> str:
         if is_short and task.task_origin is not None:
             again = ", or delete its file to generate it again"
         raise UsageError(
-            f"--model trees generates a new task from tables, and task {task.name} already has another model: choose a new "
-            f"name, such as --task {task.name}_trees{again}"
+            f"--model trees generates a new task from tables, and task {task.name} already has another model: "
+            f"choose a new name, such as --task {task.name}_trees{again}"
         )
     if model not in names:
         remedy = ""
@@ -357,7 +370,9 @@ def chosen_model(task: Task, model: str | None) -> str:
 
 
 def _frozen(model: Any, spec: TaskSpec, report: Progress) -> tuple[TaskSpec, dict[str, bytes]]:
-    """Return `spec` with the weights' positions in a frozen model, and that model's files; unchanged if it cannot be frozen."""
+    """Return `spec` with the weights' positions in a frozen model, and that model's files;
+    unchanged if it cannot be frozen.
+    """
     from edgetrain.tasks.compiler.templates import template_of
 
     phase(FREEZING)

@@ -46,7 +46,9 @@ RECORD: Final = "build.json"
 
 @dataclass(frozen=True)
 class Ids:
-    """The `places` in an example, counted through all its axes, whose numbers choose one of the `rows` of an embedding `layer`."""
+    """The `places` in an example, counted through all its axes,
+    whose numbers choose one of the `rows` of an embedding `layer`.
+    """
 
     layer: str
     rows: int
@@ -57,8 +59,10 @@ class Ids:
 class BuiltProgram:
     """A training program with its initial weights and `task.json`; the keys of `files` are names from `edgetrain.keys`.
 
-    Unless the model cannot be frozen, there is also the template for freezing it with trained weights, and for a detector `detector.json`.
-    A model with a pretrained backbone has its `LICENSE`. `key` is its name in the cache. `ids` are known for the tasks of users.
+    Unless the model cannot be frozen, there is also the template for freezing it with trained weights,
+    and for a detector `detector.json`.
+    A model with a pretrained backbone has its `LICENSE`. `key` is its name in the cache.
+    `ids` are known for the tasks of users.
     """
 
     task: str
@@ -74,15 +78,19 @@ class BuiltProgram:
     delivery: Delivery = field(default=NO_FILES, compare=False)
     #: The names of the pretrained backbones in the model.
     backbones: tuple[str, ...] = field(default=(), compare=False)
-    #: A Keras model's `ARCHITECTURE_FILE`. It is not among `files`, because Keras describes one model with varying bytes.
+    #: A Keras model's `ARCHITECTURE_FILE`.
+    #: It is not among `files`, because Keras describes one model with varying bytes.
     architecture: bytes | None = field(default=None, compare=False, repr=False)
 
     def for_data(self, index: DataIndex | None) -> "BuiltProgram":
-        """Return the program with the names of the data's columns in its `task.json`, so that devices and predictions can read tables."""
+        """Return the program with the names of the data's columns in its `task.json`,
+        so that devices and predictions can read tables.
+        """
         return self._with(add_column_names(self.spec, index))
 
     def for_task(self, task: Task, index: DataIndex | None = None) -> "BuiltProgram":
-        """Return the program with what sites need to read tables without `columns`: the labels' column, and the inputs' names.
+        """Return the program with what sites need to read tables without `columns`:
+        the labels' column, and the inputs' names.
 
         It also says whether examples that look like images were arrays.
         """
@@ -111,13 +119,15 @@ class BuiltProgram:
             wrong = values[(values < 0) | (values >= ids.rows) | (values % 1 != 0)]
             if wrong.size:
                 raise DataFileInvalid(
-                    f"{where} has the id {wrong[0]:.10g}, and {ids.layer} has {ids.rows:,} rows: expected whole numbers from 0 to "
-                    f"{ids.rows - 1}, or a larger input_dim"
+                    f"{where} has the id {wrong[0]:.10g}, and {ids.layer} has {ids.rows:,} rows: "
+                    f"expected whole numbers from 0 to {ids.rows - 1}, or a larger input_dim"
                 )
 
 
 def task_sha256(task: Task) -> str | None:
-    """Return the SHA-256 of the sources that define a task, in hex, as they were when executed; None if they are not available."""
+    """Return the SHA-256 of the sources that define a task, in hex, as they were when executed;
+    None if they are not available.
+    """
     module = type(task).__module__
     run: str | None = vars(sys.modules[module]).get(SOURCE_SHA256)
     if run is not None:
@@ -132,7 +142,8 @@ def task_sha256(task: Task) -> str | None:
 def entry_key(task: Task, model: str, fingerprint: str | None = None) -> str:
     """Return a hash of everything that affects the program, without importing TensorFlow.
 
-    A user's model may depend on anything, so it needs its `fingerprint`. One of Edgetrain's follows from the task's source and settings.
+    A user's model may depend on anything, so it needs its `fingerprint`.
+    One of Edgetrain's follows from the task's source and settings.
     """
     task = task.with_model(model)
     sources = read_files(CHECKOUT, artifacts.PROGRAM)
@@ -181,7 +192,9 @@ def write_entry(entry: Path, built: BuiltProgram) -> None:
 
 
 def make_input_names_entry(task: Task) -> dict[str, list[str]]:
-    """Return the `preprocessing` entry with the names of a model's inputs, if each is one number and the task has no `columns`."""
+    """Return the `preprocessing` entry with the names of a model's inputs,
+    if each is one number and the task has no `columns`.
+    """
     names = getattr(getattr(task, "shapes", None), "inputs", ())
     return {INPUT_NAMES: [*names]} if len(names) == task.x.size and TABLE_COLUMNS not in task.preprocessing else {}
 

@@ -25,15 +25,16 @@ from edgetrain.tasks.compiler.reference import METHODS, Reference, Step
 from edgetrain.tasks.compiler.variables import program_weights
 
 Arrays = Mapping[str, Array]
-#: Allowed difference between a tensor and Keras's, relative to its norm, and for tensors that are nearly 0. In a step, FLOOR
-#: also grows with the whole step: a gradient whose terms cancel, such as that of a bias before a batch normalisation, is only rounding.
+#: Allowed difference between a tensor and Keras's, relative to its norm, and for tensors that are nearly 0.
+#: In a step, FLOOR also grows with the whole step: a gradient whose terms cancel,
+#: such as that of a bias before a batch normalisation, is only rounding.
 TOLERANCE: Final = 0.005
 FLOOR: Final = 1e-5
 #: A step is measured as a difference of weights, which loses this fraction of their norm.
 LOST: Final = 2.0**-22
-#: A larger difference is allowed if Keras's own result changes by a fraction 1 / TIMES of it when inputs and weights change in their last
-#: digits (by NUDGE, the rounding of Winograd's filtering, halved in each of TRIALS). In a deep network with ReLUs and
-#: BatchNormalization, that is some percent.
+#: A larger difference is allowed if Keras's own result changes by a fraction 1 / TIMES of it when inputs
+#: and weights change in their last digits (by NUDGE, the rounding of Winograd's filtering, halved in each of TRIALS).
+#: In a deep network with ReLUs and BatchNormalization, that is some percent.
 TIMES: Final = 3.0
 NUDGE: Final = 2.0**-16
 TRIALS: Final = 6
@@ -60,7 +61,8 @@ class _Examples:
 
 
 def check_program(program: bytes, spec: TaskSpec, reference: Reference) -> None:
-    """Compare a program, in each engine, with `predict` and with `train_on_batch` on a full and on a short batch of random examples.
+    """Compare a program, in each engine, with `predict` and with `train_on_batch` on a full and on a short batch of
+    random examples.
 
     For a large model, the full batch first consists of repeats of the short one, so that Keras computes only that.
 
@@ -88,7 +90,9 @@ def check_program(program: bytes, spec: TaskSpec, reference: Reference) -> None:
 
 
 def compare(what: str, actual: Arrays, wanted: Arrays, more: Mapping[str, float] | None = None) -> None:
-    """Raise `ProgramInvalid` if a value differs from Keras's by more than TOLERANCE, and the `more` that is allowed for it."""
+    """Raise `ProgramInvalid` if a value differs from Keras's by more than TOLERANCE,
+    and the `more` that is allowed for it.
+    """
     for name, expected in wanted.items():
         apart = _norm(actual[name] - expected)
         size = _norm(expected)
@@ -99,9 +103,11 @@ def compare(what: str, actual: Arrays, wanted: Arrays, more: Mapping[str, float]
 
 
 def _enough_examples(spec: TaskSpec, reference: Reference) -> int | None:
-    """Return how many examples fill a large model's batch if they are repeated, or None if Keras has to compute the full batch.
+    """Return how many examples fill a large model's batch if they are repeated,
+    or None if Keras has to compute the full batch.
 
-    That is so if Keras would run a user's code that the program has not traced, because this may treat a larger batch differently.
+    That is so if Keras would run a user's code that the program has not traced,
+    because this may treat a larger batch differently.
     """
     has_own_loss = reference.compiled is not None and not isinstance(reference.compiled.loss, str)
     if len(spec.weights) < MANY or has_own_loss or reference.overridden(*METHODS):
@@ -113,10 +119,11 @@ def _enough_examples(spec: TaskSpec, reference: Reference) -> int | None:
 def _agrees_on_repeats(
     engines: list[TrainingProgram], reference: Reference, weights: Arrays, examples: _Examples, count: int
 ) -> bool:
-    """Return whether Keras's results for `count` examples are the program's, also for a full batch of their repeats in random order.
+    """Return whether Keras's results for `count` examples are the program's,
+    also for a full batch of their repeats in random order.
 
-    Repeats change no mean, and so neither a batch's statistics nor its gradient. But a correct model that sums over its batch can
-    differ here, so after a difference the caller compares a full batch.
+    Repeats change no mean, and so neither a batch's statistics nor its gradient. But a correct model that sums over its
+    batch can differ here, so after a difference the caller compares a full batch.
     """
     few = examples.first(count)
     repeats = np.random.default_rng(SEED).permutation(len(examples.x)) % count
@@ -152,7 +159,9 @@ def _check_answers(
 def _check_steps(
     engines: list[TrainingProgram], reference: Reference, weights: Arrays, examples: _Examples, batches: Sequence[Array]
 ) -> None:
-    """Compare Keras's step on the examples with each engine's on each of the `batches`, which are rows of the examples."""
+    """Compare Keras's step on the examples with each engine's on each of the `batches`,
+    which are rows of the examples.
+    """
     spec = engines[0].spec
     nudge = np.random.default_rng(SEED)
     x = examples.x
@@ -176,7 +185,10 @@ def rounding_of(weights: Arrays, falls: Arrays) -> dict[str, float]:
 
 
 def _compare_steps(falls: Arrays, wanted: Step, allowed: dict[str, float], nudged: Callable[[float], Step]) -> None:
-    """Compare a program's step with Keras's. While they differ, measure Keras's own rounding, and widen `allowed` by it."""
+    """Compare a program's step with Keras's.
+
+    While they differ, measure Keras's own rounding, and widen `allowed` by it.
+    """
     for trial in range(TRIALS + 1):
         try:
             return compare("gradients of the program", falls, wanted.falls, allowed)
@@ -218,27 +230,35 @@ def _likely(spec: TaskSpec, labels: Array, chances: Array) -> Array:
 
 
 def _suspects(reference: Reference, *methods: str, is_short: bool = False) -> tuple[str | None, bool]:
-    """Return a sentence about what may make the model differ from its program, and whether that may also raise errors in Keras."""
+    """Return a sentence about what may make the model differ from its program,
+    and whether that may also raise errors in Keras.
+    """
     model = reference.model
     if overridden := reference.overridden(*methods):
         return (
-            f"class {type(model).__name__} has its own {' and '.join(overridden)}, which clients cannot run, and its results differ from "
-            "those of Keras's: expected a loss function, class_weight or sample_weight instead"
+            f"class {type(model).__name__} has its own {' and '.join(overridden)}, which clients cannot run, and its "
+            "results differ from those of Keras's: expected a loss function, class_weight or sample_weight instead"
         ), True
     if is_short and (sums := summing(reference.ready, layers := own_layers(reference.ready))):
         named = ", ".join(title_of(layer) for layer in layers if id(layer) in sums)
         return (
-            f"{named} calls add_loss with a value that a short batch cannot reproduce: expected a mean or a sum over the examples",
+            (
+                f"{named} calls add_loss with a value that a short batch cannot reproduce: "
+                "expected a mean or a sum over the examples"
+            ),
             False,
         )
     if "train_step" in methods and reference.compiled is not None:
         return (
-            "the loss that the model is compiled with is not a mean of a loss for each example, computed from logits or from a final "
-            "softmax or sigmoid: expected such a loss, or the task's own `loss`"
+            "the loss that the model is compiled with is not a mean of a loss for each example, "
+            "computed from logits or from a final softmax or sigmoid: expected such a loss, or the task's own `loss`"
         ), True
     if "train_step" not in methods and reference.is_copied:
         return (
-            "a copy of the model gives other results, because its config is incomplete: expected a function that builds the model",
+            (
+                "a copy of the model gives other results, because its config is incomplete: "
+                "expected a function that builds the model"
+            ),
             False,
         )
     return None, False

@@ -1,7 +1,7 @@
 """Convert TensorFlow's graphs into LiteRT files. Importing this module imports TensorFlow.
 
-`TFLiteConverter` reads the graph and the finished file several times in Python, which takes longer than the conversion. So its compiler is
-called directly.
+`TFLiteConverter` reads the graph and the finished file several times in Python, which takes longer than the conversion.
+So its compiler is called directly.
 """
 
 import tempfile
@@ -80,7 +80,9 @@ def program_of(signatures: Mapping[str, Signature]) -> bytes:
 
 
 def stored_program_of(signatures: Mapping[str, Signature]) -> bytes:
-    """Return the same with the bytes of `TFLiteConverter`. They are reproducible, so that a task's stored program stays the current one.
+    """Return the same with the bytes of `TFLiteConverter`.
+
+    They are reproducible, so that a task's stored program stays the current one.
 
     Raises:
         ConverterError: LiteRT lacks an operator.
@@ -133,7 +135,10 @@ def stored_frozen_program_of(definition: Any, inputs: Sequence[str], outputs: Se
 
 
 def _append(whole: Any, graph: Any, prefix: str) -> None:
-    """Add a graph's operators to a GraphDef, with a prefix to their names. Values from outside the graph become constants."""
+    """Add a graph's operators to a GraphDef, with a prefix to their names.
+
+    Values from outside the graph become constants.
+    """
     own = graph.as_graph_def()
     renamed = dict[str, str]()
     constants = sum("/" not in node.name for node in whole.node)

@@ -22,7 +22,10 @@ from edgetrain.tasks.keras_internals import built_shape, get_keras_mask, layers_
 
 
 def ids_of(model: Any) -> tuple[Ids, ...]:
-    """Return the numbers of an example that embeddings get unchanged. The model is called with their positions as values."""
+    """Return the numbers of an example that embeddings get unchanged.
+
+    The model is called with their positions as values.
+    """
     embeddings = _of_kind(model, layers.Embedding)
     if not embeddings:
         return ()
@@ -58,7 +61,10 @@ def is_masked(model: Any) -> bool:
 
 
 def random_examples(rng: np.random.Generator, model: Any, spec: TaskSpec, count: int) -> npt.NDArray[np.float32]:
-    """Return numbers in the range that the model scales from, and whole ones where it takes ids. With a mask, examples end in padding."""
+    """Return numbers in the range that the model scales from, and whole ones where it takes ids.
+
+    With a mask, examples end in padding.
+    """
     x = _unscaled(model, rng.random((count, *spec.x.shape), np.float32))
     ids = ids_of(model)
     rows = x.reshape(count, -1)
@@ -74,7 +80,9 @@ def random_examples(rng: np.random.Generator, model: Any, spec: TaskSpec, count:
 
 
 def random_labels(rng: np.random.Generator, spec: TaskSpec, classes: int) -> npt.NDArray[Any]:
-    """Return labels for a batch, with as many different classes as possible; for a detector two objects in each image."""
+    """Return labels for a batch, with as many different classes as possible;
+    for a detector two objects in each image.
+    """
     shape = (spec.program_batch, *spec.y[0].shape)
     if spec.kind == "regression":
         labels = rng.random(shape, np.float32)
@@ -103,7 +111,10 @@ def centred_uniform(rng: np.random.Generator, shape: Sequence[int], deviation: f
 
 
 def _unscaled(model: Any, x: npt.NDArray[np.float32]) -> npt.NDArray[np.float32]:
-    """Stretch numbers from 0 to 1 to those that the model's first layer scales down. Nearly equal examples would make rounding matter."""
+    """Stretch numbers from 0 to 1 to those that the model's first layer scales down.
+
+    Nearly equal examples would make rounding matter.
+    """
     first = next((layer for layer in model.layers if not isinstance(layer, layers.InputLayer)), None)
     if isinstance(first, Model):
         return _unscaled(first, x)

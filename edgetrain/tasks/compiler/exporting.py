@@ -37,7 +37,9 @@ Tensor = Any
 
 
 def seeded(build: Callable[[], Any], seed: int) -> Any:
-    """Build a Keras model whose initial weights depend only on `seed`, and whose layer names do not depend on earlier models."""
+    """Build a Keras model whose initial weights depend only on `seed`,
+    and whose layer names do not depend on earlier models.
+    """
     keras.utils.clear_session(free_memory=False)
     keras.utils.set_random_seed(seed)
     return build()
@@ -77,7 +79,8 @@ def export_program(
 ) -> bytes:
     """Return the model's training program, with all signatures or with `only` some (to examine one of them).
 
-    Equal models give equal bytes. If a model was cut in two (`edgetrain.tasks.compiler.frozen_prefix`), `model` is the head.
+    Equal models give equal bytes. If a model was cut in two (`edgetrain.tasks.compiler.frozen_prefix`),
+    `model` is the head.
 
     Raises:
         LayerNotSupported: the model has a layer that no program can train; the message names it.
@@ -157,7 +160,9 @@ def _lowered(model: Any, spec: TaskSpec) -> Network:
 
 
 def with_layers_of(model: Any, spec: TaskSpec) -> TaskSpec:
-    """Return `spec` with what hosts need for the model's layers: statistics, random numbers, and a plan for the engine in C."""
+    """Return `spec` with what hosts need for the model's layers: statistics, random numbers,
+    and a plan for the engine in C.
+    """
     spec = spec.model_copy(update={"constrained": constrained_of(model)})
     if (network := differentiated(model, spec)) is not None:
         spec = spec.model_copy(update={"noise": network.noise, "statistics": statistics_of(model)})
@@ -216,7 +221,10 @@ def signatures_of(
 
 
 def _features(front: Any, spec: TaskSpec) -> Signature:
-    """Return the signature of a model's frozen layers. Their weights are constants, for which LiteRT has its fastest operators."""
+    """Return the signature of a model's frozen layers.
+
+    Their weights are constants, for which LiteRT has its fastest operators.
+    """
     trained, others = (
         [variable.numpy() for variable in part] for part in (front.trainable_variables, front.non_trainable_variables)
     )

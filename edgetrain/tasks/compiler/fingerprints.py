@@ -1,4 +1,7 @@
-"""Compute a checksum of what a Keras model computes, however it came about. Importing this module imports TensorFlow."""
+"""Compute a checksum of what a Keras model computes, however it came about.
+
+Importing this module imports TensorFlow.
+"""
 
 import hashlib
 from typing import Any, Final
@@ -16,7 +19,9 @@ BATCH: Final = 2
 
 
 def fingerprint(model: Any, spec: TaskSpec) -> str:
-    """Return the SHA-256 of `spec`, all variables, and the operators and constants of the model, its loss, metrics and constraints."""
+    """Return the SHA-256 of `spec`, all variables, and the operators and constants of the model, its loss,
+    metrics and constraints.
+    """
     trained = model.trainable_variables
     others = model.non_trainable_variables
 

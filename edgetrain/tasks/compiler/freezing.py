@@ -53,9 +53,8 @@ def freeze(model: Any, spec: TaskSpec, *, apart: bool = False) -> Frozen:
 
     A detector returns the result of `edgetrain.models.detection.centres.read_answer`.
 
-    `apart` keeps each weight in a separate constant, at the cost of a few cheap operators. It is for models in which every layer has a fast
-    form;
-    `freeze_general` does the same for others.
+    `apart` keeps each weight in a separate constant, at the cost of a few cheap operators.
+    It is for models in which every layer has a fast form; `freeze_general` does the same for others.
     """
     if slow_because(model, spec) is not None:
         return freeze_general(model, spec)
@@ -67,9 +66,12 @@ def freeze(model: Any, spec: TaskSpec, *, apart: bool = False) -> Frozen:
 def freeze_general(
     model: Any, spec: TaskSpec, computed: Collection[str] = (), *, network: Differentiated | None = None
 ) -> Frozen:
-    """Freeze a model that TensorFlow differentiates. To freeze it again, pass its `network`, which is then not traced again.
+    """Freeze a model that TensorFlow differentiates.
 
-    The converter treats the weights named in `computed` as if they depended on the input, and leaves their constants unchanged.
+    To freeze it again, pass its `network`, which is then not traced again.
+
+    The converter treats the weights named in `computed` as if they depended on the input,
+    and leaves their constants unchanged.
     """
     network = network or Differentiated(model, spec)
     weights = program_weights(model)
@@ -108,8 +110,8 @@ def _frozen(model_answer: Callable[[Tensor], Tensor], model: Any, spec: TaskSpec
 def _with_separated_layers(model: Any, x: Tensor) -> Tensor:
     """Return the model's output, with maxima that change nothing between some of its layers.
 
-    Without them the converter would merge the constants of two layers: those of a Dense layer and a preceding layer without activation, and
-    those of a Rescaling and its neighbours.
+    Without them the converter would merge the constants of two layers:
+    those of a Dense layer and a preceding layer without activation, and those of a Rescaling and its neighbours.
     """
     ends = {MODEL_INPUT: x}
     for number, row in enumerate(rows_of(model)):
@@ -138,10 +140,12 @@ def outputs_of(model: Any, spec: TaskSpec) -> Callable[[Tensor], dict[str, Tenso
 
 
 def _objects(answer: Tensor, *, only_peaks: bool) -> dict[str, Tensor]:
-    """Split a map into boxes and logits. With `only_peaks`, replace logits below their highest neighbour's by NO_CENTRE.
+    """Split a map into boxes and logits.
 
-    A comparison needs no large numbers, so the graph can be quantised. Neighbours that become equal in int8 are both centres, and the
-    suppression of overlapping boxes keeps one of them.
+    With `only_peaks`, replace logits below their highest neighbour's by NO_CENTRE.
+
+    A comparison needs no large numbers, so the graph can be quantised.
+    Neighbours that become equal in int8 are both centres, and the suppression of overlapping boxes keeps one of them.
     """
     batch, height, width, channels = answer.shape
     classes = channels - BOX_NUMBERS

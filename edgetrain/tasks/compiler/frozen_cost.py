@@ -16,7 +16,10 @@ BYTES_PER_CONSTANT: Final = 8
 
 
 def find_frozen_cost(built: BuiltProgram, least: int = HEAVY) -> FrozenCost | None:
-    """Return the cost of a program's frozen layers, or None if they take fewer multiply-adds than `least`. Loops are not counted."""
+    """Return the cost of a program's frozen layers, or None if they take fewer multiply-adds than `least`.
+
+    Loops are not counted.
+    """
     if built.spec.features is None:
         return None
     from ai_edge_litert import schema_py_generated as schema

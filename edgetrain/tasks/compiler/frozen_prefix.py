@@ -30,7 +30,9 @@ SEED: Final = 17
 
 @dataclass(frozen=True)
 class Halves:
-    """`front` computes an example's features, and `head` computes the model's output from them. They share the model's layers."""
+    """`front` computes an example's features, and `head` computes the model's output from them.
+    They share the model's layers.
+    """
 
     front: Any
     head: Any
@@ -47,8 +49,9 @@ class Halves:
 def halves_of(model: Any, *, always: bool = False) -> Halves | None:
     """Cut a model before its first layers that learn or are random.
 
-    Return None if there is no frozen layer before them, or if the features have a mask or are much larger than an example. With
-    `always`, layers without weights count as frozen, and the size does not matter. Nor does it for rounded features.
+    Return None if there is no frozen layer before them, or if the features have a mask or are
+    much larger than an example. With `always`, layers without weights count as frozen, and the size does not matter.
+    Nor does it for rounded features.
 
     Raises:
         TaskInvalid: the frozen layers round only some of their features.
@@ -64,8 +67,8 @@ def halves_of(model: Any, *, always: bool = False) -> Halves | None:
     unrounded = [one.shape[1:] for one in cut.features if id(one) not in cut.rounded]
     if is_rounded and unrounded:
         raise TaskInvalid(
-            f"model {model.name!r} rounds features, but not those of shape {list(unrounded[0])}: expected `round_features` "
-            "on every path to the layers that learn"
+            f"model {model.name!r} rounds features, but not those of shape {list(unrounded[0])}: "
+            "expected `round_features` on every path to the layers that learn"
         )
     if not always and sum(map(prod, unrounded)) > MAX_TIMES * prod(example.shape[1:]):
         return None
@@ -91,8 +94,8 @@ def frozen_numbers(model: Any) -> int:
 class _Cut:
     """Traverses a model, including models inside it, and calls the layers of the head on new inputs.
 
-    `features` are the tensors between the frozen layers and the head, and `inputs` replace them in the head. `modes` are those of
-    `fixed_modes`.
+    `features` are the tensors between the frozen layers and the head, and `inputs` replace them in the head.
+    `modes` are those of `fixed_modes`.
     """
 
     def __init__(self, learned: set[int], modes: Mapping[int, bool]) -> None:
@@ -178,7 +181,9 @@ def _over_joined(inputs: Sequence[Any], answer: Any) -> Any:
 
 
 def _is_repeatable(front: Any) -> bool:
-    """Return whether frozen layers give the same output during training and inference: a user's layer may draw random numbers."""
+    """Return whether frozen layers give the same output during training and inference:
+    a user's layer may draw random numbers.
+    """
     (example,) = front.inputs
     x = np.random.default_rng(SEED).random((2, *example.shape[1:]), np.float32)
     once, again = (np.asarray(front(x, training=training)) for training in (False, True))

@@ -30,14 +30,18 @@ def is_program_of_0_5(spec: TaskSpec, *models: Any) -> bool:
 
 
 def shrink_file(file: bytes, *, keeps_bytes: bool = False) -> bytes:
-    """Return a smaller file that computes the same. If it `keeps_bytes`, only convolutions shrink, as in release 0.5."""
+    """Return a smaller file that computes the same.
+
+    If it `keeps_bytes`, only convolutions shrink, as in release 0.5.
+    """
     if keeps_bytes:
         return halve_kernels(file, CONVOLUTIONS)
     return halve_kernels(_replace_uniform_constants(file), (*WITH_KERNELS, schema.BuiltinOperator.ADD), tries_int8=True)
 
 
 def halve_kernels(file: bytes, operators: tuple[int, ...] = WITH_KERNELS, *, tries_int8: bool = False) -> bytes:
-    """Return a file that computes the same, with these operators' kernels in float16 if that rounds nothing; or `file`, if none is.
+    """Return a file that computes the same, with these operators' kernels in float16 if that rounds nothing;
+    or `file`, if none is.
 
     If it `tries_int8`, large kernels from `round_to_grid` take one byte for each weight.
     """
@@ -68,7 +72,10 @@ def halve_kernels(file: bytes, operators: tuple[int, ...] = WITH_KERNELS, *, tri
 
 
 def _replace_uniform_constants(file: bytes) -> bytes:
-    """Replace operands that repeat one number by that number. The converter gives those of a GELU the size of its input."""
+    """Replace operands that repeat one number by that number.
+
+    The converter gives those of a GELU the size of its input.
+    """
     if not _has_buffer(file, _is_uniform):
         return file
     model = schema.ModelT.InitFromPackedBuf(file, 0)
@@ -137,7 +144,9 @@ def _fits(data: Any) -> bool:
 
 
 def _narrow_tensor(model: Any, graph: Any, place: int, code: int, *, tries_int8: bool) -> Any:
-    """Move a tensor's numbers into a new float16 or int8 tensor, and return the operator that computes it from these."""
+    """Move a tensor's numbers into a new float16 or int8 tensor,
+    and return the operator that computes it from these.
+    """
     tensor = graph.tensors[place]
     narrow = schema.TensorT()
     buffer = schema.BufferT()

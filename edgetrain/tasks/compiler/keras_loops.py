@@ -1,4 +1,6 @@
-"""Let Keras run its recurrent layers as traced loops while the rest of a model runs eagerly. Importing this module imports TensorFlow.
+"""Let Keras run its recurrent layers as traced loops while the rest of a model runs eagerly.
+
+Importing this module imports TensorFlow.
 
 Eagerly, each step takes milliseconds.
 """
@@ -56,7 +58,9 @@ def _looping(layer: Any) -> Callable[..., Any]:
 
 
 def _trace(layer: Any, call: Callable[..., Any], described: Any) -> Any:
-    """Return a function of the tensors among a call's arguments; None if the layer only runs eagerly, adds losses or changes variables."""
+    """Return a function of the tensors among a call's arguments; None if the layer only runs eagerly,
+    adds losses or changes variables.
+    """
     scope = StatelessScope(collect_losses=True)
     values = tree.flatten(described)
 

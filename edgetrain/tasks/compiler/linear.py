@@ -51,7 +51,8 @@ def add_linear(task: Task, spec: TaskSpec, head: Any) -> tuple[TaskSpec, list[st
         unused += [f"the {kind} of the {one.name}" for one in head.trainable_variables if getattr(one, kind)]
     if unused:
         raise TaskInvalid(
-            f"task {spec.task!r}: Linear does not use {', '.join(unused)}: remove that, or remove `learner` to train in steps"
+            f"task {spec.task!r}: Linear does not use {', '.join(unused)}: "
+            "remove that, or remove `learner` to train in steps"
         )
     if spec.loss == OWN:
         remarks.append("the task's loss is only measured: Linear does not minimise it")
@@ -114,7 +115,8 @@ def _measure_rescaling(spec: TaskSpec, head: Any) -> RescaledLinear:
     expected = (x.reshape(len(x), -1) @ kernel + 1) * scale
     if not np.abs(call(1, 1) - offset - expected).max() < 1e-3 * np.abs(expected).max() + 1e-6 * abs(offset):
         raise TaskInvalid(
-            f"task {spec.task!r}: Linear needs an output that is linear in the frozen features: expected Dropout only just before the "
-            "last Dense layer, and behind it only a softmax, a sigmoid or a Rescaling by one number; change that, or remove `learner`"
+            f"task {spec.task!r}: Linear needs an output that is linear in the frozen features: "
+            "expected Dropout only just before the last Dense layer, and behind it only a softmax, "
+            "a sigmoid or a Rescaling by one number; change that, or remove `learner`"
         )
     return RescaledLinear(scale=float(f"{scale:.7g}"), offset=float(offset))

@@ -37,7 +37,8 @@ def softmax_cross_entropy(labels: Tensor, logits: Tensor) -> Tensor:
 def centres(objects: Tensor, answer: Tensor, name: str = "centres") -> Tensor:
     """Return the loss for objects [batch, most, 6] and a detector's output [batch, height, width, classes + 4].
 
-    `name` is a module in `edgetrain.tasks.compiler.lowering`. The batch's size must be known when the function is traced.
+    `name` is a module in `edgetrain.tasks.compiler.lowering`.
+    The batch's size must be known when the function is traced.
     """
 
     @tf.custom_gradient  # type: ignore[untyped-decorator]
@@ -58,10 +59,12 @@ KERAS_LOSSES: Final[Mapping[str, LossFunction]] = {
 
 @dataclass(frozen=True)
 class KerasLoss:
-    """Computes the loss of each example [batch] from labels in the program's format and a model's logits (or predicted numbers).
+    """Computes the loss of each example [batch] from labels in the program's format and a model's logits (or
+    predicted numbers).
 
-    `given` is the task's setting: a name, a function or a Keras object. `ending` is the final activation of the task's model. Functions and
-    objects get the model's original output, and class numbers; Keras's non-sparse losses get 1 and 0 for each class instead.
+    `given` is the task's setting: a name, a function or a Keras object.
+    `ending` is the final activation of the task's model. Functions and objects get the model's original output,
+    and class numbers; Keras's non-sparse losses get 1 and 0 for each class instead.
     """
 
     given: Any
@@ -148,7 +151,9 @@ def metrics_for(task: Task, ending: str | None) -> dict[str, KerasLoss]:
 
 
 def _own(task: Task, name: str) -> Any:
-    """Return an attribute. A function of labels and outputs is returned unbound, one that also needs the task as a bound method."""
+    """Return an attribute. A function of labels and outputs is returned unbound,
+    one that also needs the task as a bound method.
+    """
     member = inspect.getattr_static(type(task), name)
     if not inspect.isfunction(member):
         return getattr(task, name)

@@ -1,6 +1,7 @@
 """Find the layers whose `training` does not follow their model's. Importing this module imports TensorFlow.
 
-Which layers a call such as `base(x, training=False)` affects differs between versions of Keras, so the model is run to find out.
+Which layers a call such as `base(x, training=False)` affects differs between versions of Keras,
+so the model is run to find out.
 """
 
 import inspect
@@ -17,7 +18,9 @@ from edgetrain.tasks.keras_internals import has_own_mode, layers_within
 
 
 def fixed_modes(model: Any) -> dict[int, bool]:
-    """Return the `training` of each layer, by its id, that gets the same one in training and in inference, as do all layers inside it."""
+    """Return the `training` of each layer, by its id, that gets the same one in training and in inference,
+    as do all layers inside it.
+    """
     members = layers_within(model)[1:]
     if not any(map(has_own_mode, members)):
         return {}

@@ -24,7 +24,9 @@ LINEAR: Final = {"Add", "AddV2", "BatchMatMulV2", "BiasAdd", "Conv2D", "Einsum",
 
 @dataclass(frozen=True)
 class Prepared:
-    """A model that is ready for training, its `task.json`, its halves if it begins with frozen layers, and sentences for the user."""
+    """A model that is ready for training, its `task.json`, its halves if it begins with frozen layers,
+    and sentences for the user.
+    """
 
     task: Task
     model: Any
@@ -43,7 +45,9 @@ class Prepared:
 
 @contextmanager
 def prepared(task: Task, name: str) -> Iterator[Prepared]:
-    """Yield one of the task's models. Afterwards its layers are as before, because the builder may return the same ones again.
+    """Yield one of the task's models.
+
+    Afterwards its layers are as before, because the builder may return the same ones again.
 
     Raises:
         TaskInvalid, LayerNotSupported: see `edgetrain.tasks.compiler.building.build_program`.
@@ -68,7 +72,8 @@ def prepared(task: Task, name: str) -> Iterator[Prepared]:
         ):
             compiled = None
             remarks.append(
-                "the model returns logits, and its compiled loss expects probabilities: it is trained with from_logits=True"
+                "the model returns logits, and its compiled loss expects probabilities: "
+                "it is trained with from_logits=True"
             )
         reference = Reference(built.ready, spec, built.given, getattr(task, "original", None), compiled)
         remarks += [
@@ -79,7 +84,9 @@ def prepared(task: Task, name: str) -> Iterator[Prepared]:
 
 
 def program_spec(task: Task, name: str, model: Any) -> tuple[TaskSpec, Halves | None]:
-    """Return the `task.json` of the program for a Keras model of the task, and the model's halves if it begins with frozen layers."""
+    """Return the `task.json` of the program for a Keras model of the task,
+    and the model's halves if it begins with frozen layers.
+    """
     spec = task_spec(task, name, variables.weight_specs(model), model.loss.given)
     halves = frozen_prefix.halves_of(model, always=task.learner is not None)
     learner = model if halves is None else halves.head

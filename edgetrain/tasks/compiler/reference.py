@@ -40,7 +40,9 @@ METHODS: Final = ("train_step", "compute_loss", "predict_step")
 
 @dataclass(frozen=True)
 class Step:
-    """A step of SGD with the learning rate 1: the loss without regularizers and the output, if known, and by how much each weight fell."""
+    """A step of SGD with the learning rate 1: the loss without regularizers and the output, if known,
+    and by how much each weight fell.
+    """
 
     loss: float | None
     answers: Array | None
@@ -88,7 +90,10 @@ class Reference:
         nudge: np.random.Generator | None = None,
         size: float = 0,
     ) -> Step:
-        """Return the result of `train_on_batch`. With `nudge`, inputs and weights are first changed by a relative `size`."""
+        """Return the result of `train_on_batch`.
+
+        With `nudge`, inputs and weights are first changed by a relative `size`.
+        """
         with self._compiled() as losses:
             before = {name: variable.numpy() for name, variable in self._variables.items()}
             if nudge is not None:
@@ -111,7 +116,8 @@ class Reference:
 
     @contextmanager
     def _compiled(self, *, has_own_loops: bool = True) -> Iterator[list[tuple[float, Array]]]:
-        """Compile the model for one eager step, yield the list that receives its losses and outputs, and undo everything afterwards.
+        """Compile the model for one eager step, yield the list that receives its losses and outputs,
+        and undo everything afterwards.
 
         Without `has_own_loops`, recurrent layers use the traces that they have for the whole build.
         """

@@ -13,17 +13,19 @@ from edgetrain.federated.scaling.scaler import Scaler
 from edgetrain.tasks.compiler.variables import program_variables
 
 EXAMPLES: Final = 8
-#: The largest difference between the answers, relative to their spread. A model that does not fit differs by about all of it.
+#: The largest difference between the answers, relative to their spread.
+#: A model that does not fit differs by about all of it.
 TOLERANCE: Final = 0.02
 UNSCALABLE: Final = (
-    "runs with --example-epsilon cannot centre and scale this model's numbers, and will learn less: expected a Dense layer with a "
-    "bias directly behind the frozen layers or the Normalization by `columns`, and for numbers a last one before a Rescaling by "
-    "`label_scale`"
+    "runs with --example-epsilon cannot centre and scale this model's numbers, and will learn less: "
+    "expected a Dense layer with a bias directly behind the frozen layers or the Normalization by `columns`, "
+    "and for numbers a last one before a Rescaling by `label_scale`"
 )
 
 
 def check_scaling(spec: TaskSpec, head: Any) -> tuple[TaskSpec, list[str]]:
-    """Return the spec, without scaling rounds if its `dp_sgd` has some that its model cannot use, and a remark in that case.
+    """Return the spec, without scaling rounds if its `dp_sgd` has some that its model cannot use,
+    and a remark in that case.
 
     `head` is the model behind its frozen layers.
     """

@@ -65,7 +65,9 @@ def template_of(model: Any, spec: TaskSpec) -> Template:
 
 
 def _random(weights: Weights, rng: np.random.Generator, statistics: Collection[str]) -> Weights:
-    """Return random numbers, scaled so that a deep network's output stays finite; statistics, which include variances, are above 0."""
+    """Return random numbers, scaled so that a deep network's output stays finite;
+    statistics, which include variances, are above 0.
+    """
     drawn = {
         name: centred_uniform(rng, values.shape, 1 / sqrt(prod(values.shape[:-1]))) for name, values in weights.items()
     }
@@ -81,9 +83,9 @@ def _assign(model: Any, weights: Weights) -> Weights:
 def _cut_general(model: Any, spec: TaskSpec, weights: Weights) -> Template:
     """Freeze a model repeatedly until each weight is a separate constant.
 
-    If the converter combined weights into other numbers, it is prevented from doing so, which costs an addition in each call: first for
-    weights with one axis, which are short, and often the only obstacle for the others. For the batch normalisations of a deep
-    network that is done from the start.
+    If the converter combined weights into other numbers, it is prevented from doing so, which costs an
+    addition in each call: first for weights with one axis, which are short, and often the only obstacle for the others.
+    For the batch normalisations of a deep network that is done from the start.
     """
     normalizing = {id(variable) for layer in fused_layers(model) for variable in layer.variables}
     computed = {name for name, variable in program_variables(model).items() if id(variable) in normalizing}
@@ -149,7 +151,9 @@ def _places(weight: npt.NDArray[np.float32], blocks: Mapping[int, npt.NDArray[np
 
 
 def _check(template: Template, model: Any, spec: TaskSpec, weights: Weights) -> None:
-    """Check that a model made from the template returns the same as Keras, so that nothing else in it depends on the removed weights."""
+    """Check that a model made from the template returns the same as Keras,
+    so that nothing else in it depends on the removed weights.
+    """
     x = random_examples(np.random.default_rng(SEED), model, spec, 1)
     program = fill_template(template.body, spec.model_copy(update={"frozen": template.places}), weights)
     interpreter = Interpreter(model_content=program, num_threads=1)

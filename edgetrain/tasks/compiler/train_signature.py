@@ -1,7 +1,7 @@
 """Add the signature `train` to a LiteRT file that has `gradients`, without converting the step a second time.
 
-A FlatBuffer's tables refer to others by their distance, and only to later ones. So the file stays as it is, and gets a new beginning whose
-subgraph `train` lists the tensors and operators of `gradients`, and a subtraction for each weight.
+A FlatBuffer's tables refer to others by their distance, and only to later ones. So the file stays as it is, and gets a
+new beginning whose subgraph `train` lists the tensors and operators of `gradients`, and a subtraction for each weight.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -19,7 +19,10 @@ OFFSET_BYTES: Final = 4
 
 
 def with_train(file: bytes) -> bytes:
-    """Return the file with the signature `train`. It is meant for files without loops, whose bodies both subgraphs would share."""
+    """Return the file with the signature `train`.
+
+    It is meant for files without loops, whose bodies both subgraphs would share.
+    """
     old = schema.Model.GetRootAs(file, 0)
     front = _Front(file)
     defined = _all(old.SignatureDefs, old.SignatureDefsLength())

@@ -1,4 +1,7 @@
-"""The program of a task with its own trainer: its code as it is, its initial weights, and `task.json`. This needs no TensorFlow."""
+"""The program of a task with its own trainer: its code as it is, its initial weights, and `task.json`.
+
+This needs no TensorFlow.
+"""
 
 import numpy as np
 
@@ -73,7 +76,7 @@ def _check_header(file: str, tensors: tuple[TensorSpec, ...]) -> None:
     most = limits.SAFETENSORS_HEADER_BYTES - limits.UPDATE_HEADER_BYTES
     if len(tensors) > limits.MAX_TENSORS or size > most:
         raise TaskInvalid(
-            f"{file}: initial_weights returns {len(tensors):,} weights that travel, whose names and shapes take {size:,} bytes: expected "
-            f"at most {limits.MAX_TENSORS:,} weights and {most:,} bytes, which no option raises; join small arrays, or name those that "
-            "do not learn in `frozen`"
+            f"{file}: initial_weights returns {len(tensors):,} weights that travel, whose names "
+            f"and shapes take {size:,} bytes: expected at most {limits.MAX_TENSORS:,} weights and {most:,} bytes, "
+            "which no option raises; join small arrays, or name those that do not learn in `frozen`"
         )

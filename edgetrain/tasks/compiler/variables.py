@@ -40,7 +40,9 @@ def program_variables(model: Any) -> dict[str, Variable]:
 
 
 def is_in_layers_order(model: Any) -> bool:
-    """Return whether a program's weights have the order of the model's layers: those of a part have the whole model's order."""
+    """Return whether a program's weights have the order of the model's layers:
+    those of a part have the whole model's order.
+    """
     layers_order = [id(variable) for _, _, variable in _in_order(model)]
     return layers_order == [id(variable) for variable in program_variables(model).values()]
 

@@ -1,6 +1,8 @@
-"""Keep a Keras model's architecture as data that runs no code, so that its versions can be converted without the task's file.
+"""Keep a Keras model's architecture as data that runs no code,
+so that its versions can be converted without the task's file.
 
-The file is safetensors. Its tensors are the weights that no training changes, and its header has Keras's description of the layers.
+The file is safetensors. Its tensors are the weights that no training changes,
+and its header has Keras's description of the layers.
 Importing this module imports TensorFlow.
 """
 
@@ -30,7 +32,8 @@ from edgetrain.tasks.pretrained.table import MARK
 
 #: The entry of the header with the description.
 DESCRIPTION: Final = "architecture"
-#: The modules from which a description may name something. Keras's safe mode alone would also allow its helpers for files and downloads.
+#: The modules from which a description may name something.
+#: Keras's safe mode alone would also allow its helpers for files and downloads.
 ALLOWED_MODULES: Final = re.compile(
     r"keras|keras\.(layers|activations|initializers|regularizers|constraints|ops|dtype_policies)"
     r"|keras\.src\.(models\.functional|ops\.(core|image|linalg|math|nn|numpy))"
@@ -51,7 +54,10 @@ class NeedsCode(Exception):
 
 
 def encode_architecture(given: Any, spec: TaskSpec) -> bytes:
-    """Return the architecture file of a model as its builder has `given` it. If it needs the user's code, the file only says why."""
+    """Return the architecture file of a model as its builder has `given` it.
+
+    If it needs the user's code, the file only says why.
+    """
     try:
         description, constants = _describe(adapt_to_examples(given, spec.x), spec)
     except NeedsCode as reason:
@@ -61,7 +67,9 @@ def encode_architecture(given: Any, spec: TaskSpec) -> bytes:
 
 
 def build_from_architecture(body: bytes, spec: TaskSpec, weights: Weights, frozen: bytes | None) -> Any:
-    """Return the Keras model of an architecture file with a version's weights. It is compared with `frozen`, its `model.tflite`.
+    """Return the Keras model of an architecture file with a version's weights.
+
+    It is compared with `frozen`, its `model.tflite`.
 
     Raises:
         NeedsCode: the model has code of the user's own, or the file does not give the version's model.
@@ -87,7 +95,9 @@ def build_from_architecture(body: bytes, spec: TaskSpec, weights: Weights, froze
 
 
 def load_keras_file(path: Path, spec: TaskSpec, frozen: bytes | None) -> Any:
-    """Return the model in a `.keras` file, without running code from it. It is compared with `frozen`, the version's `model.tflite`.
+    """Return the model in a `.keras` file, without running code from it.
+
+    It is compared with `frozen`, the version's `model.tflite`.
 
     Raises:
         NeedsCode: the model has code of the user's own, or the file does not give the version's model.
@@ -147,7 +157,9 @@ def _drop_compile_settings(config: Any) -> Any:
 
 
 def _refuse_own_layers(model: Any) -> None:
-    """Raise `NeedsCode` for a layer or an activation of the user's own, before Keras asks it for a description or stores its bytecode."""
+    """Raise `NeedsCode` for a layer or an activation of the user's own,
+    before Keras asks it for a description or stores its bytecode.
+    """
     kinds = dict.fromkeys(map(type, layers_within(model)))
     own = [one.__name__ for one in kinds if not one.__module__.startswith("keras.") or one.__name__ in REFUSED_CLASSES]
     for layer in layers_within(model):
@@ -158,7 +170,9 @@ def _refuse_own_layers(model: Any) -> None:
 
 
 def _refuse_code(config: Any) -> None:
-    """Raise `NeedsCode` if a description names a class or a function that is not one of Keras's layers and their settings."""
+    """Raise `NeedsCode` if a description names a class or a function that is not one of Keras's layers and
+    their settings.
+    """
     if own := [*dict.fromkeys(_list_code(config))]:
         raise NeedsCode(f"its model has {listed(own)}")
 

@@ -1,6 +1,7 @@
 """Write TensorFlow's and Keras's formats with a backbone's weights in float16, which holds them exactly.
 
-The files still compute in float32. Those of release 0.5's backbones stay as they were. Importing this module imports TensorFlow.
+The files still compute in float32. Those of release 0.5's backbones stay as they were.
+Importing this module imports TensorFlow.
 """
 
 from collections.abc import Callable, Sequence

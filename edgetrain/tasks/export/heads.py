@@ -1,4 +1,7 @@
-"""Give a model whose outputs were concatenated for training its own outputs again. Importing this module imports TensorFlow."""
+"""Give a model whose outputs were concatenated for training its own outputs again.
+
+Importing this module imports TensorFlow.
+"""
 
 from collections.abc import Sequence
 from typing import Any
@@ -10,9 +13,11 @@ from edgetrain.tasks.keras_internals import source_of
 
 
 def separate_outputs(model: Any, heads: Sequence[Head]) -> Any:
-    """Return a model with the same layers that has an output for each head, in a list or a dict as the user's model has.
+    """Return a model with the same layers that has an output for each head,
+    in a list or a dict as the user's model has.
 
-    `model` is a result of `edgetrain.tasks.models.adapt_to_examples`, perhaps with an appended activation. Without heads it is returned.
+    `model` is a result of `edgetrain.tasks.models.adapt_to_examples`, perhaps with an appended activation.
+    Without heads it is returned.
     """
     if not heads:
         return model

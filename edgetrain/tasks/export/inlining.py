@@ -1,6 +1,7 @@
 """Replace Edgetrain's layers in a model by Keras's own operations, so that its file loads without Edgetrain.
 
-Training keeps the layers, because they are part of programs whose hashes sites have approved. Importing this module imports TensorFlow.
+Training keeps the layers, because they are part of programs whose hashes sites have approved.
+Importing this module imports TensorFlow.
 """
 
 import inspect
@@ -14,7 +15,8 @@ from edgetrain.tasks.keras_internals import Functional, layers_within
 def inline_our_layers(model: Any) -> Any:
     """Return a model with the same results and the same variables, which has no layer of Edgetrain.
 
-    The model itself is returned if it has none, or if it is of a user's own class, which its reader has to provide anyway.
+    The model itself is returned if it has none, or if it is of a user's own class,
+    which its reader has to provide anyway.
     """
     if not isinstance(model, keras.Model) or not any(map(_is_ours, layers_within(model))):
         return model
@@ -30,7 +32,10 @@ def _is_ours(layer: Any) -> bool:
 
 
 def _apply_layer(layer: Any, *args: Any, **kwargs: Any) -> Any:
-    """Call a layer in the new model. One of ours, which takes only tensors and has no weights, becomes a model of its operations."""
+    """Call a layer in the new model.
+
+    One of ours, which takes only tensors and has no weights, becomes a model of its operations.
+    """
     if not _is_ours(layer):
         return layer(*args, **kwargs)
     tensors = list(inspect.signature(layer.call).bind(*args, **kwargs).args)

@@ -116,7 +116,9 @@ def check_keras_file(path: Path, model: Any, spec: TaskSpec, frozen: bytes | Non
 
 
 def keras_model(task: Task, spec: TaskSpec, weights: Weights, frozen: bytes | None = None) -> Any:
-    """Return the Keras model of a version, with its weights. It is compared with `frozen`, the version's `model.tflite`.
+    """Return the Keras model of a version, with its weights.
+
+    It is compared with `frozen`, the version's `model.tflite`.
 
     Raises:
         UsageError: the task no longer has this model, or now builds it differently.
@@ -146,7 +148,9 @@ def keras_model(task: Task, spec: TaskSpec, weights: Weights, frozen: bytes | No
 
 
 def compare_outputs(what: str, run: Callable[[Any], Any], model: Any, spec: TaskSpec, frozen: bytes | None) -> None:
-    """Compare the results of `run` with those of `frozen`, or else of `model`, on small and on large random examples."""
+    """Compare the results of `run` with those of `frozen`, or else of `model`,
+    on small and on large random examples.
+    """
     x = random_examples(np.random.default_rng(SEED), model, spec, 2 * EXAMPLES)
     large = x[EXAMPLES:]
     large[large != np.rint(large)] *= LARGE  # ids and padding stay
@@ -169,7 +173,10 @@ def compare_outputs(what: str, run: Callable[[Any], Any], model: Any, spec: Task
 
 
 def _measure_rounding(run: Callable[[Array], Array], x: Array, answers: Array) -> float:
-    """Return how far the `answers` move if the inputs change in their last digits. A deep network magnifies that on large inputs."""
+    """Return how far the `answers` move if the inputs change in their last digits.
+
+    A deep network magnifies that on large inputs.
+    """
     rng = np.random.default_rng(SEED)
     is_fraction = x != np.rint(x)
     nudged = (x * (1 + NUDGE * rng.standard_normal(x.shape) * is_fraction) for _ in range(TRIALS))

@@ -66,7 +66,10 @@ def export_graph(model: Any, x: TensorSpec, path: Path) -> None:
 
 
 def _halve_constants(path: Path) -> None:
-    """Store a file's large constants in float16 if that rounds nothing. A runtime converts them back when it loads the file."""
+    """Store a file's large constants in float16 if that rounds nothing.
+
+    A runtime converts them back when it loads the file.
+    """
     import onnx
 
     model = onnx.load(path)

@@ -12,7 +12,9 @@ from edgetrain.common.text.python_sources import file_of_module
 
 
 def make_importable(folder: Path, modules: Collection[str]) -> None:
-    """Let a task's file import modules from its folder, in their current state; modules that Python finds elsewhere take precedence."""
+    """Let a task's file import modules from its folder, in their current state;
+    modules that Python finds elsewhere take precedence.
+    """
     _BESIDE.make_latest(modules)
     _BESIDE.folders = [str(folder), *(other for other in _BESIDE.folders if other != str(folder))]
     importlib.invalidate_caches()

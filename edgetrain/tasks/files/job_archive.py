@@ -1,4 +1,6 @@
-"""The archive with the parts of a task that the training image lacks: the user's source files, and pretrained weights."""
+"""The archive with the parts of a task that the training image lacks: the user's source files,
+and pretrained weights.
+"""
 
 import os
 import tempfile
@@ -60,7 +62,10 @@ def job_archive(task: Task, built: BuiltProgram) -> bytes | None:
 
 
 def _saved_model(task: Task) -> dict[str, bytes]:
-    """Save an in-memory model with a task file that loads it. Return no files if Keras cannot save and reload the model."""
+    """Save an in-memory model with a task file that loads it.
+
+    Return no files if Keras cannot save and reload the model.
+    """
     import keras
 
     from edgetrain.tasks.compiler.exporting import seeded

@@ -1,4 +1,7 @@
-"""Import Keras, if possible without the libraries that it only offers adapters for. They take two fifths of its import (ADR 98)."""
+"""Import Keras, if possible without the libraries that it only offers adapters for.
+
+They take two fifths of its import (ADR 98).
+"""
 
 import sys
 from collections.abc import Iterator
@@ -25,7 +28,9 @@ def loading_generated_task() -> Iterator[None]:
 
 
 def import_keras() -> None:
-    """Import Keras. It gets its optional libraries unless no code of the user's can need them: in a command, for a generated task."""
+    """Import Keras. It gets its optional libraries unless no code of the user's can need them:
+    in a command, for a generated task.
+    """
     with ExitStack() as stack:
         if _IS_GENERATED.get() and IS_OWN_PROCESS.get():
             stack.enter_context(_hide_optional_libraries())

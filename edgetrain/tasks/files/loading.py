@@ -76,7 +76,9 @@ def is_file(task: str) -> bool:
 
 
 def task_of_file(path: Path) -> Task:
-    """Return the one task that a file defines: a class, a `model`, trees, or a trainer. The file is executed, like an import.
+    """Return the one task that a file defines: a class, a `model`, trees, or a trainer.
+
+    The file is executed, like an import.
 
     Raises:
         TaskNotFound: there is no such file.
@@ -87,7 +89,10 @@ def task_of_file(path: Path) -> Task:
 
 
 def name_in_file(path: Path) -> str:
-    """Return the name of the task that a file defines, without building its model if possible. See `task_of_file` for the errors."""
+    """Return the name of the task that a file defines, without building its model if possible.
+
+    See `task_of_file` for the errors.
+    """
     module = _run(path)
     name = vars(module).get("name", path.stem)
     has_class = any(isinstance(member, type) and issubclass(member, Task) for member in vars(module).values())
@@ -142,7 +147,8 @@ def _task_in(module: ModuleType, path: Path) -> Task:
 
 
 def task_of_model(model: Any, name: str, example: tuple[int, ...] | None = None, **settings: Any) -> Task:
-    """Return the task of a Keras model in memory, or of a function that builds one, as if a file had this `model` and these `settings`.
+    """Return the task of a Keras model in memory, or of a function that builds one,
+    as if a file had this `model` and these `settings`.
 
     `example` is the shape of the input, for a model that has none.
 
@@ -179,7 +185,10 @@ def installed_tasks() -> dict[str, EntryPoint]:
 
 @lru_cache(maxsize=1)
 def _read_entry_points(_change_times: tuple[tuple[Path, int], ...]) -> EntryPoints:
-    """Read all installed packages' entry points for tasks. The result is kept until a folder on Python's path changes."""
+    """Read all installed packages' entry points for tasks.
+
+    The result is kept until a folder on Python's path changes.
+    """
     return entry_points(group=GROUP)
 
 
@@ -203,7 +212,10 @@ def task_of_entry_point(point: EntryPoint) -> Task:
 
 
 def _run(path: Path) -> ModuleType:
-    """Execute a file as a new module, so that changes take effect. The module is registered, so that its source can be found."""
+    """Execute a file as a new module, so that changes take effect.
+
+    The module is registered, so that its source can be found.
+    """
     full = path.absolute()
     if not full.is_file():
         raise TaskNotFound(f"{path} does not exist: expected the name of a task, or a Python file that defines one")
@@ -216,7 +228,8 @@ def _run(path: Path) -> ModuleType:
     make_importable(full.parent, sources.keys() - {""})
     prepare_keras(source := content_of(sources[""]))
     try:
-        # Compiled here instead of imported: an import would cache a .pyc, which is out of date after two changes within a second.
+        # Compiled here instead of imported: an import would cache a .pyc,
+        # which is out of date after two changes within a second.
         compiled = compile(source, str(full), "exec", dont_inherit=True)
         with as_for_clients(compiled.co_names):
             exec(compiled, module.__dict__)  # noqa: S102 (the user's own file)
@@ -266,7 +279,8 @@ def _checked(kind: type[Task], where: str) -> Task:
     if (columns := columns_of(kind)) is not None:
         if columns.width != kind.x.size:
             raise TaskInvalid(
-                f"{where}: the columns give {columns.width} numbers, and an example has {kind.x.size}: expected Input((columns.width,))"
+                f"{where}: the columns give {columns.width} numbers, and an example has {kind.x.size}: "
+                "expected Input((columns.width,))"
             )
         kind.preprocessing = {**kind.preprocessing, TABLE_COLUMNS: columns.to_json()}
         if kind.kind == "classification" and kind.label_column != Task.label_column:

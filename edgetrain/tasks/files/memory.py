@@ -1,4 +1,6 @@
-"""Remember what executing a task's file has given, and recall it in a later process if nothing that it depended on has changed."""
+"""Remember what executing a task's file has given, and recall it in a later process if nothing that it depended
+on has changed.
+"""
 
 import hashlib
 import importlib
@@ -48,7 +50,10 @@ def remember(file: Path, topic: str, value: Any) -> None:
 
 
 def recall(file: Path, topic: str) -> Any:
-    """Return the stored value if it still holds, or else None. Other code may have changed a Keras or a module that is already imported."""
+    """Return the stored value if it still holds, or else None.
+
+    Other code may have changed a Keras or a module that is already imported.
+    """
     if has_keras():
         return None
     try:
@@ -75,7 +80,10 @@ def forget(file: Path) -> None:
 
 
 def stop_recording() -> None:
-    """Drop what this process has recorded, because Edgetrain has replaced the file. That is no obstacle for the next process."""
+    """Drop what this process has recorded, because Edgetrain has replaced the file.
+
+    That is no obstacle for the next process.
+    """
     _RECORDINGS.clear()
 
 

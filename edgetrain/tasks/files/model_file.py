@@ -76,7 +76,8 @@ class ShortTask(Task):
         return {self.model_name: type(self)._build}
 
     def load(self) -> Examples:
-        """Return the result of the file's `load`: `x, y`, or `(x, y), (test_x, test_y)` as in Keras's data sets, or `Examples`.
+        """Return the result of the file's `load`: `x, y`, or `(x, y), (test_x, test_y)` as in Keras's data sets,
+        or `Examples`.
 
         Raises:
             UsageError: the file has no `load`.
@@ -84,7 +85,8 @@ class ShortTask(Task):
         load = type(self)._load
         if load is None:
             raise UsageError(
-                f"task {self.name} has no data of its own: import some with `--csv DIR` or `--npz DIR`, one file per client"
+                f"task {self.name} has no data of its own: import some with `--csv DIR` or `--npz DIR`, "
+                "one file per client"
             )
         loaded = load()
         if not isinstance(loaded, tuple) or len(loaded) != 2:  # x, y
@@ -109,8 +111,8 @@ def subject_of(kind: type[Task]) -> str:
 
 
 def prepare_keras(source: bytes) -> None:
-    """Import Keras before a file does, without TensorFlow's messages, and seed it so that the file's model has the same initial weights
-    each time.
+    """Import Keras before a file does, without TensorFlow's messages,
+    and seed it so that the file's model has the same initial weights each time.
     """
     if KERAS.search(source):
         phase(BUILDING if "keras" in sys.modules else IMPORTING)
@@ -127,7 +129,9 @@ def prepare_keras(source: bytes) -> None:
 
 
 def short_task(module: ModuleType, path: Path, example: tuple[int, ...] | None = None) -> type[ShortTask] | None:
-    """Return the task of a file that has a `model`, otherwise None. `example` is the shape of the input, for a model that has none.
+    """Return the task of a file that has a `model`, otherwise None.
+
+    `example` is the shape of the input, for a model that has none.
 
     Raises:
         TaskInvalid: the model cannot be built, has unknown shapes, or is compiled with something that is not supported.
@@ -175,7 +179,9 @@ def read_variables(module: ModuleType, path: Path) -> tuple[dict[str, Any], dict
 def _of_model(
     name: str, defined: Any, attributes: dict[str, Any], settings: Mapping[str, Any], example: tuple[int, ...] | None
 ) -> type[ShortTask]:
-    """Return the task's class: the file's `settings`, or else what the model was compiled with, or else what follows from its shapes."""
+    """Return the task's class: the file's `settings`, or else what the model was compiled with,
+    or else what follows from its shapes.
+    """
     import keras
 
     from edgetrain.tasks.compile_settings.heads import apply_labels
@@ -234,10 +240,11 @@ def _of_model(
 
 
 def _following(shapes: ModelShapes, defined: Mapping[str, Any]) -> dict[str, Any]:
-    """Return what a model's shapes determine: those of the task, its default loss, and a number as the name of each class.
+    """Return what a model's shapes determine: those of the task, its default loss,
+    and a number as the name of each class.
 
-    A single output is a learned number, or with a sigmoid or a binary loss the second of two classes. Several outputs are numbers, or with
-    sigmoids or a binary loss several labels.
+    A single output is a learned number, or with a sigmoid or a binary loss the second of two classes.
+    Several outputs are numbers, or with sigmoids or a binary loss several labels.
     """
     attributes: dict[str, Any] = {"x": TensorSpec(name="x", shape=shapes.example)}
     *steps, answers = shapes.answer

@@ -38,7 +38,7 @@ def load():
     rng = np.random.default_rng(7)
     y = rng.integers(0, len(labels), 1200)
     return rng.normal(2.0 * y[:, None] - 2.0, size=(1200, 4)), y
-'''
+'''  # noqa: E501
 
 
 def write_task(name: str, out: Path | None = None, *, full: bool = False, source: str | None = None) -> Path:
@@ -73,7 +73,9 @@ def choose_file(name: str, out: Path | None) -> Path:
 
 
 def note_hidden_module(file: Path, note: Callable[[str], None]) -> None:
-    """Call `note` with a warning if the file has the name of a module, which scripts in its folder could then no longer import."""
+    """Call `note` with a warning if the file has the name of a module,
+    which scripts in its folder could then no longer import.
+    """
     if file.stem in sys.stdlib_module_names or PathFinder.find_spec(file.stem, site.getsitepackages()):
         note(
             f"{file} hides the module {file.stem} from Python scripts and notebooks in its folder: "

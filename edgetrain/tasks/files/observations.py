@@ -1,4 +1,7 @@
-"""The facts about this machine on which a task's file may depend. Each has a name, and can be observed again without executing the file."""
+"""The facts about this machine on which a task's file may depend.
+
+Each has a name, and can be observed again without executing the file.
+"""
 
 import hashlib
 import os
@@ -17,7 +20,8 @@ import edgetrain
 #: A kind from `KINDS`, and the arguments of its function. A relative path is meant from the current folder.
 Fact = tuple[str, ...]
 
-#: A larger file is compared by its place on the disk and its times. A smaller one could change twice within one tick of their clock.
+#: A larger file is compared by its place on the disk and its times.
+#: A smaller one could change twice within one tick of their clock.
 HASHED_BYTES: Final = 64 * 2**20
 #: It changes only what TensorFlow prints, and `edgetrain.common.quiet` sets it.
 LOG_LEVEL: Final = "TF_CPP_MIN_LOG_LEVEL"
@@ -63,7 +67,9 @@ def _content(path: str) -> object:
 
 
 def _listing(path: str) -> object:
-    """Return a folder's entries with their status, which `os.scandir` gives without another call that could be recorded."""
+    """Return a folder's entries with their status, which `os.scandir` gives without another call that
+    could be recorded.
+    """
     entries = (entry for entry in Path(path).iterdir() if entry.name != "__pycache__")
     return [(entry.name, entry.exists() and _status(str(entry))) for entry in entries]
 

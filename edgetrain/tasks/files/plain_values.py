@@ -1,4 +1,7 @@
-"""Write the values of a task's attributes as JSON, and read them again with their types. This needs no code of Keras or of the user."""
+"""Write the values of a task's attributes as JSON, and read them again with their types.
+
+This needs no code of Keras or of the user.
+"""
 
 import json
 from importlib import import_module

@@ -4,7 +4,8 @@ from collections.abc import Iterator
 from types import CodeType
 from typing import Final
 
-#: Installed packages and modules of Python that read files and variables only in ways that are recorded, or that `NAMES` has.
+#: Installed packages and modules of Python that read files and variables only in ways that are recorded,
+#: or that `NAMES` has.
 MODULES: Final = frozenset(
     {"edgetrain", "keras", "tensorflow", "numpy", "h5py", "safetensors", "pandas", "scipy", "sklearn", "PIL", "yaml"}
     | {
@@ -103,7 +104,9 @@ CHANGES: Final = ("os.remove", "os.rename", "os.rmdir", "os.link", "os.symlink",
 
 
 def names_in(code: CodeType) -> Iterator[str]:
-    """Yield those of `NAMES` that a piece of code has, also in its functions, and also as text: `np.datetime64("now")`."""
+    """Yield those of `NAMES` that a piece of code has, also in its functions, and also as text:
+    `np.datetime64("now")`.
+    """
     yield from sorted(NAMES.intersection(code.co_names))
     for constant in code.co_consts:
         if isinstance(constant, CodeType):

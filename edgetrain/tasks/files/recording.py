@@ -1,6 +1,7 @@
 """Record the facts on which a task's file and its models depend, while they are executed (ADR 29).
 
-Python's audit events report most of them. Functions without such an event are replaced for a while by ones that report their calls.
+Python's audit events report most of them.
+Functions without such an event are replaced for a while by ones that report their calls.
 """
 
 import builtins
@@ -26,8 +27,8 @@ from edgetrain.common.phases import THREAD
 from edgetrain.tasks.files.observations import LOG_LEVEL, Fact, is_installed, observe
 from edgetrain.tasks.files.recordable import CHANGES, EVENTS, MODULES, names_in
 
-#: What these modules open is no input of a task. The modules that it imports are recorded separately, and Keras asks for the free memory,
-#: and a line of progress for the terminal's settings.
+#: What these modules open is no input of a task. The modules that it imports are recorded separately,
+#: and Keras asks for the free memory, and a line of progress for the terminal's settings.
 SILENT: Final = re.compile(r"importlib\.(_bootstrap|metadata)|(linecache|tempfile|psutil|edgetrain\.common\.phases)\b")
 #: These only look for a task's sources, whose checksum is compared separately.
 FINDING: Final = (
@@ -56,7 +57,9 @@ def has_keras() -> bool:
 
 
 class Recording:
-    """The `facts` that a file's code has depended on in this process, with their checksums; or the `obstacle` to knowing them all."""
+    """The `facts` that a file's code has depended on in this process, with their checksums;
+    or the `obstacle` to knowing them all.
+    """
 
     def __init__(self, file: Path) -> None:
         self.file = file
@@ -152,7 +155,10 @@ class Recording:
             self._executed(code)
 
     def _executed(self, code: CodeType) -> None:
-        """Check the user's code. Its file counts also if a library has imported it. Mere text may be a library's own."""
+        """Check the user's code.
+
+        Its file counts also if a library has imported it. Mere text may be a library's own.
+        """
         is_text = code.co_filename.startswith("<")
         if is_text and _is_silent():
             return
@@ -166,7 +172,10 @@ class Recording:
         return file == str(self.file) or not is_installed(file)
 
     def _path_of(self, given: Any) -> str | None:
-        """Return a file's name. An open file has been recorded when it was opened, and a temporary one is the code's own work."""
+        """Return a file's name.
+
+        An open file has been recorded when it was opened, and a temporary one is the code's own work.
+        """
         if not isinstance(given, str | bytes | os.PathLike):
             return None
         path = os.fsdecode(given)
@@ -191,7 +200,9 @@ class Recording:
     def _watch(
         self, owner: Any, name: str, listener: Callable[..., None], only: Callable[..., bool] | None = None
     ) -> None:
-        """Report the calls of a function or a method until the block ends; `only` those for whose arguments this returns True."""
+        """Report the calls of a function or a method until the block ends;
+        `only` those for whose arguments this returns True.
+        """
         if self._stack is not None and (owner, name) not in self._replaced:
             self._replaced.add((owner, name))
             function = getattr(owner, name)
@@ -281,7 +292,10 @@ class Recording:
         fromlist: Sequence[str] | None = (),
         level: int = 0,
     ) -> ModuleType:
-        """Import as Python does. Record an import by the user's code, and watch the libraries that an import has added."""
+        """Import as Python does.
+
+        Record an import by the user's code, and watch the libraries that an import has added.
+        """
         # Most calls come from the top level of a library, which the arguments show sooner than the caller's frame.
         if globals is not None and locals is globals and not self._is_users(str(globals.get("__file__"))):
             return load(name, globals, locals, fromlist, level)
@@ -382,7 +396,10 @@ class _Watched:
 
 @cache
 def _listeners() -> list[Callable[[str, tuple[Any, ...]], None]]:
-    """Return the list of the functions that get Python's audit events. A hook cannot be removed, so there is only one."""
+    """Return the list of the functions that get Python's audit events.
+
+    A hook cannot be removed, so there is only one.
+    """
     listeners: list[Callable[[str, tuple[Any, ...]], None]] = []
 
     def hook(event: str, arguments: tuple[Any, ...]) -> None:

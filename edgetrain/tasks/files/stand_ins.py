@@ -30,14 +30,16 @@ BASES: Final[Mapping[str, type]] = {kind.__name__: kind for kind in (Task, Short
 #: The attributes that all tasks have, and what a stand-in answers in its own way.
 ATTRIBUTES: Final = tuple(Task.__annotations__)
 METHODS: Final = ("models", "model_name", "load")
-#: Attributes of the class that `known_task` has made or found: its file, and for a stand-in the function that executes the file.
+#: Attributes of the class that `known_task` has made or found:
+#: its file, and for a stand-in the function that executes the file.
 FILE: Final = "_known_from"
 EXECUTE: Final = "_execute"
 TOPIC: Final = "task"
 
 
 def known_task(path: Path, note: Callable[[str], None] | None = None) -> Task:
-    """Return the task of a file as `task_of_file` does, or its stand-in if executing the file would import Keras and give the same again.
+    """Return the task of a file as `task_of_file` does, or its stand-in if executing the file would import Keras and
+    give the same again.
 
     `note` gets the progress of a slow import.
     """
@@ -55,7 +57,9 @@ def name_recalled(path: Path) -> str | None:
 
 
 def real_task(task: Task) -> Task:
-    """Return the task itself, or for a stand-in that of its file, with the changes that have been made to the stand-in."""
+    """Return the task itself, or for a stand-in that of its file,
+    with the changes that have been made to the stand-in.
+    """
     if not is_stand_in(task):
         return task
     real: Task = getattr(task, EXECUTE)()
@@ -63,7 +67,10 @@ def real_task(task: Task) -> Task:
 
 
 def for_users(task: Task) -> Task:
-    """Return the real task, for code that may change it in ways that are not recorded. Its programs are not remembered or recalled."""
+    """Return the real task, for code that may change it in ways that are not recorded.
+
+    Its programs are not remembered or recalled.
+    """
     return task if known_file(task) is None else real_task(task).changed(**{FILE: None})
 
 
@@ -86,7 +93,10 @@ def changes_of(task: Task) -> dict[str, Any]:
 
 
 def attributes_of(task: Task) -> dict[str, Any]:
-    """Return the attributes by which a task differs from its base. A loss that is not a name is left out, and gets the value None."""
+    """Return the attributes by which a task differs from its base.
+
+    A loss that is not a name is left out, and gets the value None.
+    """
     base = _base_of(task)
     names = [
         name

@@ -1,4 +1,6 @@
-"""A template for your own task: rows of numbers with one label each. It works as it is; change what is different in your task.
+"""A template for your own task: rows of numbers with one label each.
+
+It works as it is; change what is different in your task.
 
 Try it:   edgetrain tasks build THIS_FILE
 Its data: edgetrain data import --task THIS_FILE --csv DIR     one CSV for each client, named after it, with the header
@@ -18,8 +20,8 @@ from edgetrain.contracts import ClientSettings, TensorSpec
 if TYPE_CHECKING:
     import keras
 
-# Import heavy packages (Keras, pandas) inside the methods that need them: this file is also read on machines without them. It may import
-# modules from its own folder.
+# Import heavy packages (Keras, pandas) inside the methods that need them:
+# this file is also read on machines without them. It may import modules from its own folder.
 
 
 class OwnTask(Task):
@@ -38,11 +40,16 @@ class OwnTask(Task):
     preprocessing: ClassVar[Mapping[str, Any]] = {}
 
     def models(self) -> Mapping[str, Callable[[], "keras.Model"]]:
-        """Return builders of Keras models by name, the default first. A model ends in logits: one number for each label, no softmax."""
+        """Return builders of Keras models by name, the default first.
+
+        A model ends in logits: one number for each label, no softmax.
+        """
         return {"dense": self._dense}
 
     def load(self) -> Examples:
-        """Return the task's own data, for `data import` without a folder and for `train --local`. Here they are generated.
+        """Return the task's own data, for `data import` without a folder and for `train --local`.
+
+        Here they are generated.
 
         If every client has its own files, raise `edgetrain.errors.UsageError` with a sentence that says so.
         """

@@ -1,4 +1,6 @@
-"""Tasks whose file has a trainer in place of a Keras model: `initial_weights`, `train` and `evaluate` (docs/own_trainer.md)."""
+"""Tasks whose file has a trainer in place of a Keras model:
+`initial_weights`, `train` and `evaluate` (docs/own_trainer.md).
+"""
 
 import inspect
 import re
@@ -123,7 +125,8 @@ class TrainerTask(ShortTask):
 
 
 def code_of(file: Path) -> Code:
-    """Return a trainer's file with the modules of its folder that it imports and the files that it names, without executing them.
+    """Return a trainer's file with the modules of its folder that it imports and the files that it names,
+    without executing them.
 
     Raises:
         TaskNotFound: there is no such file.
@@ -135,7 +138,10 @@ def code_of(file: Path) -> Code:
 
 
 def as_for_clients(names: Collection[str]) -> AbstractContextManager[None]:
-    """Return the context in which a file with these global names is executed. A trainer draws the numbers that it draws at clients."""
+    """Return the context in which a file with these global names is executed.
+
+    A trainer draws the numbers that it draws at clients.
+    """
     return seeded(0) if _are_complete(names) else nullcontext()
 
 
@@ -144,7 +150,10 @@ def _are_complete(names: Collection[str]) -> bool:
 
 
 def has_trainer(module: ModuleType) -> bool:
-    """Return whether a file is meant as a trainer. One with a Keras model may use one or two of the names for other things."""
+    """Return whether a file is meant as a trainer.
+
+    One with a Keras model may use one or two of the names for other things.
+    """
     found = {name for name in (*FUNCTIONS, *WITH_PREDICT, MODEL) if callable(vars(module).get(name))}
     if MODEL in found:
         return _are_complete(found) or hasattr(vars(module)[MODEL], "state_dict")
@@ -162,7 +171,8 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
     needed = WITH_PREDICT if callable(defined.get("predict")) else FUNCTIONS
     if missing := [name for name in needed if not callable(defined.get(name))]:
         raise TaskInvalid(
-            f"{path} has no function {missing[0]}: expected {', '.join(FUNCTIONS)} or predict (docs/own_trainer.md), or a Keras `model`"
+            f"{path} has no function {missing[0]}: expected {', '.join(FUNCTIONS)} or predict (docs/own_trainer.md), "
+            "or a Keras `model`"
         )
     supplied = complete(module)
     code = code_of(full)
@@ -191,8 +201,8 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
     kind = settings.get("kind", "classification")
     if kind == "detection" and (reads or not predicts):
         raise TaskInvalid(
-            f"{path}: kind is 'detection': expected example_shape and a predict that returns boxes, and no read, because Edgetrain "
-            "reads the images and computes AP (docs/own_trainer.md#detectors)"
+            f"{path}: kind is 'detection': expected example_shape and a predict that returns boxes, and no read, "
+            "because Edgetrain reads the images and computes AP (docs/own_trainer.md#detectors)"
         )
     labels = settings.get("labels", (NUMBER,) if kind == "regression" else () if reads else None)
     if labels is None:
@@ -206,8 +216,8 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         "seed" in parameters or parameters[DP_SGD].default not in (None, inspect.Parameter.empty)
     ):
         raise TaskInvalid(
-            f"{path}: train takes {DP_SGD}: expected it with the default None, since the run sets the noise, and without the parameter "
-            "seed, since a seed can be guessed; the global generators are seeded in secret"
+            f"{path}: train takes {DP_SGD}: expected it with the default None, since the run sets the noise, "
+            "and without the parameter seed, since a seed can be guessed; the global generators are seeded in secret"
         )
     if parameters.keys() >= {"correct", "proximal_mu"}:
         raise TaskInvalid(
@@ -255,7 +265,10 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
 
 
 def _describe_detector(x: TensorSpec, path: Path) -> dict[str, Any]:
-    """Return the attributes of a trainer that finds objects. Its room for objects is the limit, so that no data decide it."""
+    """Return the attributes of a trainer that finds objects.
+
+    Its room for objects is the limit, so that no data decide it.
+    """
     if x.shape[2:] != (3,):
         raise TaskInvalid(f"{path}: example_shape is {x.shape}: expected (height, width, 3) for a detector")
     y = TensorSpec(name="y", shape=(limits.PICTURE_OBJECTS, OBJECT_NUMBERS))
@@ -265,11 +278,14 @@ def _describe_detector(x: TensorSpec, path: Path) -> dict[str, Any]:
 def _read_own_defaults(
     tunable: Mapping[str, Tunable], parameters: Mapping[str, inspect.Parameter], run_config: Mapping[str, Any]
 ) -> dict[str, OwnValue]:
-    """Return the defaults of the file's own settings, from the signature of `train`, or from a Flower app's `run_config`."""
+    """Return the defaults of the file's own settings, from the signature of `train`,
+    or from a Flower app's `run_config`.
+    """
     known = {**run_config, **{name: one.default for name, one in parameters.items() if one.default is not one.empty}}
     if missing := [name for name in tunable if name not in known]:
         raise Misused(
-            f"tunable has {missing[0]}: expected a parameter of train with a default, or an entry of a Flower app's run_config"
+            f"tunable has {missing[0]}: expected a parameter of train with a default, "
+            "or an entry of a Flower app's run_config"
         )
     try:
         return convert_values({name: known[name] for name in tunable}, tunable)
@@ -278,7 +294,10 @@ def _read_own_defaults(
 
 
 def _has_read(module: ModuleType) -> bool:
-    """Return whether a file reads its clients' folders. One that takes arrays may use the name `read` for something else."""
+    """Return whether a file reads its clients' folders.
+
+    One that takes arrays may use the name `read` for something else.
+    """
     has_shape = "example_shape" in vars(module) or columns_of(module) is not None
     takes_arrays = not callable(vars(module).get("evaluate")) or _accepts(module.evaluate, FIRST)
     return callable(vars(module).get("read")) and not (has_shape and takes_arrays)
@@ -307,7 +326,8 @@ def _without_example(module: ModuleType, parameters: Mapping[str, inspect.Parame
     """Return the attributes of a task with `read`, whose examples Edgetrain does not see."""
     if given := [name for name in OF_ARRAYS if name in vars(module)] + (["columns"] if columns_of(module) else []):
         raise TaskInvalid(
-            f"{path}: {given[0]} has no effect, because the file has `read`: remove it, or rename it if your code uses it"
+            f"{path}: {given[0]} has no effect, because the file has `read`: "
+            "remove it, or rename it if your code uses it"
         )
     if SAMPLE_WEIGHT in parameters:
         raise TaskInvalid(f"{path}: train takes {SAMPLE_WEIGHT}: expected the weights in what `read` returns")
@@ -321,8 +341,8 @@ def _example(defined: Mapping[str, Any], path: Path) -> dict[str, Any]:
     shape = defined.get("example_shape", (table["columns"].width,) if table else None)
     if not isinstance(shape, tuple | list) or not all(isinstance(size, Integral) and int(size) > 0 for size in shape):
         raise TaskInvalid(
-            f"{path}: example_shape is {'missing' if shape is None else repr(shape)}: expected the shape of one example, such as "
-            "example_shape = (28, 28) or (13,); or a function read(folder)"
+            f"{path}: example_shape is {'missing' if shape is None else repr(shape)}: "
+            "expected the shape of one example, such as example_shape = (28, 28) or (13,); or a function read(folder)"
         )
     return {"x": TensorSpec(name="x", shape=tuple(map(int, shape))), **table}
 

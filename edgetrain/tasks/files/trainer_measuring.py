@@ -1,7 +1,9 @@
 """Decide how the metrics of a trainer, a task file with its own training code, are computed.
 
-Either the file's `evaluate` function returns them, or Edgetrain computes them exactly from the outputs of its `predict` function.
-Throughout, `defined` holds the file's variables and functions by name, and `mentions` the names and strings that its code uses.
+Either the file's `evaluate` function returns them, or Edgetrain computes them exactly from the outputs of its
+`predict` function.
+Throughout, `defined` holds the file's variables and functions by name,
+and `mentions` the names and strings that its code uses.
 """
 
 from collections.abc import Iterator, Mapping, Sized
@@ -19,8 +21,8 @@ from edgetrain.tasks.kinds import METRICS_OF_KIND
 def should_call_predict(defined: Mapping[str, Any], mentions: Mentions, *, reads: bool) -> bool:
     """Return whether Edgetrain should call a trainer's `predict` function to compute metrics.
 
-    If `evaluate` appears to return all metrics, `predict` is taken for a helper of the file, except in a detector or with `reads`, which
-    means that the trainer reads its clients' folders itself.
+    If `evaluate` appears to return all metrics, `predict` is taken for a helper of the file,
+    except in a detector or with `reads`, which means that the trainer reads its clients' folders itself.
     """
     if not callable(defined.get("predict")):
         return False
@@ -31,7 +33,9 @@ def should_call_predict(defined: Mapping[str, Any], mentions: Mentions, *, reads
 
 
 def warn_about_unused_predict(defined: Mapping[str, Any], mentions: Mentions, *, predicts: bool) -> Iterator[str]:
-    """Yield a warning if a trainer's `predict` is called neither by Edgetrain (`predicts` is False) nor by the trainer's code."""
+    """Yield a warning if a trainer's `predict` is called neither by Edgetrain (`predicts` is False) nor by the
+    trainer's code.
+    """
     if not predicts and callable(defined.get("predict")) and "predict" not in mentions.names:
         known = _list_built_in_metrics(defined)
         remedy = f"remove {', '.join(known)} from evaluate" if known else "add one such as accuracy to `metrics`"
@@ -39,12 +43,15 @@ def warn_about_unused_predict(defined: Mapping[str, Any], mentions: Mentions, *,
 
 
 def build_metric_attributes(defined: Mapping[str, Any], labels: Any, path: Path, *, predicts: bool) -> dict[str, Any]:
-    """Return those of the attributes `loss`, `metrics` and `predicts` that a trainer's functions determine for its task.
+    """Return those of the attributes `loss`, `metrics` and `predicts` that a trainer's functions
+    determine for its task.
 
-    `predicts` is whether Edgetrain computes metrics from the outputs of `predict`. An `evaluate` function becomes the task's `loss`.
+    `predicts` is whether Edgetrain computes metrics from the outputs of `predict`.
+    An `evaluate` function becomes the task's `loss`.
 
     Raises:
-        TaskInvalid: the file has a metric that neither `evaluate` nor `predict` can provide, or lacks the labels that `predict` needs.
+        TaskInvalid: the file has a metric that neither `evaluate` nor `predict` can provide,
+            or lacks the labels that `predict` needs.
     """
     evaluate = defined.get("evaluate")
     kind = defined.get("kind", "classification")
@@ -57,7 +64,8 @@ def build_metric_attributes(defined: Mapping[str, Any], labels: Any, path: Path,
         raise TaskInvalid(f"{path}: kind is {kind!r}: expected classification, multilabel, regression or detection")
     if isinstance(labels, Sized) and not len(labels):
         raise TaskInvalid(
-            f'{path} has predict and no labels: expected the names of the classes, such as labels = ["no", "yes"], or kind = "regression"'
+            f'{path} has predict and no labels: expected the names of the classes, such as labels = ["no", "yes"], '
+            'or kind = "regression"'
         )
     metrics = _read_metrics(defined)
     if kind != "detection":
@@ -68,16 +76,19 @@ def build_metric_attributes(defined: Mapping[str, Any], labels: Any, path: Path,
 
 
 def _check_metrics(metrics: tuple[Any, ...], kind: Kind, path: Path, *, has_evaluate: bool) -> None:
-    """Refuse a built-in metric that does not suit the kind of task, and a custom metric without an `evaluate` to return it."""
+    """Refuse a built-in metric that does not suit the kind of task,
+    and a custom metric without an `evaluate` to return it.
+    """
     for name in metrics:
         if _is_built_in_metric(name) and not can_measure(kind, name):
             raise TaskInvalid(
-                f"{path}: metrics has {name}, which does not follow from the answers of a {kind}: expected one of docs/tasks.md, or a "
-                f"name that ends in {', '.join(ENDINGS)} for a number that evaluate returns"
+                f"{path}: metrics has {name}, which does not follow from the answers of a {kind}: expected one of "
+                f"docs/tasks.md, or a name that ends in {', '.join(ENDINGS)} for a number that evaluate returns"
             )
         if not has_evaluate and not _is_built_in_metric(name):
             raise TaskInvalid(
-                f"{path}: metrics has {name!r}, which is none of docs/tasks.md: expected one of these, or an evaluate that returns it"
+                f"{path}: metrics has {name!r}, which is none of docs/tasks.md: "
+                "expected one of these, or an evaluate that returns it"
             )
 
 

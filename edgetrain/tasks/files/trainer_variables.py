@@ -1,4 +1,6 @@
-"""The optional variables of a trainer's file: each has its effect, belongs to the trainer's own code, or is named as having none."""
+"""The optional variables of a trainer's file: each has its effect, belongs to the trainer's own code,
+or is named as having none.
+"""
 
 import ast
 from collections.abc import Collection, Iterator, KeysView, Mapping, Sized
@@ -22,7 +24,9 @@ OF_KERAS: Final[dict[str, tuple[tuple[type, ...], str]]] = {
 
 @dataclass(frozen=True)
 class Mentions:
-    """The global `names` that some sources read, and the `words` that they have as strings or keywords, except in `metrics = ...`."""
+    """The global `names` that some sources read, and the `words` that they have as strings or keywords,
+    except in `metrics = ...`.
+    """
 
     names: frozenset[str]
     words: frozenset[str]
@@ -57,7 +61,9 @@ def remarks_on_unused(defined: Mapping[str, Any], mentions: Mentions, *, takes_w
 
 
 def frozen_of(defined: Mapping[str, Any], used: Collection[str], path: Path) -> tuple[str, ...]:
-    """Return the patterns in a file's `frozen`. The variable is the code's own if that has `used` it, or if it is neither text nor a list.
+    """Return the patterns in a file's `frozen`.
+
+    The variable is the code's own if that has `used` it, or if it is neither text nor a list.
 
     Raises:
         TaskInvalid: it is not a list of strings.
@@ -67,7 +73,8 @@ def frozen_of(defined: Mapping[str, Any], used: Collection[str], path: Path) -> 
         return ()
     if not _are_names(given):
         raise TaskInvalid(
-            f'{path}: frozen is {str(given)[:60]}: expected a list of names or patterns, such as frozen = ["backbone.*"]'
+            f"{path}: frozen is {str(given)[:60]}: expected a list of names or patterns, "
+            'such as frozen = ["backbone.*"]'
         )
     return tuple(sorted(given))
 
@@ -76,7 +83,8 @@ def remarks_on_frozen(defined: Mapping[str, Any], used: Collection[str]) -> Iter
     """Yield a sentence if a file's `frozen` may be meant for Edgetrain, but is taken for the code's own."""
     if "frozen" in used and (given := defined.get("frozen")) and _are_names(given):
         yield (
-            "`frozen` keeps no weights from travelling, because the code uses it as a variable of its own. If it should, give the code "
+            "`frozen` keeps no weights from travelling, because the code uses it as a variable of its own. "
+            "If it should, give the code "
             'another name: frozen = FIXED = ["backbone.*"].'
         )
 
@@ -86,7 +94,10 @@ def _are_names(given: Any) -> bool:
 
 
 def statistics_of(defined: Mapping[str, Any], used: Collection[str]) -> tuple[str, ...] | None:
-    """Return the weights that a file names as statistics, if it does. What the code has `used` is its own, unless it is a list."""
+    """Return the weights that a file names as statistics, if it does.
+
+    What the code has `used` is its own, unless it is a list.
+    """
     given = defined.get("statistics")
     if "statistics" in used and not isinstance(given, tuple | list):
         return None
@@ -96,7 +107,9 @@ def statistics_of(defined: Mapping[str, Any], used: Collection[str]) -> tuple[st
 
 
 def shapes_of(defined: Mapping[str, Any], x: TensorSpec, labels: Any, path: Path, *, reads: bool) -> dict[str, Any]:
-    """Return the attribute `y`, if a file declares a class for each step or pixel. Other things of the names `x` and `y` are its own.
+    """Return the attribute `y`, if a file declares a class for each step or pixel.
+
+    Other things of the names `x` and `y` are its own.
 
     Raises:
         TaskInvalid: the task cannot have the declared shapes.
@@ -114,8 +127,8 @@ def shapes_of(defined: Mapping[str, Any], x: TensorSpec, labels: Any, path: Path
         raise TaskInvalid(f'{path}: y is {defined["y"]!r}: expected y = (TensorSpec(name="y", shape=(height, width)),)')
     if kind != "classification" and isinstance(labels, Sized) and first.shape != (len(labels),):
         raise TaskInvalid(
-            f"{path}: y has the shape {first.shape}, and the kind {kind} has one number for each of its `labels`: expected no y, or "
-            "a function read(folder) for labels of any shape"
+            f"{path}: y has the shape {first.shape}, and the kind {kind} has one number for each of its `labels`: "
+            "expected no y, or a function read(folder) for labels of any shape"
         )
     return {"y": (TensorSpec(name="y", shape=first.shape),)}
 

@@ -32,8 +32,9 @@ NEEDS_KERAS: Final = ""
 def own_examples(task: Task) -> Examples:
     """Return a task's own data as `load_examples` does.
 
-    For a stand-in, only the statements of its file that work without Keras are executed. Their examples are used if they have the checksum
-    of those that the whole file gave. A file's `load` gets seeded generators, whether or not a build has seeded them before.
+    For a stand-in, only the statements of its file that work without Keras are executed.
+    Their examples are used if they have the checksum of those that the whole file gave.
+    A file's `load` gets seeded generators, whether or not a build has seeded them before.
     """
     file = known_file(task)
     if file is None:
@@ -53,7 +54,9 @@ def own_examples(task: Task) -> Examples:
 
 
 def stated_name(path: Path) -> str | None:
-    """Return the name of the task in a file with a Keras `model`, if its text leaves no doubt: a constant, or else the file's name."""
+    """Return the name of the task in a file with a Keras `model`, if its text leaves no doubt:
+    a constant, or else the file's name.
+    """
     if not path.is_file() or not KERAS.search(source := path.read_bytes()):
         return None
     name = path.stem
@@ -102,7 +105,10 @@ def _checksum(examples: Examples) -> str:
 
 
 def _without_keras(task: Task, file: Path) -> Examples | None:
-    """Return the examples that the rest of the file gives, or None if it fails. The whole file then shows whether that is an error."""
+    """Return the examples that the rest of the file gives, or None if it fails.
+
+    The whole file then shows whether that is an error.
+    """
     sources = read_sources(file)
     name = type(task).__module__
     make_importable(file.parent, sources.keys() - {""})

@@ -2,8 +2,8 @@
 
 M. Oquab and others: "DINOv2: Learning Robust Visual Features without Supervision" (TMLR 2024).
 
-Tokens have the shape [tokens, 1, channels], with the class token first, and dense layers are 1 x 1 convolutions. All scales are folded into
-the kernels before these are rounded, so that a converter finds nothing to fold.
+Tokens have the shape [tokens, 1, channels], with the class token first, and dense layers are 1 x 1 convolutions.
+All scales are folded into the kernels before these are rounded, so that a converter finds nothing to fold.
 """
 
 from collections.abc import Mapping, Sequence
@@ -57,7 +57,9 @@ def build_network(side: int | tuple[int, int], blocks: Sequence[int], *, pooled:
 
 
 def _pool_tokens(parts: Sequence[Any], weights: Weights) -> Any:
-    """Return the class tokens and average patches of several blocks as one vector, in which all have the same length."""
+    """Return the class tokens and average patches of several blocks as one vector,
+    in which all have the same length.
+    """
     x = ops.concatenate([*(part[:, 0] for part in parts), *(ops.mean(part[:, 1:], axis=1) for part in parts)], axis=1)
     x = layers.UnitNormalization(name="normalised")(x * weights["layernorm.weight"] + weights["layernorm.bias"])
     return layers.Flatten(name="features")(x * (LENGTH / sqrt(x.shape[1])))

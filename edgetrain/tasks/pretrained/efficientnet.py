@@ -2,7 +2,8 @@
 
 M. Tan, Q. V. Le: "EfficientNet: Rethinking Model Scaling for Convolutional Neural Networks" (ICML 2019).
 
-Batch normalisation is folded into the convolutions, whose kernels are then rounded to float16, so that files store them in half the bytes.
+Batch normalisation is folded into the convolutions, whose kernels are then rounded to float16,
+so that files store them in half the bytes.
 """
 
 from collections.abc import Mapping
@@ -60,7 +61,9 @@ def build_network(side: int) -> Any:
 
 
 def expected_activation(weights: Mapping[str, Float32], batch_norm: str) -> Float32:
-    """Return each channel's mean on ImageNet after a batch normalisation and SiLU, if the normalised values are Gaussian."""
+    """Return each channel's mean on ImageNet after a batch normalisation and SiLU,
+    if the normalised values are Gaussian.
+    """
     points, shares = np.polynomial.hermite_e.hermegauss(QUADRATURE_POINTS)
     values = weights[f"{batch_norm}.bias"][:, None] + weights[f"{batch_norm}.weight"][:, None] * points
     activations = values * (1 + np.tanh(values / 2)) / 2

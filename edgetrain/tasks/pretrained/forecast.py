@@ -1,6 +1,7 @@
 """The model of a forecast: fixed features of a window, and one layer that `Linear` solves (ADR 81).
 
-Every channel is measured from its last value, in units of its usual change in the window. So no scale comes from other data.
+Every channel is measured from its last value, in units of its usual change in the window.
+So no scale comes from other data.
 """
 
 from itertools import pairwise
@@ -41,7 +42,8 @@ MONTH_WEIGHT: Final = 0.3
 def build_network(settings: Windows, *, non_negative: bool) -> Model:
     """Return the model from a window to the first channel's later reading.
 
-    Untrained, it repeats the last reading, or the last rise of a running total. In steps of a week or more, it smooths these.
+    Untrained, it repeats the last reading, or the last rise of a running total.
+    In steps of a week or more, it smooths these.
     """
     window = Input(settings.shape)
     channels = window[:, :, : len(settings.channels)]
@@ -128,20 +130,26 @@ def _measure_usual_change(channels: Any, distance: int) -> Any:
 
 
 def _filter_channels(x: Any, filters: list[Array]) -> Any:
-    """Apply the filters to each of [length, channels]. LiteRT's converter fails on a Dense layer behind a transposition."""
+    """Apply the filters to each of [length, channels].
+
+    LiteRT's converter fails on a Dense layer behind a transposition.
+    """
     layer = layers.Conv2D(len(filters), (x.shape[1], 1), use_bias=False, trainable=False)
     return apply_fixed(layer, layers.Reshape((*x.shape[1:], 1))(x), np.stack(filters, 1)[:, None, None])
 
 
 class _Filters:
-    """Weights for the samples of a window. A lag counts back from its last sample, and a season is a day or else a week."""
+    """Weights for the samples of a window.
+    A lag counts back from its last sample, and a season is a day or else a week.
+    """
 
     def __init__(self, settings: Windows) -> None:
         self._length = settings.length
         self._ahead = settings.ahead
         self._year = settings.count_year() if settings.version > 1 else 0
         self._season = settings.count_samples(SECONDS["d"]) or settings.count_samples(WEEK)
-        #: The lags of the time that is forecast in earlier seasons, and those of them whose whole horizon is in the window.
+        #: The lags of the time that is forecast in earlier seasons,
+        #: and those of them whose whole horizon is in the window.
         self._same_times: list[int] = []
         if self._season:
             self._same_times = [*range(-self._ahead % self._season, self._length, self._season)][:MAX_SEASONS]
@@ -160,7 +168,9 @@ class _Filters:
         return [self._average(*range(begin, end)) for begin, end in pairwise(edges)]
 
     def list_lags(self) -> list[Array]:
-        """Return the filters for recent samples, for those around the same times of earlier seasons, and for the changes there."""
+        """Return the filters for recent samples, for those around the same times of earlier seasons,
+        and for the changes there.
+        """
         lags = {*range(1, 1 + (RECENT if self._same_times else RECENT_WITHOUT_SEASONS))}
         for lag in self._same_times:
             lags.update(range(lag - 1, lag + 3), (lag + self._ahead, lag + self._ahead + 1))

@@ -1,4 +1,6 @@
-"""Get pretrained weights from the Hugging Face hub at a pinned revision, or from a file that the user has put in place."""
+"""Get pretrained weights from the Hugging Face hub at a pinned revision,
+or from a file that the user has put in place.
+"""
 
 import hashlib
 import os
@@ -11,7 +13,8 @@ from edgetrain.common.text.paths import from_home
 from edgetrain.common.user_cache import writable_folder
 from edgetrain.errors import HubUnavailable, PackageMissing
 
-#: Names a folder with pretrained weights, which replaces the hub. A training job gets one (`edgetrain.tasks.files.job_archive`).
+#: Names a folder with pretrained weights, which replaces the hub.
+#: A training job gets one (`edgetrain.tasks.files.job_archive`).
 FOLDER_VARIABLE: Final = "EDGETRAIN_PRETRAINED_FOLDER"
 WEIGHTS_FILE: Final = "model.safetensors"
 
@@ -38,10 +41,11 @@ class HubWeights:
         return f"{self.name}/{WEIGHTS_FILE}"
 
     def read(self, say: Callable[[str], None], *, fail_fast: bool = False) -> bytes:
-        """Return the file's bytes: from the user's folder, from Edgetrain's cache, or through the hub's client and its cache.
+        """Return the file's bytes: from the user's folder, from Edgetrain's cache,
+        or through the hub's client and its cache.
 
-        `say` receives a line before a download. The client retries a hub that hangs for minutes. With `fail_fast`, the hub
-        has to answer a first request within the client's time-out, `HF_HUB_ETAG_TIMEOUT`.
+        `say` receives a line before a download. The client retries a hub that hangs for minutes.
+        With `fail_fast`, the hub has to answer a first request within the client's time-out, `HF_HUB_ETAG_TIMEOUT`.
 
         Raises:
             HubUnavailable: the download failed.
@@ -52,8 +56,8 @@ class HubWeights:
             body = file.read_bytes()
         except OSError as error:
             raise PackageMissing(
-                f"{file} cannot be read ({error.strerror or error}): expected {WEIGHTS_FILE} of {self.repository} there; without "
-                f"{FOLDER_VARIABLE} it is downloaded"
+                f"{file} cannot be read ({error.strerror or error}): "
+                f"expected {WEIGHTS_FILE} of {self.repository} there; without {FOLDER_VARIABLE} it is downloaded"
             ) from error
         if hashlib.sha256(body).hexdigest() not in (self.sha256, self.half_sha256):
             # The hub's cache holds a link; the client would link the damaged file again.
@@ -85,6 +89,6 @@ class HubWeights:
         except Exception as error:
             cause = error.__cause__ or error
             raise HubUnavailable(
-                f"{self.repository} could not be downloaded from the Hugging Face hub ({type(cause).__name__}: {cause}): try again, "
-                f"or download its file {WEIGHTS_FILE} on another machine and save it as {instead}"
+                f"{self.repository} could not be downloaded from the Hugging Face hub ({type(cause).__name__}: "
+                f"{cause}): try again, or download its file {WEIGHTS_FILE} on another machine and save it as {instead}"
             ) from error

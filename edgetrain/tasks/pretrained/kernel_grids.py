@@ -1,6 +1,7 @@
 """Round kernels so that both int8 and float16 hold them exactly, and recognise such kernels in a file (ADR 52).
 
-All weights of an output channel are multiples of one step. A level has 7 bits and a step 4, which together are the 11 of float16.
+All weights of an output channel are multiples of one step.
+A level has 7 bits and a step 4, which together are the 11 of float16.
 """
 
 from typing import Final
@@ -21,7 +22,10 @@ MIN_BYTES: Final = 4096
 
 
 def fits_half(values: Array) -> bool:
-    """Return whether a large float32 array has only float16 numbers. Zeros are weights that have not been trained yet."""
+    """Return whether a large float32 array has only float16 numbers.
+
+    Zeros are weights that have not been trained yet.
+    """
     if values.dtype != np.float32 or values.nbytes < MIN_BYTES:
         return False
     parts = np.split(values.reshape(-1), [MIN_BYTES // values.itemsize])  # the first usually decides
@@ -37,7 +41,9 @@ def round_to_grid(rows: Float32) -> Float32:
 
 
 def split_into_levels(rows: Float32) -> tuple[npt.NDArray[np.int8], Float32] | None:
-    """Return levels and each row's step, whose products are exactly this matrix of float16 numbers; or None if int8 is too narrow."""
+    """Return levels and each row's step, whose products are exactly this matrix of float16 numbers;
+    or None if int8 is too narrow.
+    """
     steps = (np.gcd.reduce((rows / MIN_STEP).astype(np.int64), axis=1).clip(1) * MIN_STEP).astype(np.float32)
     levels = rows / steps[:, None]
     return (levels.astype(np.int8), steps) if np.abs(levels).max() <= MAX_LEVEL else None

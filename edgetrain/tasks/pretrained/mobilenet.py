@@ -1,6 +1,7 @@
 """The MobileNetV2 inside the pretrained detector `objects`, as a Keras model. Importing this module imports TensorFlow.
 
-The detector's file has its batch normalisation folded into the convolutions, so the network has only convolutions and sums.
+The detector's file has its batch normalisation folded into the convolutions,
+so the network has only convolutions and sums.
 """
 
 from collections.abc import Iterator, Mapping
@@ -18,11 +19,14 @@ from edgetrain.tasks.compiler.half_precision import CONVOLUTIONS, operator_of
 from edgetrain.tasks.pretrained.pooled_features import pool_features
 from edgetrain.tasks.pretrained.table import MOBILENET
 
-#: Numbers of the layers whose outputs are returned -> the standard deviation of these on photographs. Their means are near 0.
+#: Numbers of the layers whose outputs are returned -> the standard deviation of these on photographs.
+#: Their means are near 0.
 OUTPUTS: Final = {20: 3.2, 35: 3.1, 46: 2.4, 62: 0.85}
-#: The same without stride 32, and with the 192 channels inside the last block of stride 8 in place of its 32 outputs. They are from 0 to 6.
+#: The same without stride 32, and with the 192 channels inside the last block of stride 8 in place of its 32 outputs.
+#: They are from 0 to 6.
 WIDE_OUTPUTS: Final = {18: 1.0, 35: OUTPUTS[35], 46: OUTPUTS[46]}
-#: Numbers of the layers from which a classifier's features are pooled: the last depthwise convolution of four stages, and the last layer.
+#: Numbers of the layers from which a classifier's features are pooled: the last depthwise convolution of four stages,
+#: and the last layer.
 POOLED: Final = (18, 33, 44, 61, 63)
 #: If the network is tuned, it ends with the layers of stride 16, and only these learn.
 TUNED: Final = range(21, 47)
@@ -54,7 +58,10 @@ def network(side: int, *, tuned: bool = False, pooled: bool = False, wide: bool 
 
 
 def _pool_maps(image: Any, maps: list[Any]) -> Any:
-    """Return a classifier's features. The file has no statistics of its layers, so they are centred on those of one photograph."""
+    """Return a classifier's features.
+
+    The file has no statistics of its layers, so they are centred on those of one photograph.
+    """
     photograph, _ = example_of(objects.golden_image(), image.shape[1:])
     outputs = Model(image, maps)(photograph[None].astype(np.float32))
     # Rounded, because the last digits depend on the processor.
@@ -62,7 +69,9 @@ def _pool_maps(image: Any, maps: list[Any]) -> Any:
 
 
 def _scale_maps(maps: Mapping[int, Any], deviations: Mapping[int, float]) -> list[Any]:
-    """Return a detector's maps, one for each stride and with about unit variance, from the outputs of the layers in `deviations`."""
+    """Return a detector's maps, one for each stride and with about unit variance,
+    from the outputs of the layers in `deviations`.
+    """
     fine, middle, deeper, *coarse = (
         layers.Rescaling(1 / deviations[number], name=f"map{number}")(output) for number, output in maps.items()
     )

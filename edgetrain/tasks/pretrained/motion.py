@@ -1,6 +1,7 @@
 """Fixed features of a window of sensor readings: statistics, spectra and random kernels (ADR 81).
 
-The kernels follow the idea of MiniRocket (Dempster et al. 2021). Their thresholds come from a seed, and so reveal no example.
+The kernels follow the idea of MiniRocket (Dempster et al. 2021).
+Their thresholds come from a seed, and so reveal no example.
 """
 
 from collections.abc import Sequence
@@ -29,7 +30,8 @@ WITH_LEVEL: Final = 0.25
 THRESHOLDS: Final = (0.03, 2.0)
 #: The random mixtures of the channels' levels and slopes.
 MIXTURES: Final = 256
-#: Other features do not show when something happened, so kernels also see this last part of a window, of at least so many samples.
+#: Other features do not show when something happened, so kernels also see this last part of a window,
+#: of at least so many samples.
 RECENT_PART: Final = 8
 MIN_RECENT: Final = 16
 
@@ -77,7 +79,9 @@ def _compute_statistics(change: Any) -> list[Any]:
 
 
 def _compute_trends(level: Any, change: Any) -> list[Any]:
-    """Return the rise of each channel's straight line over the window, and saturating random mixtures of levels and rises."""
+    """Return the rise of each channel's straight line over the window,
+    and saturating random mixtures of levels and rises.
+    """
     ramp = np.linspace(-0.5, 0.5, change.shape[2], dtype=np.float32)
     rise = ops.mean(change * (ramp / np.square(ramp).mean()), 2)
     lines = layers.Concatenate()([layers.Flatten()(level), rise])
@@ -87,7 +91,9 @@ def _compute_trends(level: Any, change: Any) -> list[Any]:
 
 
 def _compute_spectra(change: Any) -> list[Any]:
-    """Return the logarithms of each channel's energy in some bands, averaged over overlapping frames (Welch's method)."""
+    """Return the logarithms of each channel's energy in some bands,
+    averaged over overlapping frames (Welch's method).
+    """
     x = layers.Reshape((*change.shape[1:], 1))(change)
     spectra = []
     while True:
@@ -111,7 +117,9 @@ def _compute_spectra(change: Any) -> list[Any]:
 
 
 def _apply_kernels(x: Any) -> list[Any]:
-    """Return the share of the samples at which each of some random dilated kernels exceeds its threshold, centred on 0."""
+    """Return the share of the samples at which each of some random dilated kernels exceeds its
+    threshold, centred on 0.
+    """
     _, length, channels = x.shape
     shares = []
     draws = np.random.RandomState(np.random.MT19937(0))  # unlike a Generator, the same in every version of NumPy

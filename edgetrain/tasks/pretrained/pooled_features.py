@@ -1,4 +1,7 @@
-"""Turn a backbone's feature maps into one vector for a linear classifier (ADR 52). Importing this module imports TensorFlow."""
+"""Turn a backbone's feature maps into one vector for a linear classifier (ADR 52).
+
+Importing this module imports TensorFlow.
+"""
 
 from collections.abc import Sequence
 from math import sqrt
@@ -8,7 +11,8 @@ import numpy as np
 import numpy.typing as npt
 from keras import layers, ops
 
-#: The length of every image's vector. It does not depend on the data, so one learning rate and one clip norm suit all of them.
+#: The length of every image's vector.
+#: It does not depend on the data, so one learning rate and one clip norm suit all of them.
 LENGTH: Final = 10.0
 #: Added to an average before its logarithm is taken. SiLU is never below -0.28.
 OFFSET: Final = 0.5
@@ -18,8 +22,9 @@ EPSILON: Final = 1e-6
 def pool_features(maps: Sequence[Any], means: Sequence[npt.NDArray[np.float32]], last_weight: float = 1.0) -> Any:
     """Return the concatenated averages of Keras's feature maps, each normalised to a fixed length.
 
-    Early maps describe textures, and late ones objects. A logarithm keeps a few strong channels from dominating. `means` are the usual
-    averages of each map's channels, on which the features are centred. The last part is `last_weight` times as long as the others.
+    Early maps describe textures, and late ones objects. A logarithm keeps a few strong channels from dominating.
+    `means` are the usual averages of each map's channels, on which the features are centred.
+    The last part is `last_weight` times as long as the others.
     """
     weights = [*(1.0 for _ in maps[:-1]), last_weight]
     unit = LENGTH / sqrt(sum(weight**2 for weight in weights))

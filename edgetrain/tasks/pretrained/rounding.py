@@ -11,7 +11,8 @@ SUFFIX: Final = "_rounded_to_bytes"
 def round_features(x: Any, name: str = "features") -> Any:
     """Round a Keras tensor of about unit variance to one of 256 multiples of `FEATURE_STEP`, from -8 to just below 8.
 
-    The layers that learn must take only results of this function. Gradients pass the rounding, so the backbone can be tuned.
+    The layers that learn must take only results of this function.
+    Gradients pass the rounding, so the backbone can be tuned.
     """
     from keras import layers, ops
 

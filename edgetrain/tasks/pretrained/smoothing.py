@@ -1,6 +1,7 @@
 """Forecast weeks, months or years by exponential smoothing within one window (ADR 81).
 
-Such logs are too short to learn a season and a trend from many features. So a layer only corrects this forecast, from a few.
+Such logs are too short to learn a season and a trend from many features.
+So a layer only corrects this forecast, from a few.
 """
 
 from typing import Any, Final, NamedTuple
@@ -13,7 +14,8 @@ from edgetrain.federated.learners.linear.relative import compress_change
 from edgetrain.tasks.pretrained.motion import apply_fixed
 
 MIN_DIVISOR: Final = 1e-20
-#: The share of its weight that a sample keeps with each step of its age: in the level, and in a quicker and a slower one.
+#: The share of its weight that a sample keeps with each step of its age:
+#: in the level, and in a quicker and a slower one.
 LEVEL_DECAY: Final = 0.5
 OTHER_LEVEL_DECAYS: Final = (0.0, 0.85)
 #: The same for the slope and for a quicker one, and with each year for the season.
@@ -22,7 +24,8 @@ QUICK_SLOPE_DECAY: Final = 0.5
 SEASON_DECAY: Final = 0.8
 #: The share of the slope that the forecast continues. The layer learns how much more of it holds.
 DAMPING: Final = 0.5
-#: A season is a factor if the lowest reading is above this share of the window's range. From a further share below, it is added.
+#: A season is a factor if the lowest reading is above this share of the window's range.
+#: From a further share below, it is added.
 POSITIVE: Final = 0.03
 TRANSITION: Final = 0.01
 #: A series is moved so many ranges above zero to make the factors of its season as good as additive.
@@ -89,7 +92,9 @@ def smooth_series(series: Any, ahead: int, year: int) -> Smoothed:
 
 
 def _choose_floor(lowest: Any, extent: Any) -> Any:
-    """Return how many ranges above zero a window's lowest reading is placed: where it is, unless that is near zero or `FAR`."""
+    """Return how many ranges above zero a window's lowest reading is placed:
+    where it is, unless that is near zero or `FAR`.
+    """
     own = ops.minimum(ops.maximum(lowest, 0.0), FAR * extent) / extent
     is_additive = ops.minimum(ops.maximum((POSITIVE - own) / TRANSITION, 0.0), 1.0)
     return own + is_additive * (FAR - own)
@@ -112,7 +117,10 @@ def _measure_season(positive: Any, floor: Any, year: int) -> tuple[Any, Any]:
 
 
 def _weigh_year_before(positive: Any, factors: Any, ahead: int, year: int) -> Any:
-    """Return the share of the reading a year before in the forecast. It and smoothing count inversely to their errors in the last year."""
+    """Return the share of the reading a year before in the forecast.
+
+    It and smoothing count inversely to their errors in the last year.
+    """
     length = positive.shape[1]
     distance = min(ahead, length - year)
     filters = np.zeros((year, length))
@@ -133,7 +141,9 @@ def _measure_mean_square(x: Any) -> Any:
 
 
 def _weigh_trend(length: int, year: int) -> Array:
-    """Return a filter for each sample: the mean of the year around it, which is continued in a straight line at both ends."""
+    """Return a filter for each sample: the mean of the year around it,
+    which is continued in a straight line at both ends.
+    """
     half = year // 2
     mean = np.ones(2 * half + 1) / year
     if year % 2 == 0:
@@ -174,5 +184,8 @@ def _weigh_slope(length: int, decay: float) -> Array:
 
 
 def _decay(length: int, share: float) -> Array:
-    """Return weights that end with 1, and of which each is a share of the next. Unlike powers, products have the same bits everywhere."""
+    """Return weights that end with 1, and of which each is a share of the next.
+
+    Unlike powers, products have the same bits everywhere.
+    """
     return np.cumprod([1.0, *[share] * (length - 1)])[::-1].copy()

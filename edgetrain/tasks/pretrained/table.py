@@ -1,4 +1,7 @@
-"""The table of pretrained backbones. Choices of `--model`, help texts, downloads, notices and the archives of jobs all come from it."""
+"""The table of pretrained backbones.
+
+Choices of `--model`, help texts, downloads, notices and the archives of jobs all come from it.
+"""
 
 import hashlib
 from collections.abc import Callable
@@ -68,7 +71,9 @@ class Backbone:
         return self.notice.format(weights=self.weights).encode() + licence
 
     def mark(self, model: Any) -> None:
-        """Give a Keras model the notice, and each of its layers the backbone's name, which thus survives if a task takes only some."""
+        """Give a Keras model the notice, and each of its layers the backbone's name,
+        which thus survives if a task takes only some.
+        """
         model.licence = self.read_notice()
         for layer in model.layers:
             setattr(layer, MARK, self.name)
@@ -84,7 +89,8 @@ EFFICIENTNET: Final = Backbone(
         sha256="d569899762ea9b1384ee07f4af64805cf8caa1c55f9253ebb1080dc40e87a2cd",
         size=21_355_344,
     ),
-    notice="""This model contains EfficientNet-B0 (M. Tan and Q. V. Le), trained on ImageNet-1k by Ross Wightman. The weights
+    notice="""This model contains EfficientNet-B0 (M. Tan and Q. V. \
+Le), trained on ImageNet-1k by Ross Wightman. The weights
 come from the file model.safetensors of {weights.repository} on the Hugging Face hub,
 revision {weights.revision},
 which is licensed under the Apache License, Version 2.0, below.
@@ -99,7 +105,9 @@ MOBILENET: Final = Backbone(
     kind="images",
     description="the pretrained MobileNetV2 that comes with Edgetrain",
     weights=None,
-    notice="This model contains the first layers of another one, possibly trained further. The notice of that model:\n\n",
+    notice=(
+        "This model contains the first layers of another one, possibly trained further. The notice of that model:\n\n"
+    ),
     arguments=("pooled=True",),
 )
 DINOV2: Final = Backbone(
@@ -113,7 +121,8 @@ DINOV2: Final = Backbone(
         size=88_249_960,
         half_sha256="cda8c961c6577bda8dd38dc86d5a0ece387164936d816571fef3219483835921",
     ),
-    notice="""This model contains DINOv2-small (M. Oquab and others), copyright Meta Platforms, Inc. and affiliates. The weights
+    notice="""This model contains DINOv2-small (M. Oquab and others), copyright Meta Platforms, Inc. \
+and affiliates. The weights
 come from the file model.safetensors of {weights.repository} on the Hugging Face hub,
 revision {weights.revision},
 which is licensed under the Apache License, Version 2.0, below.
@@ -166,7 +175,10 @@ def describe_choices() -> str:
 
 
 def has_backbone_after_0_5(model: Any) -> bool:
-    """Return whether a Keras model has a backbone that release 0.5 lacked. The programs of other models must keep their bytes."""
+    """Return whether a Keras model has a backbone that release 0.5 lacked.
+
+    The programs of other models must keep their bytes.
+    """
     return not {*find_backbones(model)} <= {EFFICIENTNET.name, MOBILENET.name}
 
 

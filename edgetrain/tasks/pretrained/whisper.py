@@ -71,7 +71,10 @@ def _normalise(x: Any, weights: Weights, name: str) -> Any:
 
 
 def _apply_layer(x: Any, weights: Weights, name: str, kind: Any, **options: Any) -> Any:
-    """Call a new layer with the published weights of this name, rounded to float16. PyTorch has their axes in reverse."""
+    """Call a new layer with the published weights of this name, rounded to float16.
+
+    PyTorch has their axes in reverse.
+    """
     layer = kind(name=name.replace(".", "_"), **options)
     answer = layer(x)
     layer.set_weights(

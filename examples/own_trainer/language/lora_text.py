@@ -1,4 +1,6 @@
-"""LoRA on distilgpt2, from folders of .txt files (docs/own_trainer.md#examples): edgetrain simulate --task lora_text.py --data speakers"""
+"""LoRA on distilgpt2, from folders of .txt files (docs/own_trainer.md#examples):
+edgetrain simulate --task lora_text.py --data speakers
+"""
 
 from pathlib import Path
 

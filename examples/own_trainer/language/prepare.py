@@ -1,4 +1,6 @@
-"""Download the base model, and give the most talkative speakers of a play a folder each: python prepare.py PLAYS.txt [SPEAKERS]."""
+"""Download the base model, and give the most talkative speakers of a play a folder each:
+python prepare.py PLAYS.txt [SPEAKERS].
+"""
 
 import os
 import sys

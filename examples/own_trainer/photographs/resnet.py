@@ -3,7 +3,8 @@
     pip install torch timm onnxscript
     edgetrain simulate --task resnet.py --data clients --set dropout=0.2
 
-A client's images are in `CLIENT/train/CLASS/` and `CLIENT/test/CLASS/`. The model is `timm/resnet18.a1_in1k` (Apache 2.0).
+A client's images are in `CLIENT/train/CLASS/` and `CLIENT/test/CLASS/`.
+The model is `timm/resnet18.a1_in1k` (Apache 2.0).
 """
 
 import timm

@@ -1,4 +1,6 @@
-"""A small U-Net, from folders of images and masks (docs/own_trainer.md#examples): edgetrain simulate --task unet.py --data labs"""
+"""A small U-Net, from folders of images and masks (docs/own_trainer.md#examples):
+edgetrain simulate --task unet.py --data labs
+"""
 
 import numpy as np
 import torch
@@ -69,7 +71,10 @@ def train(weights, images, batches, learning_rate=0.005):
 
 @torch.no_grad()
 def predict(weights, images):
-    """Yield each pixel's probabilities and class. Edgetrain counts them, so Dice is that of all sites' pixels together."""
+    """Yield each pixel's probabilities and class.
+
+    Edgetrain counts them, so Dice is that of all sites' pixels together.
+    """
     net = UNet(weights).eval()
     for x, masks in DataLoader(images, batch_size=8):
         yield net(x).softmax(1).permute(0, 2, 3, 1), masks

@@ -1,4 +1,6 @@
-"""Routes POST /devices/{device}/..., /fleets/{fleet}/... and /sites/{site}/...: `edgetrain.server.api.fleet.change_fleet`."""
+"""Routes POST /devices/{device}/..., /fleets/{fleet}/...
+and /sites/{site}/...: `edgetrain.server.api.fleet.change_fleet`.
+"""
 
 import time
 from functools import partial

@@ -1,4 +1,6 @@
-"""Routes GET /labels/{task}, GET /predictions and GET /predictions/{task}: `edgetrain.server.api.models` and `.predictions`."""
+"""Routes GET /labels/{task}, GET /predictions and GET /predictions/{task}:
+`edgetrain.server.api.models` and `.predictions`.
+"""
 
 from functools import partial
 

@@ -1,4 +1,6 @@
-"""Routes GET /monitoring and GET /models/{task}/{version}/monitoring: `edgetrain.server.api.monitoring.get_monitoring`."""
+"""Routes GET /monitoring and GET /models/{task}/{version}/monitoring:
+`edgetrain.server.api.monitoring.get_monitoring`.
+"""
 
 from datetime import UTC, datetime
 from functools import partial

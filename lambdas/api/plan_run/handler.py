@@ -1,4 +1,6 @@
-"""Routes POST /plans and GET /plans/options: `edgetrain.server.api.runs.plan_run` and `plan_options`; schedules; comparisons."""
+"""Routes POST /plans and GET /plans/options: `edgetrain.server.api.runs.plan_run` and `plan_options`;
+schedules; comparisons.
+"""
 
 from datetime import UTC, datetime
 from functools import partial

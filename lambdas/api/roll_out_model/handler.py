@@ -1,4 +1,6 @@
-"""Routes POST /models/{task}/rollout and /rollback: `edgetrain.server.api.models.roll_out_model`; and a schedule's stages."""
+"""Routes POST /models/{task}/rollout and /rollback: `edgetrain.server.api.models.roll_out_model`;
+and a schedule's stages.
+"""
 
 from functools import partial
 

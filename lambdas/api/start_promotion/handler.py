@@ -1,4 +1,6 @@
-"""Routes POST /models/{task}/promotions and GET /models/{task}/promotions/{id}: `edgetrain.server.api.models.start_promotion`."""
+"""Routes POST /models/{task}/promotions and GET /models/{task}/promotions/{id}:
+`edgetrain.server.api.models.start_promotion`.
+"""
 
 from datetime import UTC, datetime
 from functools import partial

@@ -68,7 +68,10 @@ class Handlers:
         return read_response(body, event)
 
     def _find_functions(self, token: str) -> tuple[FunctionConfiguration, FunctionConfiguration]:
-        """Return the function that CloudFormation invokes, and the one with the application's code. They may be the same."""
+        """Return the function that CloudFormation invokes, and the one with the application's code.
+
+        They may be the same.
+        """
         if token.split(":")[2:3] != ["lambda"]:
             raise ValueError(f"the embedded cloud supports only a function's ARN as ServiceToken, not {token}")
         if (caller := acting()) is not None:

@@ -37,7 +37,9 @@ class CustomProvider:
             raise ValueError("Invalid PhysicalResourceId: it must not change in the response to Delete")
 
     def _request(self, action: str, about: Declared | Resource, known_id: str, more: Mapping[str, Any]) -> Made:
-        """Send a request. If it fails once it was sent, raise `PartlyMade`, with `known_id` unless the response has an id."""
+        """Send a request. If it fails once it was sent, raise `PartlyMade`,
+        with `known_id` unless the response has an id.
+        """
         token = about.properties.get("ServiceToken")
         if not isinstance(token, str):
             raise ValueError("a custom resource needs the property ServiceToken")  # noqa: TRY004 # as other properties

@@ -36,7 +36,10 @@ class Responses:
                 self._changed.notify_all()
 
     def wait(self, url: str, seconds: float) -> bytes | None:
-        """Return the response at a URL, or None after `seconds`. Raise `Interrupted` if the cloud is being shut down."""
+        """Return the response at a URL, or None after `seconds`.
+
+        Raise `Interrupted` if the cloud is being shut down.
+        """
         with self._changed:
             self._changed.wait_for(lambda: not self._is_awaited(url), seconds)
             if self._is_closed:

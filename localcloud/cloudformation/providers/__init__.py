@@ -62,7 +62,10 @@ class Providers:
     """Finds the provider of a type."""
 
     def __init__(self, clients: Loopback, others: Iterable[Provider] = (), ask: Ask | None = None) -> None:
-        """`others` are providers that need more of the cloud than its clients. `ask` sends the requests of custom resources."""
+        """`others` are providers that need more of the cloud than its clients.
+
+        `ask` sends the requests of custom resources.
+        """
         self._ask = ask
         self._known: dict[str, Provider | None] = {
             provider.kind: provider for provider in (*_providers(clients), *others)

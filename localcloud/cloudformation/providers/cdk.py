@@ -7,7 +7,9 @@ from localcloud.cloudformation.resources import Declared, Made, Resource
 
 
 class AutoDeleteObjectsProvider(ServiceProvider):
-    """`Custom::S3AutoDeleteObjects`, for a bucket with `auto_delete_objects`: empties the bucket before it is deleted."""
+    """`Custom::S3AutoDeleteObjects`, for a bucket with `auto_delete_objects`:
+    empties the bucket before it is deleted.
+    """
 
     kind = "Custom::S3AutoDeleteObjects"
     service = "s3"
@@ -29,7 +31,9 @@ class AutoDeleteObjectsProvider(ServiceProvider):
 
 
 class LogRetentionProvider(ServiceProvider):
-    """`Custom::LogRetention`, for a function with `log_retention`: creates the log group and sets its retention period."""
+    """`Custom::LogRetention`, for a function with `log_retention`:
+    creates the log group and sets its retention period.
+    """
 
     kind = "Custom::LogRetention"
     service = "logs"

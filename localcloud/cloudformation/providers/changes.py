@@ -20,7 +20,10 @@ class Change(Protocol):
         ...
 
     def bring(self, service: Service, names: Properties, resource: Resource, wanted: Properties) -> Properties:
-        """Update the properties that differ, and return the service's response. `names` are the parameters that identify the resource."""
+        """Update the properties that differ, and return the service's response.
+
+        `names` are the parameters that identify the resource.
+        """
         ...
 
 

@@ -68,7 +68,8 @@ TYPES: Final = (
         renamed={"UserPoolName": "PoolName"},
     ),
     ResourceType(
-        # Custom domains are not supported, because they need a certificate. AWS has two versions of the login page, this cloud one.
+        # Custom domains are not supported, because they need a certificate.
+        # AWS has two versions of the login page, this cloud one.
         "AWS::Cognito::UserPoolDomain",
         Call("create_user_pool_domain", ("UserPoolId", "Domain", "ManagedLoginVersion")),
         named_by="Domain",

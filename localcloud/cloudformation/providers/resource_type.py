@@ -32,7 +32,8 @@ class ResourceType:
     #: The property that may name a resource, and the creation's parameter for the name if it is called differently.
     named_by: str = ""
     name_parameter: str = ""
-    #: Parameters that identify a resource (default: `named_by`). Each is an attribute, a property, or else the physical id.
+    #: Parameters that identify a resource (default: `named_by`).
+    #: Each is an attribute, a property, or else the physical id.
     names: tuple[str, ...] = ()
     #: The values of `Ref` and `Fn::GetAtt`, from properties, members of the responses, `{name}` and `{ref}`.
     #: An attribute with a missing part is left out.

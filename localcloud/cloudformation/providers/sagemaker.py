@@ -54,7 +54,8 @@ class EndpointProvider(ServiceProvider):
         """Wait until the endpoint is in service with this configuration.
 
         Raises:
-            ValueError: the endpoint failed; the message is its failure reason. An endpoint that failed on creation is deleted.
+            ValueError: the endpoint failed; the message is its failure reason.
+                An endpoint that failed on creation is deleted.
         """
         while True:
             endpoint = self.client.describe_endpoint(EndpointName=name)

@@ -18,7 +18,8 @@ GONE: Final = frozenset(
         "StateMachineDoesNotExist",
     }
 )
-#: SageMaker returns ValidationException for a missing resource and for many other errors. These messages tell them apart.
+#: SageMaker returns ValidationException for a missing resource and for many other errors.
+#: These messages tell them apart.
 GONE_WORDS: Final = ("Could not find", "RecordNotFound")
 
 
@@ -50,8 +51,8 @@ class Service:
 def converted(shape: Any, value: Any, renamed: Mapping[str, str]) -> Any:
     """Convert a template's value to the type that an operation expects.
 
-    Templates may have strings for numbers and booleans, objects for JSON strings, and names in another letter case. A value that
-    cannot be converted is returned unchanged, and botocore's validation reports it.
+    Templates may have strings for numbers and booleans, objects for JSON strings, and names in another letter case.
+    A value that cannot be converted is returned unchanged, and botocore's validation reports it.
     """
     match shape.type_name:
         case "structure" if isinstance(value, Mapping):

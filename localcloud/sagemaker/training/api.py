@@ -24,7 +24,9 @@ ORDERS: Final = {"Name": "TrainingJobName", "CreationTime": "CreationTime", "Sta
 
 
 class TrainingApi:
-    """Answers operations with dictionaries; times are epoch seconds. `storage` returns a role's access to S3, or raises RoleRefused."""
+    """Answers operations with dictionaries; times are epoch seconds.
+    `storage` returns a role's access to S3, or raises RoleRefused.
+    """
 
     def __init__(self, jobs: TrainingJobs, storage: Callable[[str], Storage]) -> None:
         self._jobs = jobs
@@ -64,7 +66,9 @@ class TrainingApi:
             raise Refused("ResourceInUse", f"{about} already exists ({job_arn(asked['TrainingJobName'])})") from error
 
     def _check_input(self, plan: Plan) -> None:
-        """Check before a job is created, as SageMaker does, that its role can be assumed and that each input prefix has objects."""
+        """Check before a job is created, as SageMaker does,
+        that its role can be assumed and that each input prefix has objects.
+        """
         storage = self._storage(plan.role_arn)
         for channel in plan.channels:
             place = channel.place
@@ -74,8 +78,10 @@ class TrainingApi:
                 is_there = False
             if not is_there:
                 raise invalid(
-                    f'No S3 objects found under S3 URL "{place}" given in input data source. Please ensure that the bucket '
-                    f"exists in the selected region ({REGION}), that objects exist under that S3 prefix, and that the role "
+                    f'No S3 objects found under S3 URL "{place}" given in input data source. '
+                    "Please ensure that the bucket "
+                    f"exists in the selected region ({REGION}), that objects exist under that S3 prefix, "
+                    "and that the role "
                     f'"{plan.role_arn}" has "s3:ListBucket" permissions on bucket "{place.bucket}".'
                 )
 
@@ -93,7 +99,10 @@ class TrainingApi:
         return {}
 
     def _list(self, asked: dict[str, Any]) -> dict[str, Any]:
-        """Return a page of jobs, the newest first. The status filter is applied after paging, so a page can be shorter."""
+        """Return a page of jobs, the newest first.
+
+        The status filter is applied after paging, so a page can be shorter.
+        """
         wanted = {name: value for name, value in asked.items() if name in FILTERS}
         summaries = [record.summary() for record in self._jobs.all()]
         summaries = [job for job in summaries if all(FILTERS[name](job, value) for name, value in wanted.items())]

@@ -100,7 +100,9 @@ def keys_below(storage: Storage, place: Place) -> list[str]:
 
 
 def name_below(prefix: str, key: str) -> str:
-    """Return a key relative to a prefix: `a/b/c` is `b/c` below `a` and `a/`, and also below `a/b`, which is not a folder."""
+    """Return a key relative to a prefix: `a/b/c` is `b/c` below `a` and `a/`, and also below `a/b`,
+    which is not a folder.
+    """
     if prefix and not prefix.endswith("/") and key.startswith(f"{prefix}/"):
         prefix += "/"
     return key[prefix.rfind("/") + 1 :]

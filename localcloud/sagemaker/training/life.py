@@ -43,7 +43,8 @@ class StartsProcess(Protocol):
 class Surroundings:
     """Services of the cloud for training jobs.
 
-    `credentials` and `storage` take the ARN of a job's role; `storage` raises RoleRefused. A program has `grace` seconds after SIGTERM.
+    `credentials` and `storage` take the ARN of a job's role; `storage` raises RoleRefused.
+    A program has `grace` seconds after SIGTERM.
     """
 
     images: Images

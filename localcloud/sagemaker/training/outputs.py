@@ -48,7 +48,8 @@ def _store(path: Path, place: Place, plan: Plan, storage: Storage) -> None:
 
 
 class Checkpoints:
-    """Synchronises a folder with S3: downloads existing files at the start, and uploads new ones while the program runs.
+    """Synchronises a folder with S3: downloads existing files at the start,
+    and uploads new ones while the program runs.
 
     A file is uploaded once it stays unchanged between two checks. A deleted file is deleted in S3, too.
     """

@@ -50,7 +50,9 @@ class Place:
 
 @dataclass(frozen=True, kw_only=True)
 class Channel:
-    """A channel: all objects with a prefix, or those in a manifest. `described` is its entry in inputdataconfig.json."""
+    """A channel: all objects with a prefix, or those in a manifest.
+    `described` is its entry in inputdataconfig.json.
+    """
 
     name: str
     place: Place
@@ -84,7 +86,8 @@ def read_plan(asked: Mapping[str, Any]) -> Plan:
     """Parse the parameters of CreateTrainingJob.
 
     Raises:
-        ValueError: they are inconsistent, or the embedded cloud does not support them; the message says what it expects.
+        ValueError: they are inconsistent, or the embedded cloud does not support them;
+            the message says what it expects.
     """
     algorithm = asked.get("AlgorithmSpecification", {})
     _refuse(asked, NOT_HERE, "")

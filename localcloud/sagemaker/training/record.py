@@ -103,7 +103,10 @@ class Record:
         return replace(self, transitions=(*before, Transition(status, message, now)))
 
     def cut_off(self, now: float) -> "Record":
-        """Close the current status after the cloud ended at an unknown time. The time since its last change does not count."""
+        """Close the current status after the cloud ended at an unknown time.
+
+        The time since its last change does not count.
+        """
         last = self.transitions[-1]
         if last.status == "Interrupted":
             return self

@@ -119,7 +119,10 @@ class Web:
 
 
 def site_template(**changes: Any) -> dict[str, Any]:
-    """Return a shortened template of the site in stacks/constructs/web_site.py. `changes` apply to the distribution's configuration."""
+    """Return a shortened template of the site in stacks/constructs/web_site.py.
+
+    `changes` apply to the distribution's configuration.
+    """
     config = {
         "Enabled": True,
         "DefaultRootObject": "index.html",

@@ -61,7 +61,9 @@ def allow(**statement: Any) -> str:
 
 
 class Bench:
-    """A cloud in which `handle` is the code of `HANDLER`. `seen` has each request's type and id, and the stack's status."""
+    """A cloud in which `handle` is the code of `HANDLER`.
+    `seen` has each request's type and id, and the stack's status.
+    """
 
     def __init__(self, folder: Path) -> None:
         self.functions = {HANDLER: PYTHON, PROVIDER: FRAMEWORK}

@@ -44,7 +44,10 @@ class SmallCloud:
         self._lock = threading.Lock()
 
     def deploy(self, name: str, source: str | Mapping[str, str], **properties: Any) -> FunctionConfiguration:
-        """Deploy a function with `source` as its `handler.py`, or with several files. Other keywords are fields of the configuration."""
+        """Deploy a function with `source` as its `handler.py`, or with several files.
+
+        Other keywords are fields of the configuration.
+        """
         content = zipped({"handler.py": source} if isinstance(source, str) else source)
         digest = base64.b64encode(hashlib.sha256(content).digest()).decode()
         configuration = FunctionConfiguration(

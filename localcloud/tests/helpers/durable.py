@@ -131,7 +131,10 @@ class Data:
         self.dynamodb: Any = CLIENTS.client("dynamodb")
 
     def again(self, localise: Callable[[Any], Any] = lambda value: value) -> "Data":
-        """Start the next process on the same folder. The current one has written nothing that it did not acknowledge."""
+        """Start the next process on the same folder.
+
+        The current one has written nothing that it did not acknowledge.
+        """
         return Data(self.folder, localise=localise)
 
     @staticmethod

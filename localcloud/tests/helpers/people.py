@@ -1,6 +1,7 @@
 """Users, groups and keys, and the responses of the APIs about them.
 
-They are the content of `unit/durable/formats/store-version-2.tar.xz`. Release 0.4 has the program that wrote it, `write_people.py`.
+They are the content of `unit/durable/formats/store-version-2.tar.xz`.
+Release 0.4 has the program that wrote it, `write_people.py`.
 """
 
 import json

@@ -5,7 +5,8 @@ from collections.abc import Callable
 from typing import TypeVar
 
 PAUSE_SECONDS = 0.01
-#: For conditions that send requests and stay true: quick polling would take a processor from the work that the test waits for.
+#: For conditions that send requests and stay true:
+#: quick polling would take a processor from the work that the test waits for.
 LONG_PAUSE = 0.2
 T = TypeVar("T")
 

@@ -2,8 +2,8 @@
 
 Unit tests send them to the handlers, integration tests over HTTP.
 
-`code` is this project's error code. With None and a status of 400 or above, API Gateway responds itself with `{"message"}`. With None
-and 200, the request is unusual but valid.
+`code` is this project's error code. With None and a status of 400 or above,
+API Gateway responds itself with `{"message"}`. With None and 200, the request is unusual but valid.
 """
 
 import base64

@@ -60,7 +60,9 @@ JOINED = "1970-01-01T00:00:00+00:00"
 
 
 class Console:
-    """A deployment with these `stores`, or new ones with the task `toy`. `cloud` has its devices, and `world` plays its runs."""
+    """A deployment with these `stores`, or new ones with the task `toy`.
+    `cloud` has its devices, and `world` plays its runs.
+    """
 
     def __init__(self, stores: RoundStores | None = None) -> None:
         self.cloud = Deployment()

@@ -11,7 +11,9 @@ LAMBDAS = Path(__file__).parents[3] / "lambdas"
 
 
 def served_by(folder: str) -> list[str]:
-    """Return the names of a handler's golden events: that of its folder, or those of the routes that it gives to `serve_routes`."""
+    """Return the names of a handler's golden events:
+    that of its folder, or those of the routes that it gives to `serve_routes`.
+    """
     calls = (node for node in ast.walk(ast.parse(find_handler(folder).read_text())) if isinstance(node, ast.Call))
     shared = [
         to_snake(str(one.arg)) for call in calls if ast.unparse(call.func) == "serve_routes" for one in call.keywords

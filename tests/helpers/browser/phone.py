@@ -1,4 +1,6 @@
-"""`python -m tests.helpers.browser.phone`: perform the phone's steps of docs/tutorials/raspberry_pi.md, after `edgetrain web share`."""
+"""`python -m tests.helpers.browser.phone`: perform the phone's steps of docs/tutorials/raspberry_pi.md,
+after `edgetrain web share`.
+"""
 
 import signal
 import subprocess

@@ -29,7 +29,10 @@ class RunsPage:
         expect(self.page.locator("#run-status")).to_contain_text(words)
 
     def fill(self, **fields: int | str) -> None:
-        """Fill in the form for a run of digits. The keyword `Imported_clients_per_round` sets the field of that name."""
+        """Fill in the form for a run of digits.
+
+        The keyword `Imported_clients_per_round` sets the field of that name.
+        """
         if "#new-run" not in self.page.url:
             self.page.get_by_role("link", name="Start a run").click()
             self.page.wait_for_url(re.compile("#new-run$"))

@@ -26,8 +26,8 @@ Open = Callable[..., TestedPage]
 
 @dataclass(frozen=True)
 class Site:
-    """The published web app and its users, all with `PASSWORD`: `person`, `reviewer`, who may review, `admin`, who may start and
-    stop runs, and `operator`, who may also release models and manage devices and sites.
+    """The published web app and its users, all with `PASSWORD`: `person`, `reviewer`, who may review, `admin`,
+    who may start and stop runs, and `operator`, who may also release models and manage devices and sites.
     """
 
     api: DeployedApi

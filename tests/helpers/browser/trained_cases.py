@@ -24,7 +24,7 @@ def model():
 
     first = [layers.Input(({SIDE}, {SIDE}, 3)), layers.Rescaling(1 / 255), layers.Conv2D(8, 3, strides=2, activation="relu")]
     return Sequential([*first, layers.MaxPooling2D(3), layers.Flatten(), layers.Dense(len(labels), activation="softmax")])
-"""
+"""  # noqa: E501
 DETECTOR = """
 from edgetrain import ClientSettings, TensorSpec
 from edgetrain.tasks.builtin.detection import Detection, answer_layer
@@ -43,7 +43,7 @@ class Own(Detection):
 
         hidden = [layers.Conv2D(16, 3, strides=stride, padding="same", activation="relu") for stride in (2, 2, 1, 1)]
         return Sequential([layers.Input(self.x.shape), layers.Rescaling(1 / 128, -1), *hidden, answer_layer(len(self.labels))])
-"""
+"""  # noqa: E501
 
 
 @dataclass(frozen=True)
@@ -102,7 +102,9 @@ def squares(folder):
 
 
 def of_objects(name, folder, coco):
-    """A classifier of the objects that are cut out of images with boxes: at most 60 of a class to train, and 4 to test."""
+    """A classifier of the objects that are cut out of images with boxes: at most 60 of a class to train,
+    and 4 to test.
+    """
     for part, most in (("train", 60), ("test", 4)):
         document = json.loads((coco / f"{part}.json").read_text())
         files = {image["id"]: Path(image["file_name"]).name for image in document["images"]}

@@ -13,7 +13,8 @@ FOLDER = ROOT / "build" / "e2e"
 AXE = ROOT / "web" / "node_modules" / "axe-core" / "axe.min.js"
 #: WCAG 2.2, levels A and AA, and axe's best practices.
 RULES = {"runOnly": ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"]}
-#: All elements are checked, but only violations are described in full: describing the others takes longer than checking them.
+#: All elements are checked, but only violations are described in full:
+#: describing the others takes longer than checking them.
 OPTIONS = {**RULES, "resultTypes": ["violations"]}
 SCHEMES = ("light", "dark")
 

@@ -31,7 +31,10 @@ def built(task, model=None):
 
 
 def model_in_use(federation):
-    """Return the model of the digits' current program, with the program's id. An import adds to `task.json`, which changes the id."""
+    """Return the model of the digits' current program, with the program's id.
+
+    An import adds to `task.json`, which changes the id.
+    """
     program_id = current_program(federation.models, "digits").program_id
     return federation.models.get(keys.program_file("digits", program_id, keys.PROGRAM_FILE)).decode(), program_id
 

@@ -44,7 +44,9 @@ def invited(
     folder: Path,
     edits: Mapping[str, str] | None = None,
 ) -> Path:
-    """Invite a site, in an account or else on a server, and return its first policy, with `edits` (text -> its replacement)."""
+    """Invite a site, in an account or else on a server, and return its first policy,
+    with `edits` (text -> its replacement).
+    """
     sites = Deployment(lambda: operator, SILENT).sites
     file = folder / name / "site.toml"
     new_site(sites.invite(name, task=TASK, account=account, server=account is None), data, file, progress=False)

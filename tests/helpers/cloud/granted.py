@@ -19,7 +19,8 @@ from tests.helpers.cloud.session import folder_of, say
 
 #: The run with all permissions.
 NAME: Final = "granted"
-#: A small run with all features: several tiles, a device that measures, client test data, a strategy with a state, and an invalid update.
+#: A small run with all features: several tiles, a device that measures, client test data, a strategy with a state,
+#: and an invalid update.
 RUN: Final[dict[str, Any]] = {
     "rounds": 1,
     "cohort": {"lambda": 4, "device": 1},
@@ -55,7 +56,9 @@ KEEPING: Final = ("SelectClients", "InviteDevices", "TrainClient", "EvaluateMode
 
 @dataclass(frozen=True)
 class Granted:
-    """The session's cloud with its roles, a device, and IAM's decisions about the roles up to the end of the run `NAME`."""
+    """The session's cloud with its roles, a device, and IAM's decisions about the roles up to the end of
+    the run `NAME`.
+    """
 
     player: Player
     device: DeviceApi
@@ -64,7 +67,9 @@ class Granted:
 
 
 def comes_to_its_end(player: Player, device: DeviceApi, name: str) -> bool:
-    """Return whether a new run succeeds with the device's update and tally, and a report. Without these, it would still succeed.
+    """Return whether a new run succeeds with the device's update and tally, and a report.
+
+    Without these, it would still succeed.
 
     It imports its own data and code, and restores the functions' code afterwards.
     """
@@ -102,7 +107,10 @@ def _takes_part(device: DeviceApi) -> bool:
 
 @contextmanager
 def _new_processes(player: Player, mark: str) -> Iterator[None]:
-    """Restart functions with caches, so that they need their permissions. In this block, one client sends an invalid update."""
+    """Restart functions with caches, so that they need their permissions.
+
+    In this block, one client sends an invalid update.
+    """
     for state in KEEPING:
         real = (folder_of(state) / "handler.py").read_text()
         lies = {"handler.py": LIES, "real_handler.py": real} if state == "TrainClient" else {"handler.py": real}

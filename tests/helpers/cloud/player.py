@@ -29,7 +29,8 @@ from tests.helpers.cloud.target import MAX_CLIENTS, BeyondAllowance, in_an_accou
 TASK = "digits"
 #: The smaller model of the task, because these tests are about rounds.
 MODEL = "mlp"
-#: Timeouts in seconds, far above the duration of any run: on this machine, and in an account, where functions have cold starts.
+#: Timeouts in seconds, far above the duration of any run: on this machine, and in an account,
+#: where functions have cold starts.
 PATIENCE_SECONDS = 180
 PATIENCE_ELSEWHERE = 1_200
 #: Seconds between polls.
@@ -151,9 +152,11 @@ class Player:
 
     @contextmanager
     def hold(self, state: str, condition: str, folder: Path) -> Iterator[Callable[[], object]]:
-        """Hold a state's events that meet `condition` during the block, so that a test can stop a run there, however fast the machine is.
+        """Hold a state's events that meet `condition` during the block, so that a test can stop a run there,
+        however fast the machine is.
 
-        Yields a function that waits until a run is held. The function and the test signal each other by files in `folder`.
+        Yields a function that waits until a run is held.
+        The function and the test signal each other by files in `folder`.
         """
         arrived = folder / "arrived"
         released = folder / "released"

@@ -19,8 +19,8 @@ BY_SERVICES: Final = (
     *("xray:", "logs:", "events:", "states:DescribeExecution", "states:StopExecution"),
     *("ecr:", "cloudwatch:PutMetricData"),
 )
-#: Within one account, the role's trust policy is sufficient if it names the function's role. The function's own statement is redundant,
-#: but documents what the function does.
+#: Within one account, the role's trust policy is sufficient if it names the function's role.
+#: The function's own statement is redundant, but documents what the function does.
 SAID_TWICE: Final = {"sts:AssumeRole", "sts:TagSession"}
 #: Actions that a step only needs for missing or existing objects: see tests/infrastructure/test_steps_and_grants.py.
 WHEN_IT_GOES_WRONG: Final = {"s3:ListBucket", "s3:AbortMultipartUpload"}
@@ -99,7 +99,8 @@ class Roles:
 def needed(statements: list[Statement], observed: Sequence[Observed]) -> list[Statement]:
     """Return the statements that were the only one to allow some action.
 
-    Assuming a role requires a statement of the caller and one of the role's trust policy, so both are needed. So it is with a key.
+    Assuming a role requires a statement of the caller and one of the role's trust policy, so both are needed.
+    So it is with a key.
     """
     found = {
         (call.role_arn.rpartition("/")[2], name)

@@ -128,7 +128,10 @@ class Load:
 
 @contextmanager
 def under_load(served: Served, body: bytes, callers: int = 2, **more: Any) -> Iterator[Load]:
-    """Send requests from several threads during the block. An endpoint takes three at once, and a promotion needs one."""
+    """Send requests from several threads during the block.
+
+    An endpoint takes three at once, and a promotion needs one.
+    """
     load = Load()
     stop = threading.Event()
 

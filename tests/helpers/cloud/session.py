@@ -1,4 +1,6 @@
-"""One embedded cloud for the session, with the application deployed as by `edgetrain up`, or the AWS account in `target.py`."""
+"""One embedded cloud for the session, with the application deployed as by `edgetrain up`,
+or the AWS account in `target.py`.
+"""
 
 import sys
 from collections.abc import Iterator, Mapping
@@ -28,7 +30,9 @@ DECISIONS = "decisions.jsonl"
 
 @dataclass(frozen=True)
 class Cloud:
-    """A running embedded cloud. The command line finds it by `data_dir`, and `decisions` is a file with IAM's decisions."""
+    """A running embedded cloud.
+    The command line finds it by `data_dir`, and `decisions` is a file with IAM's decisions.
+    """
 
     connection: Connection
     data_dir: Path
@@ -72,7 +76,10 @@ def put_code(connection: Connection, function: str, files: Mapping[str, str]) ->
 
 
 def pause_ticks(connection: Connection) -> None:
-    """Disable an embedded cloud's rules of each minute, which would take other tests' faults and quota. Tests call `invoke_tick`."""
+    """Disable an embedded cloud's rules of each minute, which would take other tests' faults and quota.
+
+    Tests call `invoke_tick`.
+    """
     events = connection.client("events")
     for rule in events.list_rules()["Rules"]:
         if rule.get("ScheduleExpression") == "rate(1 minute)":
@@ -147,7 +154,9 @@ class DeployedApi:
         return requests.request(method, self.url + path, timeout=60, **how)
 
     def new_client(self, *scopes: str, in_audience: bool = True, **more: Any) -> dict[str, Any]:
-        """Create an app client with client credentials whose tokens the API accepts, and return Cognito's description."""
+        """Create an app client with client credentials whose tokens the API accepts,
+        and return Cognito's description.
+        """
         given = {"UserPoolId": self.outputs.require("user_pool_id"), "ClientName": f"test {' '.join(scopes)}", **more}
         client: dict[str, Any] = self.cloud.connection.client("cognito-idp").create_user_pool_client(
             GenerateSecret=True,

@@ -1,8 +1,9 @@
 """Select where the integration tests run: in the session's embedded cloud, or in an AWS account.
 
-`make test-aws` (tests/account) deploys to the account, sets `EDGETRAIN_TEST_TARGET=aws` and `EDGETRAIN_PREFIX=...`, and deletes
-everything afterwards. Only tests marked `account` run there. The account is that of the usual AWS settings; with `AWS_ENDPOINT_URL`, an
-embedded cloud replaces it. Tests of sites also need a second account, which `--site-profile` and `--site-region` choose.
+`make test-aws` (tests/account) deploys to the account, sets `EDGETRAIN_TEST_TARGET=aws` and `EDGETRAIN_PREFIX=...`,
+and deletes everything afterwards. Only tests marked `account` run there.
+The account is that of the usual AWS settings; with `AWS_ENDPOINT_URL`, an embedded cloud replaces it.
+Tests of sites also need a second account, which `--site-profile` and `--site-region` choose.
 """
 
 import os
@@ -68,8 +69,8 @@ def site_account() -> Connection | None:
         endpoint = session._session.get_scoped_config().get("endpoint_url")
         if (endpoint is None) != (endpoint_of_environment() is None):
             raise UsageError(
-                f"profile {profile} has {'no' if endpoint is None else 'an'} endpoint_url: expected both accounts on AWS, or both in an "
-                "embedded cloud"
+                f"profile {profile} has {'no' if endpoint is None else 'an'} endpoint_url: "
+                "expected both accounts on AWS, or both in an embedded cloud"
             )
         credentials = session.get_credentials()
         if credentials is None:

@@ -120,8 +120,8 @@ def identity(api):
     return signed_in(api)["IdToken"]
 
 
-#: Names in the table of bad requests (tests/helpers/api/bad_requests.py) and others -> the function that creates the token; None: no
-#: token.
+#: Names in the table of bad requests (tests/helpers/api/bad_requests.py) and others -> the function that creates the
+#: token; None: no token.
 MAKERS = {
     "good": lambda api: api.token,
     "none": lambda _: None,

@@ -25,7 +25,8 @@ BASE64 = re.compile(rb"[A-Za-z0-9+/_-]{64,}")
 NUMBER = re.compile(rb"(?<![\w.+/-])\d{1,4}(?:\.\d+)?(?![\w.+/-])")
 WORD = re.compile(rb"\w+")
 ESCAPED_SPACE = re.compile(rb"\\+[nrt]")
-#: The most words between two numbers of one box: `</xmin><ymin>` in Pascal VOC, or a field's name and its type in DynamoDB.
+#: The most words between two numbers of one box: `</xmin><ymin>` in Pascal VOC,
+#: or a field's name and its type in DynamoDB.
 MAX_WORDS_BETWEEN = 2
 #: Bytes that identify a piece of an image or a box.
 PIECE = 16
@@ -34,7 +35,9 @@ ALIKE = 4
 
 
 def contents(connection: Connection, since: datetime) -> Iterator[tuple[str, bytes]]:
-    """Yield the place and the bytes of every table's items, and of all objects, log lines and executions since a time."""
+    """Yield the place and the bytes of every table's items, and of all objects,
+    log lines and executions since a time.
+    """
 
     def listed(service: str, call: str, field: str, **given: object) -> Iterator:
         for page in connection.client(service).get_paginator(call).paginate(**given):
@@ -68,7 +71,9 @@ def _as_json(value: object) -> bytes:
 
 
 class Traces:
-    """Recognises images by name, by their pixels for a network with this `side`, and as files of any size; and their boxes."""
+    """Recognises images by name, by their pixels for a network with this `side`, and as files of any size;
+    and their boxes.
+    """
 
     def __init__(self, images: Sequence[AnnotatedImage], side: int) -> None:
         self._names = re.compile("|".join(re.escape(Path(image.name).stem) for image in images).encode())
@@ -85,7 +90,9 @@ class Traces:
             self.add_boxes(rows[:, 1:5].tolist(), image.width, image.height)
 
     def add_boxes(self, corners: Iterable[Sequence[float]], width: int, height: int) -> None:
-        """Also recognise boxes, given as shares of an image, in the notations of COCO, Pascal VOC, YOLO and detections."""
+        """Also recognise boxes, given as shares of an image, in the notations of COCO, Pascal VOC,
+        YOLO and detections.
+        """
         for left, top, right, bottom in corners:
             size = (right - left, bottom - top)
             self._boxes += [(left, top, right, bottom), ((left + right) / 2, (top + bottom) / 2, *size)]
@@ -126,9 +133,11 @@ def _among(wanted: np.ndarray, words: np.ndarray) -> np.ndarray:
 
 
 def _list_neighbouring_fours(text: bytes) -> list[list[float]]:
-    """Return every four numbers in a row that stand together, with only punctuation and the names of fields between them.
+    """Return every four numbers in a row that stand together,
+    with only punctuation and the names of fields between them.
 
-    Numbers that lie further apart belong to different things, such as a date and a length in headers, and equal some box by chance.
+    Numbers that lie further apart belong to different things, such as a date and a length in headers,
+    and equal some box by chance.
     """
     text = ESCAPED_SPACE.sub(b" ", text)
     fours = []
@@ -145,7 +154,10 @@ def _list_neighbouring_fours(text: bytes) -> list[list[float]]:
 
 
 def _has_box(fours: Sequence[Sequence[float]], boxes: np.ndarray) -> bool:
-    """Return whether any of the `fours` is a box, in any order, to three digits. `boxes` is sorted by its last column."""
+    """Return whether any of the `fours` is a box, in any order, to three digits.
+
+    `boxes` is sorted by its last column.
+    """
     if not fours:
         return False
     ordered = np.unique(np.sort(fours), axis=0)

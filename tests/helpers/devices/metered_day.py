@@ -1,6 +1,7 @@
 """Run `edgetrain device run` on its defaults for two days, and print what the second has used: `python -m ... FOLDER`.
 
-Only the clock, the network and the model's arithmetic are replaced. The device shares counts of 20 columns during a roll-out's stages.
+Only the clock, the network and the model's arithmetic are replaced.
+The device shares counts of 20 columns during a roll-out's stages.
 """
 
 import json

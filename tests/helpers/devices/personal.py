@@ -19,7 +19,8 @@ COLUMNS = Columns(Number("heat"), Number("age"))
 NAMES = {"task": "pumps", "labels": ("good", "worn")}
 NAMES["preprocessing"] = {TABLE_COLUMNS: COLUMNS.to_json(), LABEL_COLUMN: "state"}
 SPEC = add_learner(make_spec(COLUMNS, "classification", 2).model_copy(update=NAMES), Trees(depth=2))
-#: Other pumps wear with heat, and this device's with age. So the shared model answers `worn`, and the personal one `good`.
+#: Other pumps wear with heat, and this device's with age.
+#: So the shared model answers `worn`, and the personal one `good`.
 ROW = {"heat": 0.9, "age": 0.1}
 
 

@@ -1,4 +1,7 @@
-"""Examples with TensorFlow's results, and their comparison with an engine's. This module needs only a device's packages."""
+"""Examples with TensorFlow's results, and their comparison with an engine's.
+
+This module needs only a device's packages.
+"""
 
 from dataclasses import dataclass
 from functools import partial
@@ -19,8 +22,8 @@ SEED = 21
 class Case:
     """A network with its weights, and batches by name.
 
-    A batch has `x`, `y` and perhaps `sample_weight`; and TensorFlow's `answers`, its `loss`, and for each weight's name what a step
-    with `RATE` subtracts.
+    A batch has `x`, `y` and perhaps `sample_weight`; and TensorFlow's `answers`, its `loss`,
+    and for each weight's name what a step with `RATE` subtracts.
     """
 
     spec: TaskSpec
@@ -54,7 +57,10 @@ def set_weights(engine, weights):
 
 
 def check(engine, case: Case) -> None:
-    """Compare inference, loss, gradients, statistics and a step. All batches use one engine: none may affect the next."""
+    """Compare inference, loss, gradients, statistics and a step.
+
+    All batches use one engine: none may affect the next.
+    """
     for title, batch in case.batches.items():
         x = batch["x"]
         y = labels_of(batch)

@@ -1,6 +1,7 @@
 """Test a library in a separate process, which may crash and does not load TensorFlow.
 
-python -m tests.helpers.engines.child LIBRARY FIRST_SEED END_SEED [CASE ...] checks the stored cases, and prints the fuzzer's counts.
+python -m tests.helpers.engines.child LIBRARY FIRST_SEED END_SEED [CASE ...] checks the stored cases,
+and prints the fuzzer's counts.
 """
 
 import json

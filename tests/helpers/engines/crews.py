@@ -1,4 +1,6 @@
-"""Watch the threads of the engine in C in a process of their own: python -m tests.helpers.engines.crews CASE fails with an assertion."""
+"""Watch the threads of the engine in C in a process of their own:
+python -m tests.helpers.engines.crews CASE fails with an assertion.
+"""
 
 import os
 import re

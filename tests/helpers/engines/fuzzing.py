@@ -1,4 +1,7 @@
-"""Seeded plans from outside: random ones, and changed copies. Each must be refused, or run. This module does not import TensorFlow."""
+"""Seeded plans from outside: random ones, and changed copies.
+
+Each must be refused, or run. This module does not import TensorFlow.
+"""
 
 import ctypes
 import json
@@ -253,7 +256,10 @@ def _editable(spec: TaskSpec):
 
 
 def fuzz(library, seeds: range, originals: Sequence[TaskSpec] = ()) -> Counter:
-    """Try a plan for each seed. Return how many were `refused`, `too large` and `run`, and in how many of those each operator was."""
+    """Try a plan for each seed.
+
+    Return how many were `refused`, `too large` and `run`, and in how many of those each operator was.
+    """
     counts = Counter()
     for seed in seeds:
         rng = Random(seed)

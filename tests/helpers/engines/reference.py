@@ -1,4 +1,6 @@
-"""Compute the cases of the table with Keras and TensorFlow, called eagerly: no code of a program's export takes part."""
+"""Compute the cases of the table with Keras and TensorFlow, called eagerly:
+no code of a program's export takes part.
+"""
 
 from contextlib import contextmanager
 from functools import cache
@@ -23,7 +25,10 @@ SHORT = 4
 
 
 def built(name: str, entry: Entry):
-    """Return a model and its `task.json`. Biases, scales and statistics begin as zeros or ones, which would hide errors."""
+    """Return a model and its `task.json`.
+
+    Biases, scales and statistics begin as zeros or ones, which would hide errors.
+    """
     model = exporting.seeded(entry.build, 5)
     rng = np.random.default_rng(6)
     for variable in variables.program_variables(model).values():
@@ -74,7 +79,10 @@ def examples_for(spec, count, rng, images=random_images, *, has_ids=False):
 
 @cache
 def case(name: str) -> Case:
-    """Return a full and a short batch, and without statistics a single example. Networks with a fast form also get images with ties."""
+    """Return a full and a short batch, and without statistics a single example.
+
+    Networks with a fast form also get images with ties.
+    """
     model, spec = network(name)
     kinds, counts = (IMAGES, (BATCH, BATCH - 1, 1)) if name in NETWORKS else (["random"], (BATCH, SHORT))
     if not spec.statistics and name not in NETWORKS:
@@ -98,7 +106,9 @@ def case(name: str) -> Case:
 
 
 def _in_float64(x, kernel, *args, convolution=tf.nn.convolution, **settings):
-    """Convolve in float64: the reference is then more exact than the engines, and does not depend on oneDNN's choice of method."""
+    """Convolve in float64: the reference is then more exact than the engines,
+    and does not depend on oneDNN's choice of method.
+    """
     return tf.cast(convolution(tf.cast(x, tf.float64), tf.cast(kernel, tf.float64), *args, **settings), tf.float32)
 
 
@@ -124,7 +134,10 @@ def computed(model, spec, x, y):
 
 @contextmanager
 def _drawing(spec, count):
-    """Give TensorFlow's generator a host's random numbers, in the order of its calls. Each call uses those of a full batch."""
+    """Give TensorFlow's generator a host's random numbers, in the order of its calls.
+
+    Each call uses those of a full batch.
+    """
     left = np.random.default_rng(SEED).random(spec.noise, np.float32)
 
     def uniform(shape, **_):

@@ -1,4 +1,7 @@
-"""Take the same steps in two engines, by a `Rule` or by DP-SGD, and compare the weights. This module does not import TensorFlow."""
+"""Take the same steps in two engines, by a `Rule` or by DP-SGD, and compare the weights.
+
+This module does not import TensorFlow.
+"""
 
 from functools import partial
 
@@ -36,7 +39,9 @@ RULES = {
 
 
 class InNumPy(LiteRTEngine):
-    """The steps that LiteRT's engine takes in NumPy, with the stored gradients of an engine in C. It needs no exported program."""
+    """The steps that LiteRT's engine takes in NumPy, with the stored gradients of an engine in C.
+    It needs no exported program.
+    """
 
     def __init__(self, native, spec):
         self._spec = spec
@@ -61,7 +66,9 @@ class KnownNoise(NoisyGradients):
 
 
 class ByExample:
-    """Random numbers for an engine that calls its program for one example after the other: each gets those of its place in a batch."""
+    """Random numbers for an engine that calls its program for one example after the other:
+    each gets those of its place in a batch.
+    """
 
     def __init__(self, spec, draws):
         self._spec = spec
@@ -92,7 +99,10 @@ def rule_of(spec, weights, name):
 
 
 def trained(engine, case: Case, rule: str, sizes, clip_norm=None):
-    """Return the losses and the weights after a step for each batch size. With `clip_norm` the steps are those of DP-SGD."""
+    """Return the losses and the weights after a step for each batch size.
+
+    With `clip_norm` the steps are those of DP-SGD.
+    """
     examples = case.batches[f"{case.spec.program_batch} random"]
     losses = []
     set_weights(engine, case.weights)

@@ -1,4 +1,7 @@
-"""Engines that split even small networks, and the results of all that an engine does. This module does not import TensorFlow."""
+"""Engines that split even small networks, and the results of all that an engine does.
+
+This module does not import TensorFlow.
+"""
 
 from unittest.mock import patch
 
@@ -18,7 +21,9 @@ def magnified(factor: int = FINEST):
 
 
 def results(engine, case: Case) -> dict[str, np.ndarray]:
-    """Return the results of inference, of each mode of a step, and of DP-SGD, on full and short batches and on one of several parts."""
+    """Return the results of inference, of each mode of a step, and of DP-SGD,
+    on full and short batches and on one of several parts.
+    """
     batch = case.spec.program_batch
     examples = case.batches[f"{batch} random"]
     rng = np.random.default_rng(0)

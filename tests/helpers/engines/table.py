@@ -1,4 +1,7 @@
-"""The small networks on which both engines are compared with TensorFlow. Together they have all that a plan can have."""
+"""The small networks on which both engines are compared with TensorFlow.
+
+Together they have all that a plan can have.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -18,7 +21,9 @@ OBJECTS = 3
 
 @dataclass(frozen=True)
 class Entry:
-    """A network, and the fields in which its `task.json` differs from a classifier's. With `has_ids`, its examples are below `IDS`."""
+    """A network, and the fields in which its `task.json` differs from a classifier's.
+    With `has_ids`, its examples are below `IDS`.
+    """
 
     build: Callable[[], Any]
     changes: dict[str, Any] = field(default_factory=dict)
@@ -26,7 +31,9 @@ class Entry:
 
 
 class Own(layers.Layer):
-    """A user's layer, whose `call` is `function(layer, x)`. It has a weight `w[i]` for each shape, and `parts` as inner layers."""
+    """A user's layer, whose `call` is `function(layer, x)`.
+    It has a weight `w[i]` for each shape, and `parts` as inner layers.
+    """
 
     def __init__(self, function, *shapes, parts=(), **settings):
         super().__init__()
@@ -52,7 +59,10 @@ def graph(shape: tuple[int, ...], ends: Callable[[Any], list[Any]]) -> Any:
 
 
 def fan(shape: tuple[int, ...], channels: int, *branches: Any) -> Any:
-    """Return parallel layers, or lists of layers. They follow a Dense layer, so the gradients of their input are needed, and added."""
+    """Return parallel layers, or lists of layers.
+
+    They follow a Dense layer, so the gradients of their input are needed, and added.
+    """
 
     def ends(x: Any) -> list[Any]:
         stem = layers.Dense(channels)(x)
@@ -233,7 +243,10 @@ class Encoder(layers.Layer):
 
 
 def masks() -> Any:
-    """Return attention for ids with padding anywhere, also before a causal query's first key. The last id is never padding."""
+    """Return attention for ids with padding anywhere, also before a causal query's first key.
+
+    The last id is never padding.
+    """
 
     def ends(ids: Any) -> list[Any]:
         attention = layers.MultiHeadAttention
@@ -384,7 +397,9 @@ def own_layers() -> Any:
 
 
 def nested() -> Any:
-    """Return models in a model: with several inputs and outputs, named inputs, inputs of another rank, or no `Input`."""
+    """Return models in a model: with several inputs and outputs, named inputs, inputs of another rank,
+    or no `Input`.
+    """
     first = Input((5,))
     second = Input((3,))
     joined = layers.Dense(3)(layers.Dropout(0.3)(first, training=False))
@@ -451,7 +466,8 @@ def detector(loss: str, *more: Callable[[], Any]) -> Entry:
 
 #: Networks of plain layers that TensorFlow differentiates for LiteRT.
 PLAIN = {
-    # one-dimensional convolutions: with and without pooling and bias, odd, even and long kernels, and a remainder outside all windows
+    # one-dimensional convolutions: with and without pooling and bias, odd, even and long kernels,
+    # and a remainder outside all windows
     "series": lambda: row(
         (21, 3),
         layers.Conv1D(4, 5, padding="same", activation="relu"),
@@ -488,7 +504,8 @@ PLAIN = {
         layers.GlobalAveragePooling1D(),
         layers.Dense(CLASSES),
     ),
-    # average pooling: on the input, on a relu, with a remainder at the edge, and globally, without a Dense directly after it
+    # average pooling: on the input, on a relu, with a remainder at the edge, and globally,
+    # without a Dense directly after it
     "means": lambda: row(
         (9, 10, 2),
         layers.AveragePooling2D(2),

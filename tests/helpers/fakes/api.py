@@ -22,9 +22,11 @@ ROWS = [[0, 0.9, 0.1, 0.2, 0.5, 0.75], [2, 0.4, 0.0, 0.0, 1.0, 1.0]]
 
 @dataclass
 class FakeEndpoints:
-    """Endpoints that return `rows` for every image. `asked` has the requests, and `raises` an exception to raise instead.
+    """Endpoints that return `rows` for every image.
+    `asked` has the requests, and `raises` an exception to raise instead.
 
-    `tasks` are detectors with an endpoint of their own, `shared` those without, and `predictors` the other served tasks.
+    `tasks` are detectors with an endpoint of their own, `shared` those without,
+    and `predictors` the other served tasks.
     """
 
     rows: list[list[int | float]] = field(default_factory=lambda: [list(row) for row in ROWS])

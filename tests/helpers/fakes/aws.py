@@ -21,7 +21,9 @@ MOTO = threading.RLock()
 
 @contextmanager
 def fake_aws() -> Iterator[None]:
-    """Answer boto3 with moto, but without AWS's managed policies, which it would read at the beginning and at the end."""
+    """Answer boto3 with moto, but without AWS's managed policies,
+    which it would read at the beginning and at the end.
+    """
     serialise_unchanged(is_plain_value)
     list_methods_once()
     with pytest.MonkeyPatch.context() as patch:
@@ -38,7 +40,9 @@ def fake_dynamodb() -> Iterator[Any]:
 
 
 def one_at_a_time(client: Any) -> Any:
-    """Return a boto3 client that serialises its calls, because moto's transactions copy the table, and fail after concurrent changes."""
+    """Return a boto3 client that serialises its calls, because moto's transactions copy the table,
+    and fail after concurrent changes.
+    """
     call = client._make_api_call
 
     def locked(*request: Any) -> Any:

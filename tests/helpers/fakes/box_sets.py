@@ -42,7 +42,9 @@ def coco(*names: str, categories: tuple[str, ...] = ("cat", "dog"), boxes: bool 
 
 
 def splits(collection: ImageCollection) -> dict[str, str]:
-    """Return the stems of the images in each split, sorted and joined; `drawn` are those from which the import draws a test set."""
+    """Return the stems of the images in each split, sorted and joined;
+    `drawn` are those from which the import draws a test set.
+    """
     stems: dict[str, list[str]] = {}
     for image in collection:
         split = "validation" if image.validation else {None: "drawn", False: "train", True: "test"}[image.held_out]

@@ -1,4 +1,6 @@
-"""A deployment for devices in this process: the routes' own handlers, a network that can fail, and a publisher's key."""
+"""A deployment for devices in this process: the routes' own handlers, a network that can fail,
+and a publisher's key.
+"""
 
 import json
 from collections.abc import Iterator, Mapping
@@ -53,7 +55,9 @@ FOUND = Detection(label=0, score=0.9, xmin=0.1, ymin=0.1, xmax=0.5, ymax=0.5)
 
 @dataclass
 class MemoryTable:
-    """A fake DynamoDB client for `TableRows`. `rows[partition][sort key]` are items, and `reads` has the partition of each one read."""
+    """A fake DynamoDB client for `TableRows`.
+    `rows[partition][sort key]` are items, and `reads` has the partition of each one read.
+    """
 
     rows: dict[str, dict[str, dict[str, Any]]] = field(default_factory=dict)
     reads: list[str] = field(default_factory=list)
@@ -133,7 +137,9 @@ class FakeKms:
 
 @dataclass
 class FakeFinder:
-    """A detector whose model file determines its behaviour: `good`, `bad` (fails its self-test) or `errs` (fails later)."""
+    """A detector whose model file determines its behaviour:
+    `good`, `bad` (fails its self-test) or `errs` (fails later).
+    """
 
     kind: str
     found: tuple[Detection, ...] = (FOUND,)
@@ -205,7 +211,10 @@ class Deployment:
     def publish(
         self, version: int, model: str = "good", task: str = "objects", lineage: dict[str, Any] | None = None
     ) -> Manifest:
-        """Publish a version with a model for `load`. The model `rows` is that of `write_pumps`, and needs `use_matrices`."""
+        """Publish a version with a model for `load`.
+
+        The model `rows` is that of `write_pumps`, and needs `use_matrices`.
+        """
         if model == "rows":
             with TemporaryDirectory() as folder:
                 files = {file.name: file.read_bytes() for file in write_pumps(Path(folder)).iterdir()}

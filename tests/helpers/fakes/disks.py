@@ -13,7 +13,9 @@ from edgetrain.clients.device.disk import Disk
 
 @dataclass
 class StumblingDisk(Disk):
-    """Records every step. `stumble` replaces the step with the given number; a write is interrupted after half of its bytes."""
+    """Records every step. `stumble` replaces the step with the given number;
+    a write is interrupted after half of its bytes.
+    """
 
     stumble: Callable[[], None] = lambda: None
     at: int | None = None

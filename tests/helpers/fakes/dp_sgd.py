@@ -1,4 +1,7 @@
-"""A trainer that declares DP-SGD. Its kernel becomes noise from NumPy's global generator, and its bias shows what it was given."""
+"""A trainer that declares DP-SGD.
+
+Its kernel becomes noise from NumPy's global generator, and its bias shows what it was given.
+"""
 
 from pathlib import Path
 

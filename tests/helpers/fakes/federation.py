@@ -168,7 +168,10 @@ class PlayedRun:
     def evaluated(
         self, number: int, accuracy: float | None, *, clients: int = 3, refused: int = 0, epsilon: float | None = None
     ) -> None:
-        """Simulate a complete round. Its last `refused` clients are rejected. Without `accuracy`, clients will report its metrics."""
+        """Simulate a complete round.
+
+        Its last `refused` clients are rejected. Without `accuracy`, clients will report its metrics.
+        """
         self.cohort(number, clients)
         accepted = names(clients)[: clients - refused]
         bad = names(clients)[clients - refused :]
@@ -200,7 +203,9 @@ class PlayedRun:
         self._change(rounds_done=number)
 
     def reported(self, number: int, accuracy: float | None, **fields: object) -> None:
-        """Simulate a complete round whose model two devices have measured on 50 examples, or none without `accuracy`."""
+        """Simulate a complete round whose model two devices have measured on 50 examples,
+        or none without `accuracy`.
+        """
         self.evaluated(number, None)
         who = {"devices": ("porch", "shed"), "examples": 50} if accuracy else {"examples": 0, "why": "nobody came"}
         record = ReportedRound(

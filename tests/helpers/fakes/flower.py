@@ -1,4 +1,7 @@
-"""A `ClientApp` that counts the lines of a file, with a stand-in for Flower beside it. An installed Flower takes precedence over that."""
+"""A `ClientApp` that counts the lines of a file, with a stand-in for Flower beside it.
+
+An installed Flower takes precedence over that.
+"""
 
 from pathlib import Path
 
@@ -29,7 +32,7 @@ class ClientApp:
         self.train, self.evaluate = (lambda k=kind: lambda f: self.functions.update({k: f}) for kind in ("train", "evaluate"))
     def __call__(self, message, context):
         return self.functions[message.metadata.message_type](message, context)
-"""
+"""  # noqa: E501
 #: It moves the weight by `step`, and measures the round that it is told. Its folder has the numbers of its examples.
 APP = """import pathlib
 import numpy as np
@@ -51,7 +54,7 @@ def _(message, context):
 def _(message, context):
     tested, number = count(context, "test"), message.content["config"]["server-round"]
     return reply(message, context, own=MetricRecord({"num-examples": tested, "eval_loss": number, "eval_acc": tested / 100}))
-"""
+"""  # noqa: E501
 LAST = 'initial_weights, train, evaluate = from_flower(app, lambda: {"mean": np.zeros(1)}, **options)\n'
 
 

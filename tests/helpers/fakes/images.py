@@ -17,7 +17,9 @@ CHANNELS = {GREY: 1, RGB: 3, PALETTE: 1, GREY_ALPHA: 2, RGB_ALPHA: 4}
 
 
 def gradient(width: int, height: int) -> Image.Image:
-    """Return an image in which red increases to the right and green downwards, so that each corner has its own colour."""
+    """Return an image in which red increases to the right and green downwards,
+    so that each corner has its own colour.
+    """
     x = np.linspace(0, 255, width).astype(np.uint8)[None, :].repeat(height, 0)
     y = np.linspace(0, 255, height).astype(np.uint8)[:, None].repeat(width, 1)
     return Image.fromarray(np.stack([x, y, np.full_like(x, 40)], axis=-1))
@@ -53,7 +55,10 @@ def png(
     before: bytes = b"",
     after: bytes = b"",
 ) -> bytes:
-    """Build a PNG manually. `rows` has its rows of bytes (default: black), and `before` and `after` are additional chunks."""
+    """Build a PNG manually.
+
+    `rows` has its rows of bytes (default: black), and `before` and `after` are additional chunks.
+    """
     size = (width * CHANNELS[colour] * depth + 7) // 8
     rows = bytes(size * height) if rows is None else rows
     filtered = b"".join(b"\0" + rows[i * size : (i + 1) * size] for i in range(height))

@@ -1,4 +1,6 @@
-"""Examples whose labels are pure noise, in each format, and trainers that remember every example that they have seen."""
+"""Examples whose labels are pure noise, in each format,
+and trainers that remember every example that they have seen.
+"""
 
 import json
 from dataclasses import dataclass
@@ -13,7 +15,8 @@ from tests.helpers.fakes.box_sets import thing, voc, write_files
 
 LABELS = [f"class_{letter}" for letter in "abcdefgh"]
 SIDE = 64
-#: An example has 16 numbers, or 16 squares of one grey each. Which of them are bright selects a row of the model, which counts labels.
+#: An example has 16 numbers, or 16 squares of one grey each. Which of them are bright selects a row of the model,
+#: which counts labels.
 MEMORY = f"""import numpy as np
 labels = {LABELS}
 def initial_weights():
@@ -59,7 +62,10 @@ def draw_examples(rng: np.random.Generator, count: int) -> list[Example]:
 
 
 def write_examples(kind: str, folder: Path, examples: list[Example], clients: int, **options) -> dict:
-    """Write the examples, named by their positions, and return the arguments of an import. Data in memory take no options."""
+    """Write the examples, named by their positions, and return the arguments of an import.
+
+    Data in memory take no options.
+    """
     folder.mkdir()
     x = np.float32([one.numbers for one in examples])
     y = np.array([one.label for one in examples])

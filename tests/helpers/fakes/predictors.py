@@ -43,9 +43,19 @@ def use_matrices(monkeypatch):
 def spec_for(shape, labels, kind="classification", steps=(), **preprocessing):
     y = TensorSpec(name="y", shape=steps if kind == "classification" else (len(labels),))
     return TaskSpec(
-        task="pumps", title="Pumps", model="m", program_batch=1, x=TensorSpec(name="x", shape=shape), y=(y,), weights=(),
-        labels=labels, loss="own", client=ClientSettings(), kind=kind, preprocessing=preprocessing,
-    )  # fmt: skip
+        task="pumps",
+        title="Pumps",
+        model="m",
+        program_batch=1,
+        x=TensorSpec(name="x", shape=shape),
+        y=(y,),
+        weights=(),
+        labels=labels,
+        loss="own",
+        client=ClientSettings(),
+        kind=kind,
+        preprocessing=preprocessing,
+    )
 
 
 def write_version(folder, spec, matrix):

@@ -31,7 +31,9 @@ SPEC = TaskSpec(
 
 @dataclass
 class ToyProgram:
-    """Trains with one full-batch step per epoch. `fault` is called before each training with the number of previous calls."""
+    """Trains with one full-batch step per epoch.
+    `fault` is called before each training with the number of previous calls.
+    """
 
     spec: TaskSpec = SPEC
     classes: int = 2

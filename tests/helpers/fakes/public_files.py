@@ -13,7 +13,10 @@ import numpy as np
 from edgetrain.datasets.public.catalogue import DATASETS
 from edgetrain.datasets.public.files import PublicFiles
 
-PLAY = "ROMEO:\nAy me,\nsad hours.\n\nFirst Citizen:\nSpeak.\n\nGHOST:\n\nRomeo:\nI sha$l.\n\nPAGE:\nOnce.\n\nFirst Citizen:\nAway!\n"
+PLAY = (
+    "ROMEO:\nAy me,\nsad hours.\n\nFirst Citizen:\nSpeak.\n\nGHOST:\n\nRomeo:\nI sha$l.\n\nPAGE:\nOnce.\n\n"
+    "First Citizen:\nAway!\n"
+)
 
 
 def make_images(count: int, *shape: int) -> tuple[np.ndarray, np.ndarray]:
@@ -48,7 +51,10 @@ def _cifar() -> bytes:
 
 
 def _hospital(seed: int) -> bytes:
-    """Return 30 patients with a gap in a column that is dropped, and one with a gap that counts. Those with disease are older."""
+    """Return 30 patients with a gap in a column that is dropped, and one with a gap that counts.
+
+    Those with disease are older.
+    """
     rng = np.random.default_rng(seed)
     rows = [
         f"{40 + 10 * (row % 3) + rng.integers(5)},{row % 2},{1 + row % 4},{rng.integers(100, 160)},"

@@ -51,7 +51,8 @@ class OpenDeployment(Deployment):
     offers: list[UpdateOffer] = field(default_factory=list)
     evaluations: list[EvaluationAnswer] = field(default_factory=list)
     queries: list[dict[str, str]] = field(default_factory=list)
-    #: Method and last part of the path -> what happens instead of the response, for one request after the other (None: nothing).
+    #: Method and last part of the path -> what happens instead of the response,
+    #: for one request after the other (None: nothing).
     #: With `lost`, the request is processed first.
     faults: dict[str, list[Answer | Exception | None]] = field(default_factory=dict)
     lost: dict[str, list[Exception | None]] = field(default_factory=dict)

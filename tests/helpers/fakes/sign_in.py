@@ -1,4 +1,6 @@
-"""A deployed sign-in without sockets: user pools behind the front, and an API Gateway whose updates can be observed and disturbed."""
+"""A deployed sign-in without sockets: user pools behind the front,
+and an API Gateway whose updates can be observed and disturbed.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field

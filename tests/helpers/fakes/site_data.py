@@ -27,5 +27,8 @@ def real(name: str) -> Path:
 
 
 def is_held_out(x: np.ndarray) -> bool:
-    """Return whether a device tests on this input. If this rule changes, devices test on examples that earlier runs trained on."""
+    """Return whether a device tests on this input.
+
+    If this rule changes, devices test on examples that earlier runs trained on.
+    """
     return int.from_bytes(hashlib.sha256(bytes(8) + np.float32(x).tobytes()).digest()[:8]) < 0.2 * 2**64

@@ -23,10 +23,19 @@ def spec_of(model) -> TaskSpec:
 
     weights = weight_specs(model)
     return TaskSpec(
-        task="squares", title="Squares", model="m", program_batch=1, x=TensorSpec(name="x", shape=(SIDE, SIDE, 3)),
-        y=(TensorSpec(name="y", shape=(16, 6)),), weights=weights, labels=LABELS, loss="centres", metrics=("ap50", "ap"),
-        client=ClientSettings(), statistics=tuple(one.name for one in weights if "moving" in one.name),
-    )  # fmt: skip
+        task="squares",
+        title="Squares",
+        model="m",
+        program_batch=1,
+        x=TensorSpec(name="x", shape=(SIDE, SIDE, 3)),
+        y=(TensorSpec(name="y", shape=(16, 6)),),
+        weights=weights,
+        labels=LABELS,
+        loss="centres",
+        metrics=("ap50", "ap"),
+        client=ClientSettings(),
+        statistics=tuple(one.name for one in weights if "moving" in one.name),
+    )
 
 
 def build_model():

@@ -20,7 +20,9 @@ from edgetrain.storage.base import NO_VERSION, ListedObject, StoredObject, Store
 
 @dataclass
 class MemoryStore:
-    """A versioned bucket. `objects[key]` has all versions, the oldest first. Keys in `without_checksum` have no SHA-256."""
+    """A versioned bucket. `objects[key]` has all versions, the oldest first.
+    Keys in `without_checksum` have no SHA-256.
+    """
 
     objects: dict[str, list[bytes]] = field(default_factory=dict)
     without_checksum: set[str] = field(default_factory=set)

@@ -25,7 +25,10 @@ def edited(labels: tuple[str, ...] = LABELS, **changes: Any) -> Task:
 
 
 def replace_builds(monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """Replace builds by ones without TensorFlow, derived from the task's attributes and source. Return the names of the built models."""
+    """Replace builds by ones without TensorFlow, derived from the task's attributes and source.
+
+    Return the names of the built models.
+    """
     models = []
 
     def build(of: Task, model: str | None = None, **_: Any) -> BuiltProgram:

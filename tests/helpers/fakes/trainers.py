@@ -66,7 +66,10 @@ def session_of(folder: Path, notes: list[str]) -> Session:
 def write_graph(
     folder: Path, sides: Sequence, steps: Sequence, output: str = "logits", kind: int = onnx.TensorProto.FLOAT
 ) -> Path:
-    """Write a `model.onnx` with external data. A step is an operator's name, or a tuple of it, a constant or None, and attributes."""
+    """Write a `model.onnx` with external data.
+
+    A step is an operator's name, or a tuple of it, a constant or None, and attributes.
+    """
     nodes = []
     constants = []
     last = "x"
@@ -91,7 +94,10 @@ def write_detector(folder: Path, rows: np.ndarray) -> Path:
 
 
 def write_dogs(folder: Path, layout: str, missed: int) -> Path:
-    """Write 30 training and 10 test images with a dog in the middle. `missed` of the latter have a second dog in a corner."""
+    """Write 30 training and 10 test images with a dog in the middle.
+
+    `missed` of the latter have a second dog in a corner.
+    """
     corner = thing(corners="<xmin>1</xmin><ymin>1</ymin><xmax>30</xmax><ymax>30</ymax>")
     files: dict[str, str | None] = {"classes.txt": "cat\ndog\n"} if layout == "yolo" else {}
     for number in range(40):

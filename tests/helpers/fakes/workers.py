@@ -1,4 +1,7 @@
-"""Train a simulation's clients in the test's own process. A module imports the fixture if worker processes are not its subject."""
+"""Train a simulation's clients in the test's own process.
+
+A module imports the fixture if worker processes are not its subject.
+"""
 
 from collections.abc import Callable, Iterator, Sequence
 from copy import deepcopy

@@ -86,7 +86,8 @@ def lasting_conflict(where: Where) -> Fault:
 def least(runs: Sequence[Seen]) -> Seen:
     """Return the requests that each invocation makes in all of these runs. A new process makes more than a warm one.
 
-    A process that obtained an STS session in the first round reuses it later, and it is random whether the same process is reused.
+    A process that obtained an STS session in the first round reuses it later,
+    and it is random whether the same process is reused.
     """
     return {
         where: [
@@ -144,7 +145,9 @@ def _requests(requests: Numbered, group: str, kind: Kind, meant: Callable[[Opera
 
 
 def _exhausting(requests: Numbered, group: str, kind: Kind) -> Iterator[Case]:
-    """Generate enough consecutive failures that the function's client gives up, once for each kind of request of a state."""
+    """Generate enough consecutive failures that the function's client gives up,
+    once for each kind of request of a state.
+    """
     row = f"{kind.value}, {CLIENT_ATTEMPTS} times on end"
     tried = set()
     for where, operations in requests.items():

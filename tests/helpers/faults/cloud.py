@@ -33,8 +33,9 @@ from tests.helpers.faults.trainings import SERVED, Trainings
 RUNNING_AT_ONCE = 6
 S3_OPERATIONS = {"GET": "GetObject", "HEAD": "HeadObject", "PUT": "PutObject", "DELETE": "DeleteObject"}
 LIMIT = (
-    "The account-level service limit 'ml.m5.xlarge for spot training job usage' is {0} Instances, with current utilization of {0} "
-    "Instances and a request delta of 1 Instances. Please use AWS Service Quotas to request an increase for this quota."
+    "The account-level service limit 'ml.m5.xlarge for spot training job usage' is {0} Instances, "
+    "with current utilization of {0} Instances and a request delta of 1 Instances. "
+    "Please use AWS Service Quotas to request an increase for this quota."
 )
 #: SageMaker's errors when it cannot start a job: code and message.
 REFUSALS_OF_JOBS = {
@@ -148,7 +149,10 @@ class FaultyCloud:
     """The cloud with both kinds of training deployed, and minimal data for all features."""
 
     def __init__(self, data_dir: Path, places: int) -> None:
-        """`places` is the number of concurrent trainings for tasks without an endpoint. Half as many run for tasks with one."""
+        """`places` is the number of concurrent trainings for tasks without an endpoint.
+
+        Half as many run for tasks with one.
+        """
         from edgetrain.deployment.process import settings
         from localcloud.cloud import EmbeddedCloud
         from localcloud.server import CloudServer

@@ -1,7 +1,8 @@
 """SageMaker's containers, which the injector can kill, and the models of training jobs.
 
-A job takes half a minute, mostly in TensorFlow. Therefore, only the first job, and jobs that are killed while they save their model,
-run the image's own program. The others copy the first one's result. Tasks that need a detector get the pretrained one.
+A job takes half a minute, mostly in TensorFlow.
+Therefore, only the first job, and jobs that are killed while they save their model, run the image's own program.
+The others copy the first one's result. Tasks that need a detector get the pretrained one.
 """
 
 import hashlib
@@ -103,7 +104,9 @@ class Containers:
 
 
 def _known(file: Path) -> dict[str, str]:
-    """Return a job's hyperparameters with a task that its program knows, because the places of `Trainings` have separate tasks."""
+    """Return a job's hyperparameters with a task that its program knows,
+    because the places of `Trainings` have separate tasks.
+    """
     given: dict[str, str] = json.loads(file.read_text())
     if given["task"] not in SERVED:
         given["task"] = TASK

@@ -44,7 +44,8 @@ class Invocation:
     run: "Armed"
     left: dict[Fault, int]
     requests: Counter[Operation] = field(default_factory=Counter)
-    #: Operations of an earlier invocation of the same kind. A device often polls without result before a request with many operations.
+    #: Operations of an earlier invocation of the same kind.
+    #: A device often polls without result before a request with many operations.
     earlier: Sequence[Operation] = ()
 
 

@@ -23,8 +23,9 @@ SAME, FAILED, REFUSED, REJECTED, BROKEN = HOWS = (
 class Case:
     """Faults for one run or training, and its row in the table. `before` has faults that create the necessary state.
 
-    `changes` modify the input. `fails`: the first execution must fail, or its model be rejected. `loses` is the maximum number of
-    rejected clients in a round. `waits`: the case is slow. `kind` selects one of several variants of a run or training.
+    `changes` modify the input. `fails`: the first execution must fail, or its model be rejected.
+    `loses` is the maximum number of rejected clients in a round. `waits`: the case is slow.
+    `kind` selects one of several variants of a run or training.
     """
 
     group: str
@@ -121,7 +122,9 @@ class Player(Generic[Left]):
 
 
 def _was_spared(fault: Fault, armed: Armed) -> bool:
-    """Return whether the fault is for a client's last read, in a warm process that had the global model and so read one object less."""
+    """Return whether the fault is for a client's last read,
+    in a warm process that had the global model and so read one object less.
+    """
     if fault.where.state != "TrainClient" or fault.to is None or not fault.to.reads_object:
         return False
     return armed.requests[fault.where].count(fault.to) == fault.at - 1

@@ -67,7 +67,9 @@ class Playing(ABC, Generic[Left]):
         return ""
 
     def losses(self, play_id: str, at_most: int, made: Left, expected: Left) -> str:
-        """Return which clients were lost if the remaining result is consistent, or an empty string if there are none."""
+        """Return which clients were lost if the remaining result is consistent,
+        or an empty string if there are none.
+        """
         return ""
 
     def stop(self, name: str) -> None:

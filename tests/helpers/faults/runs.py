@@ -43,7 +43,9 @@ RUN_INPUT: Mapping[str, Any] = {
 
 @dataclass(frozen=True)
 class Bytes:
-    """The content that must not depend on faults: by key without the run's id. `refused` has clients by round, with the error."""
+    """The content that must not depend on faults: by key without the run's id.
+    `refused` has clients by round, with the error.
+    """
 
     models: Mapping[str, str]
     accepted: Mapping[int, tuple[tuple[str, int, str], ...]]
@@ -111,7 +113,10 @@ class Runs(Playing[Bytes]):
         require((row.status, row.rounds_done) == ("SUCCEEDED", ROUNDS), f"the run's row says {row}")
 
     def losses(self, play_id: str, at_most: int, made: Bytes, expected: Bytes) -> str:
-        """Return the lost clients. There must not be too many, each needs a reason, and the others must be aggregated exactly."""
+        """Return the lost clients.
+
+        There must not be too many, each needs a reason, and the others must be aggregated exactly.
+        """
         if made.refused == expected.refused:
             return ""
         for number, refused in made.refused.items():

@@ -74,14 +74,19 @@ def training_cases(seen: Seen, seen_served: Seen, seen_worse: Seen, seen_failing
 
 
 def _of_the_last(seen: Seen) -> Iterator[Case]:
-    """Generate faults in functions that only record the end of a training. Their clients' retries are tested elsewhere."""
+    """Generate faults in functions that only record the end of a training.
+
+    Their clients' retries are tested elsewhere.
+    """
     for case in _together([*everywhere(seen), *lasting(seen)]):
         if not any(fault.kind in MENDED - {Kind.LOST_ANSWER} for fault in case.faults):
             yield case
 
 
 def _together(cases: Iterable[Case]) -> Iterator[Case]:
-    """Combine faults that do not hide each other: those in different functions, and those that a client's retry fixes."""
+    """Combine faults that do not hide each other: those in different functions,
+    and those that a client's retry fixes.
+    """
     for _, found in groupby(cases, lambda case: (case.group, case.row)):
         alike = list(found)
         if alike[0].fails or alike[0].group == STOPPED:
@@ -93,7 +98,9 @@ def _together(cases: Iterable[Case]) -> Iterator[Case]:
 
 
 def _once_each(fault: Fault) -> Fault:
-    """Adjust the index of a fault, if every request fails once: before the k-th request, k - 1 others failed and succeeded."""
+    """Adjust the index of a fault, if every request fails once: before the k-th request,
+    k - 1 others failed and succeeded.
+    """
     return fault if fault.kind is Kind.SLOW else replace(fault, at=2 * fault.at - 1)
 
 

@@ -58,7 +58,9 @@ class Photographs(Detection):
 
 @dataclass(frozen=True)
 class Published:
-    """The content that must not depend on faults: files by name, the decision with its reasons, and whether the version is live."""
+    """The content that must not depend on faults: files by name, the decision with its reasons,
+    and whether the version is live.
+    """
 
     files: Mapping[str, str]
     status: str
@@ -71,8 +73,8 @@ class Published:
 class Trainings(Playing[Published]):
     """Central trainings in a cloud.
 
-    Two concurrent promotions of one task would conflict, as intended. Therefore, each training runs at its own place: a task with the
-    same data, whose live version is the previous one.
+    Two concurrent promotions of one task would conflict, as intended. Therefore, each training runs at its own place:
+    a task with the same data, whose live version is the previous one.
     """
 
     def __init__(self, connection: Connection, places: Sequence[str]) -> None:

@@ -1,6 +1,7 @@
 """Stand in for `edgetrain`, and let server.py run the command: `python -S -I client.py SOCKET WORD ...`.
 
-It passes on its streams, folder, variables and signals, and ends as the command does. If it is killed, so is the command.
+It passes on its streams, folder, variables and signals, and ends as the command does.
+If it is killed, so is the command.
 """
 
 import json

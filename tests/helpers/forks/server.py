@@ -1,4 +1,5 @@
-"""Import what most commands need, and fork for each order of client.py: `python -m tests.helpers.forks.server DESCRIPTOR`.
+"""Import what most commands need, and fork for each order of client.py:
+`python -m tests.helpers.forks.server DESCRIPTOR`.
 
 The descriptor is a listening socket. The server ends with its standard input. It imports no Keras, because the product
 reads a task file in another way if Keras is loaded.
@@ -74,7 +75,10 @@ STARTED_WITH = _select_read_once(dict(os.environ))
 
 
 def serve(listener: socket.socket) -> tuple[Order, list[int]]:
-    """Fork for each client until standard input ends. Only a command's process returns, with its order and its streams."""
+    """Fork for each client until standard input ends.
+
+    Only a command's process returns, with its order and its streams.
+    """
     while sys.stdin not in select.select([listener, sys.stdin], [], [])[0]:
         with suppress(ChildProcessError):
             while os.waitpid(-1, os.WNOHANG)[0]:
@@ -88,7 +92,10 @@ def serve(listener: socket.socket) -> tuple[Order, list[int]]:
 
 
 def supervise(client: socket.socket) -> tuple[Order, list[int]]:
-    """Fork for a client's command, and tell the client its process and its exit code. Only the command's process returns."""
+    """Fork for a client's command, and tell the client its process and its exit code.
+
+    Only the command's process returns.
+    """
     text, streams, _, _ = socket.recv_fds(client, MAX_ORDER_BYTES, 3)
     order = json.loads(text)
     if not can_fork(order):

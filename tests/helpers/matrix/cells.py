@@ -55,7 +55,10 @@ class Cell:
 
     @property
     def needs_many_clients(self) -> bool:
-        """Whether the least noise that a run may have drowns the updates of two clients. Such a cell has to run, but not to learn."""
+        """Whether the least noise that a run may have drowns the updates of two clients.
+
+        Such a cell has to run, but not to learn.
+        """
         return self.kind == "boxes" and self.protection == "client_noise"
 
 

@@ -16,7 +16,10 @@ def list_pairs(cell: Cell) -> set[tuple[str, str]]:
 
 @cache
 def choose_covering(seed: int) -> list[Cell]:
-    """Return working cells with all pairs and remedies. Each next one adds the most that is missing, and the seed breaks ties."""
+    """Return working cells with all pairs and remedies.
+
+    Each next one adds the most that is missing, and the seed breaks ties.
+    """
     missing = {cell: list_pairs(cell) for cell in list_cells() if find_refusal(cell) is None}
     for cell in list_cells():
         refusal = find_refusal(cell)
@@ -33,7 +36,10 @@ def choose_covering(seed: int) -> list[Cell]:
 
 
 def choose_sample(seed: int) -> list[Cell]:
-    """Return a cell for each place, each with another kind of input and protection. Models that take long to build are left out."""
+    """Return a cell for each place, each with another kind of input and protection.
+
+    Models that take long to build are left out.
+    """
     rng = random.Random(seed)
     working = [cell for cell in list_cells() if find_refusal(cell) is None]
     light = [cell for cell in working if cell.kind != "boxes" and cell.model not in BACKBONES]

@@ -1,6 +1,7 @@
 """Small data of each kind, which every model learns in a few steps.
 
-A writer puts labelled examples into a folder, and returns the right answers in the order of a prediction for that folder.
+A writer puts labelled examples into a folder, and returns the right answers in the order of a prediction
+for that folder.
 """
 
 from dataclasses import dataclass

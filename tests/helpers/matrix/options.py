@@ -30,7 +30,8 @@ def choose_training(cell: Cell) -> str:
     if cell.kind == "arrays":
         return "--rounds 4 --epochs 10"
     if (cell.model, cell.protection) == ("mobilenet", "client_noise"):
-        # Its features of these images are nearly alike, so noise shifts all answers to one class unless later rounds correct that.
+        # Its features of these images are nearly alike,
+        # so noise shifts all answers to one class unless later rounds correct that.
         return "--rounds 30 --strategy fedavg --learning-rate 2"
     if cell.protection == "client_noise":
         # Adam spreads a clipped update over all weights, where the noise drowns it.

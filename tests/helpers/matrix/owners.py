@@ -53,7 +53,10 @@ def open_devices(stack: ExitStack, devices: Sequence[Path], cell: Cell, task: Pa
 
 
 def join_site(operator: edgetrain.Deployment, name: str, cell: Cell, task: Path, data: Path) -> Worker:
-    """Let a site on a server join with the policy that `edgetrain site new` writes. Noise for examples comes with a budget."""
+    """Let a site on a server join with the policy that `edgetrain site new` writes.
+
+    Noise for examples comes with a budget.
+    """
     file = Path(name, "site.toml")
     budget = MAX_EXAMPLE_EPSILON if cell.protection == "example_noise" else False
     edgetrain.new_site(

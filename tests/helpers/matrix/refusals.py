@@ -64,7 +64,8 @@ REFUSALS = (
     ),
     Refusal(
         {"model": (TRAINER,), "protection": ("example_noise",)},
-        "Edgetrain cannot clip a trainer's steps. Use `--epsilon`, or let it [do DP-SGD itself](../privacy.md#a-trainers-own-dp-sgd).",
+        "Edgetrain cannot clip a trainer's steps. "
+        "Use `--epsilon`, or let it [do DP-SGD itself](../privacy.md#a-trainers-own-dp-sgd).",
         {"--epsilon": {"protection": "client_noise"}},
     ),
     Refusal(

@@ -66,7 +66,10 @@ def list_task_options(cell: Cell) -> list[str]:
 
 
 def list_data_options(cell: Cell, data: Data) -> list:
-    """Return the options that read all clients' data. Without --classes, a detector would take its classes from them."""
+    """Return the options that read all clients' data.
+
+    Without --classes, a detector would take its classes from them.
+    """
     return ["--data", data.clients, *(["--classes", OBJECT] if cell.kind == "boxes" else [])]
 
 

@@ -1,4 +1,6 @@
-"""Take a cell through a user's commands: make its task, train it in its place, and ask for answers at every entrance."""
+"""Take a cell through a user's commands: make its task, train it in its place,
+and ask for answers at every entrance.
+"""
 
 import base64
 import json
@@ -29,7 +31,8 @@ MAX_REQUEST_FILES = 4
 class Trials:
     """Tries cells in the working directory, and in the cloud of `EDGETRAIN_DATA_DIR`.
 
-    Data and tasks are made once. Cells with functions have to come last, so that devices and sites train without an import.
+    Data and tasks are made once.
+    Cells with functions have to come last, so that devices and sites train without an import.
     """
 
     def __init__(self, api: DeployedApi, operator: edgetrain.Deployment, devices: list[Path]) -> None:

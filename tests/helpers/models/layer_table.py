@@ -89,7 +89,9 @@ def bounded() -> Any:
 
 
 def deep() -> Any:
-    """Return a network with enough batch normalisations to be written out as a deep one, and a stride that skips pixels."""
+    """Return a network with enough batch normalisations to be written out as a deep one,
+    and a stride that skips pixels.
+    """
     pairs = ((layers.BatchNormalization(), layers.Activation("tanh")) for _ in range(DEEP))
     return row(IMAGE, *(layer for pair in pairs for layer in pair), layers.Conv2D(3, 1, strides=2))
 

@@ -199,7 +199,8 @@ NETWORKS: dict[str, Any] = {
         layers.Dense(CLASSES),
     ),
     "rescaled-vectors": lambda: row((3, 4), layers.Rescaling(4.0), layers.Flatten(), layers.Dense(CLASSES)),
-    # strides: odd and even sizes, both paddings, kernels larger and smaller than the stride, with pooling, first and later
+    # strides: odd and even sizes, both paddings, kernels larger and smaller than the stride, with pooling,
+    # first and later
     "strided": lambda: row(
         (11, 12, 2),
         conv(4, 3, strides=2),
@@ -334,7 +335,9 @@ def converted(model: Any, spec: TaskSpec, network: Differentiated | None) -> byt
 
 
 def partitions(program: bytes) -> tuple[int, set[str]]:
-    """Return the number of XNNPACK partitions in the first graph, and the operators outside them that are connected to one."""
+    """Return the number of XNNPACK partitions in the first graph,
+    and the operators outside them that are connected to one.
+    """
     loaded = interpreter(program)
     loaded.allocate_tensors()
     operators = loaded._get_ops_details()

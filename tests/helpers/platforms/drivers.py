@@ -1,7 +1,7 @@
 """Start Firefox or WebKit on a virtual screen, and send it commands of WebDriver.
 
-Playwright drives only its own builds of these browsers. WebKit has a server for WebDriver. Firefox takes the same commands over its own
-protocol, Marionette, which saves geckodriver: Debian 12 does not have it.
+Playwright drives only its own builds of these browsers. WebKit has a server for WebDriver.
+Firefox takes the same commands over its own protocol, Marionette, which saves geckodriver: Debian 12 does not have it.
 """
 
 import http.client
@@ -136,7 +136,10 @@ def webkit(display: str, home: Path) -> Iterator[Send]:
 def _running(
     command: list[str], display: str, home: Path, is_ready: Callable[[], object], **more: str
 ) -> Iterator[None]:
-    """Start a program without the user's settings, and wait until it is ready. Afterwards, end it and all that it started."""
+    """Start a program without the user's settings, and wait until it is ready.
+
+    Afterwards, end it and all that it started.
+    """
     variables = {"PATH": os.environ["PATH"], "HOME": str(home), "LANG": "C.UTF-8", "DISPLAY": display}
     variables |= {"NO_AT_BRIDGE": "1", "DBUS_SESSION_BUS_ADDRESS": "disabled:", **more}
     with subprocess.Popen(command, env=variables, stdin=subprocess.DEVNULL) as started:

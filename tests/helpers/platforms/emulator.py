@@ -1,4 +1,6 @@
-"""A device's installation for arm64 under qemu: Debian's Python, `requirements/device.lock` and the wheel. It has no compiler.
+"""A device's installation for arm64 under qemu: Debian's Python, `requirements/device.lock` and the wheel.
+
+It has no compiler.
 
 It needs neither root nor binfmt_misc, so its Python cannot start another one.
 """
@@ -41,7 +43,10 @@ class Arm64:
         return self.home / "packages"
 
     def python(self, *words: object, with_tests: bool = False) -> str:
-        """Run Python, and return its output. It must succeed. `with_tests` lets it import this checkout's package `tests`."""
+        """Run Python, and return its output.
+
+        It must succeed. `with_tests` lets it import this checkout's package `tests`.
+        """
         folders = [self.packages, self.home / "more"] if with_tests else [self.packages]
         variables = {"HOME": str(self.home), "PATH": "", "LANG": "C.UTF-8", "PYTHONPATH": ":".join(map(str, folders))}
         qemu = [needed("qemu-aarch64-static"), "-cpu", PROCESSOR, "-L", self.root]
@@ -85,7 +90,9 @@ def _system(root: Path) -> Path:
 
 
 def _download(folder: Path) -> None:
-    """Download Debian's packages. debootstrap gives up after one failed request; repeated, it keeps the packages that it has."""
+    """Download Debian's packages. debootstrap gives up after one failed request;
+    repeated, it keeps the packages that it has.
+    """
     options = ["--arch=arm64", "--variant=minbase", "--download-only", "--include=python3,libstdc++6"]
     for pause in (*DOWNLOAD_PAUSES_SECONDS, None):
         try:

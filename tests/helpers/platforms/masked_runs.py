@@ -21,7 +21,10 @@ def open_masked_round(player: Player, run_id: str) -> str:
 
 
 def check_masked_round(player: Player, run: str, run_id: str, kind: str) -> None:
-    """Check that the client's update counts, and that its mask has cancelled. Any other mask would leave random weights."""
+    """Check that the client's update counts, and that its mask has cancelled.
+
+    Any other mask would leave random weights.
+    """
     ended = player.wait(run)
     runs = player.federation.runs
     assert (ended.status, ended.cause) == ("SUCCEEDED", None)

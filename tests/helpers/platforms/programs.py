@@ -7,7 +7,10 @@ import pytest
 
 
 def needed(*names: str) -> str:
-    """Return the path of the first of these programs that is installed. Without any, the test fails: it is never skipped."""
+    """Return the path of the first of these programs that is installed.
+
+    Without any, the test fails: it is never skipped.
+    """
     folders = os.pathsep.join([*os.get_exec_path(), "/usr/sbin"])
     for name in names:
         if found := shutil.which(name, path=folders):

@@ -14,14 +14,17 @@ ENTER = "\ue007"
 SHOWN_TEXT = (
     "const found = document.querySelector(arguments[0]); return found?.getClientRects().length ? found.innerText : null"
 )
-CENTRED = "const found = document.querySelector(arguments[0]); found.scrollIntoView({block: 'center', behavior: 'instant'}); return found"
+CENTRED = (
+    "const found = document.querySelector(arguments[0]); found.scrollIntoView({block: 'center', behavior: "
+    "'instant'}); return found"
+)
 #: WebDriver cannot read the console, so the page records its problems itself.
 SPY = """
 window.problems = [];
 window.addEventListener("error", (event) => window.problems.push(`uncaught: ${event.message}`));
 window.addEventListener("unhandledrejection", (event) => window.problems.push(`rejected: ${event.reason}`));
 window.addEventListener("securitypolicyviolation", (event) => window.problems.push(`${event.effectiveDirective}: ${event.blockedURI}`));
-"""
+"""  # noqa: E501
 
 
 @dataclass(frozen=True)
@@ -38,7 +41,10 @@ class Tab:
         return None if text is None else " ".join(text.split())
 
     def wait(self, selector: str, words: str = "") -> str:
-        """Wait until an element is shown and has these words, and return its text. An error message of the page ends the wait."""
+        """Wait until an element is shown and has these words, and return its text.
+
+        An error message of the page ends the wait.
+        """
         deadline = time.monotonic() + PATIENCE_SECONDS
         while (text := self.text(selector)) is None or words not in text:
             assert not (message := self.text("#notice-text")), f"the page shows an error: {message}"

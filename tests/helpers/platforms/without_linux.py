@@ -1,7 +1,7 @@
 """Take away from Python on Linux what it lacks on macOS. `install` makes a virtual environment do this at every start.
 
-The virtual environments that such a Python creates do the same, so it applies to Lambda functions, too. Only this project's code is
-denied /proc and /sys: libraries have other ways on macOS.
+The virtual environments that such a Python creates do the same, so it applies to Lambda functions, too.
+Only this project's code is denied /proc and /sys: libraries have other ways on macOS.
 """
 
 import errno
@@ -29,7 +29,10 @@ OURS = ("edgetrain", "localcloud", "stacks", "training_jobs", "handler", "bootst
 
 
 def install(environment, starts):
-    """Apply this module to a virtual environment. Each of its processes appends its command line to the file `starts`."""
+    """Apply this module to a virtual environment.
+
+    Each of its processes appends its command line to the file `starts`.
+    """
     packages = os.path.join(environment, "lib", "python{}.{}".format(*sys.version_info), "site-packages")  # noqa: PTH118
     os.symlink(__file__, f"{packages}/without_linux.py")  # noqa: PTH211
     with open(f"{packages}/without_linux.pth", "w") as file:  # noqa: PTH123

@@ -4,7 +4,10 @@ import re
 
 from tests.helpers.reports.reading_html import Page
 
-HOSTILE = "</td></title><script>alert(1)</script><img src=x onerror=alert(2)>\"' onload='x' &lt;b&gt; \u202egpj.exe\x00\x1b[31m"
+HOSTILE = (
+    "</td></title><script>alert(1)</script><img src=x onerror=alert(2)>\"' onload='x' &lt;b&gt; "
+    "\u202egpj.exe\x00\x1b[31m"
+)
 
 
 def stands_alone(page: Page, *, images: int = 0) -> None:

@@ -9,7 +9,9 @@ VOID = {"meta", "br", "hr", "col"}
 
 @dataclass
 class Page:
-    """Elements with their attributes, and the text outside style sheets. `broken` has end tags without a matching start."""
+    """Elements with their attributes, and the text outside style sheets.
+    `broken` has end tags without a matching start.
+    """
 
     elements: list[tuple[str, dict[str, str | None]]] = field(default_factory=list)
     texts: list[str] = field(default_factory=list)

@@ -1,4 +1,6 @@
-"""An operator and its sites in this process: the real steps, routes, couriers and workers, with a network that is a function call."""
+"""An operator and its sites in this process: the real steps, routes, couriers and workers,
+with a network that is a function call.
+"""
 
 import json
 from collections.abc import Iterator, Mapping
@@ -71,7 +73,9 @@ def examples_of(name: str, count: int) -> tuple[np.ndarray, np.ndarray]:
 
 @dataclass
 class PlayedSite:
-    """A site whose state machine is `run`. `reads` counts how often its data were opened: before each training, and after it."""
+    """A site whose state machine is `run`. `reads` counts how often its data were opened:
+    before each training, and after it.
+    """
 
     operator: "Operator"
     folder: Path

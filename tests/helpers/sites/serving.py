@@ -24,7 +24,10 @@ def while_serving(sites: Sequence[edgetrain.Site], call: Callable):
 def join_with_trainer(
     operator: edgetrain.Deployment, cloud: Path, name: str, task: str, **settings: str
 ) -> edgetrain.Site:
-    """Let a site with the data in `name`/data approve a trainer's file and join. `settings` replace those of its new policy."""
+    """Let a site with the data in `name`/data approve a trainer's file and join.
+
+    `settings` replace those of its new policy.
+    """
     policy = Path(name, "site.toml")
     invitation = operator.sites.invite(name, task=task, server=True)
     edgetrain.new_site(invitation, Path(name, "data").absolute(), policy, epsilon=False, data_dir=cloud, progress=False)

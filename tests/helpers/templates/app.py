@@ -20,7 +20,9 @@ OFFLINE = {
 
 
 def start_app(folder: Path, *, validates: bool = True, **context: str) -> subprocess.Popen[str]:
-    """Start app.py. With `validates`, the CDK checks templates for AWS by its own rules, which takes half of the time."""
+    """Start app.py. With `validates`, the CDK checks templates for AWS by its own rules,
+    which takes half of the time.
+    """
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("AWS_", "PIP_", "CDK_"))}
     environment |= {"CDK_OUTDIR": str(folder), "CDK_CONTEXT_JSON": json.dumps(context)} | OFFLINE
     if not validates or context.get("target") == "host":  # as the embedded cloud synthesises it

@@ -1,7 +1,7 @@
 """Synthesise the application and its sites.
 
-Most tests look at templates, which contain only the hashes of layers. These assemblies use stand-ins for the layers' zip
-files, so that nothing is downloaded. test_synth.py runs app.py with the deployed layers.
+Most tests look at templates, which contain only the hashes of layers. These assemblies use stand-ins for the layers'
+zip files, so that nothing is downloaded. test_synth.py runs app.py with the deployed layers.
 """
 
 import os
@@ -25,8 +25,8 @@ from stacks.packaging.setup import SetupArchives
 from tests.helpers.templates.reading import SITE, SITE_WITH_JOBS, Assembly
 
 use_node()  # before anything imports the CDK
-#: The CDK's own rules for templates take longer than the rest of a synthesis. test_synth.py runs app.py with them, `make lint` has
-#: cfn-lint.
+#: The CDK's own rules for templates take longer than the rest of a synthesis.
+#: test_synth.py runs app.py with them, `make lint` has cfn-lint.
 os.environ["CDK_VALIDATION"] = "false"
 
 #: Its data are a folder, and a prefix that may be a single object.

@@ -1,4 +1,6 @@
-"""Check the synthesised templates and state machines with other tools: `python -m tests.helpers.templates.lint`, in `make lint`."""
+"""Check the synthesised templates and state machines with other tools: `python -m tests.helpers.templates.lint`,
+in `make lint`.
+"""
 
 import json
 import subprocess

@@ -118,7 +118,9 @@ def statements(resource: dict[str, Any]) -> Iterator[dict[str, Any]]:
 
 
 def grants(resource: dict[str, Any]) -> set[str]:
-    """Return every statement as lines `action resource`, with the prefixes or the state table's partitions that its condition names."""
+    """Return every statement as lines `action resource`, with the prefixes or the state table's partitions that its
+    condition names.
+    """
     lines = set()
     for statement in statements(resource):
         assert statement["Effect"] == "Allow"

@@ -29,8 +29,8 @@ PUBLISHED = {"version": 1, "manifest_key": "models/digits/000001/manifest.json"}
 class Rounds:
     """Fake functions of a run with three batches in each round. `seen` has all calls by state.
 
-    With `share`, an execution runs that many rounds. With `devices`, each round waits for that many updates, the last of which arrives
-    immediately.
+    With `share`, an execution runs that many rounds. With `devices`, each round waits for that many updates,
+    the last of which arrives immediately.
     """
 
     def __init__(

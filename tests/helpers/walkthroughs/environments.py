@@ -35,9 +35,12 @@ NOT_FOR_THE_CLOUD = (
 
 
 def python_with(folder: Path, *packages: str, base: Path | None = None) -> Path:
-    """Create an environment in an empty folder, and return its Python. It also has the packages of the environment `base`.
+    """Create an environment in an empty folder, and return its Python.
 
-    pip finds those and the tests' own, so it installs only what is missing or has another version, and only into the folder.
+    It also has the packages of the environment `base`.
+
+    pip finds those and the tests' own, so it installs only what is missing or has another version,
+    and only into the folder.
     """
     python = folder / "bin" / "python"
     subprocess.run(uv_command("venv", "--quiet", "--python", sys.executable, str(folder)), check=True)
@@ -50,7 +53,10 @@ def python_with(folder: Path, *packages: str, base: Path | None = None) -> Path:
 
 
 def python_with_torch(folder: Path, *packages: str) -> Path:
-    """Create an environment with PyTorch and these packages. The parts of a run share one PyTorch, and so its bytecode."""
+    """Create an environment with PyTorch and these packages.
+
+    The parts of a run share one PyTorch, and so its bytecode.
+    """
     if not (shared := os.environ.get(SHARED_FOLDER_VARIABLE)):
         return python_with(folder, TORCH, *packages)
     # The shared folder's own lock is that of the deployment.
@@ -69,7 +75,8 @@ def _find_packages(environment: Path) -> Path:
 
 
 def install_functions_python(folder: Path) -> Path:
-    """Create an environment of Lambda's Python with the locked packages that an embedded cloud needs, and return its Python.
+    """Create an environment of Lambda's Python with the locked packages that an embedded cloud needs,
+    and return its Python.
 
     If the machine lacks that version, micromamba fetches it, or else uv.
     """

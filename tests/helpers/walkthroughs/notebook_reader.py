@@ -20,7 +20,9 @@ def read(name: str) -> Any:
 
 
 def run(notebook: Any, folder: Path, environment: Mapping[str, str], **numbers: Any) -> Any:
-    """Run a notebook, and return it with its outputs. `numbers` are set in an additional cell after the first one, as in papermill.
+    """Run a notebook, and return it with its outputs.
+
+    `numbers` are set in an additional cell after the first one, as in papermill.
 
     Raises:
         CellExecutionError: a cell failed.

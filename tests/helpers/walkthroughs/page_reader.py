@@ -32,7 +32,9 @@ class Reader:
     def of(
         cls, page: str, folder: Path, data_dir: Path, python: str = sys.executable, *, section: str | None = None
     ) -> "Reader":
-        """Return a reader for a page of docs/tutorials, with the programs of `python` on the PATH and the cloud of `data_dir`."""
+        """Return a reader for a page of docs/tutorials, with the programs of `python` on the PATH and the cloud
+        of `data_dir`.
+        """
         programs = folder / "bin"
         programs.mkdir()
         edgetrain = forked_edgetrain() if python == sys.executable else (python, "-m", "edgetrain.cli")
@@ -58,8 +60,8 @@ class Reader:
     ) -> dict[str, str]:
         """Execute all commands, and return the output of each: standard output, then standard error.
 
-        Commands that begin with one of `left_out` are skipped, and `instead` replaces parts of commands. `after` has the steps that
-        are no commands, by the command that they follow; each gets that command's output.
+        Commands that begin with one of `left_out` are skipped, and `instead` replaces parts of commands.
+        `after` has the steps that are no commands, by the command that they follow; each gets that command's output.
         """
         printed = {}
         for block in BLOCK.finditer(self.text):

@@ -1,4 +1,5 @@
-"""Print as JSON where the examples of docs/own_trainer.md#examples end: in a simulation, on two sites, and in a plain loop.
+"""Print as JSON where the examples of docs/own_trainer.md#examples end: in a simulation, on two sites,
+and in a plain loop.
 
     python -m tests.helpers.walkthroughs.plain_examples TRAINER DATA ROUNDS [TRAINER DATA ROUNDS ...]
 

@@ -1,4 +1,6 @@
-"""Send the table of bad requests (tests/helpers/api/bad_requests.py) over HTTP, through gateway, function and endpoint."""
+"""Send the table of bad requests (tests/helpers/api/bad_requests.py) over HTTP, through gateway,
+function and endpoint.
+"""
 
 import http.client
 import json

@@ -29,10 +29,11 @@ include-path-regex = "^/runs/.run./(details|report)$"
 checks.ensure_resource_availability.enabled = false
 """
 EXAMPLES = 20
-#: Routes that require tokens signed by a device's own key (tests/integration/devices). Enrolment registers that key, without a token.
+#: Routes that require tokens signed by a device's own key (tests/integration/devices).
+#: Enrolment registers that key, without a token.
 DEVICES = "/device/(?!enrolment)"
-#: Routes that would change the versions, devices and sites of other tests (tests/unit/server/api/test_every_route.py sends them such
-#: requests).
+#: Routes that would change the versions, devices and sites of other tests (tests/unit/server/api/test_every_route.py
+#: sends them such requests).
 CHANGING = "/(promotions|rollout|rollback|suspend|resume|revoke)"
 
 
@@ -55,7 +56,10 @@ def token(api):
 
 @pytest.fixture
 def waiting_runs(api):
-    """Let the runs that a test starts wait before their first round, and stop them afterwards. Otherwise they train beside other tests."""
+    """Let the runs that a test starts wait before their first round, and stop them afterwards.
+
+    Otherwise they train beside other tests.
+    """
     with throttled_function(api, "SelectClients"):
         yield
         states = api.cloud.connection.client("stepfunctions")
@@ -93,7 +97,9 @@ def test_newman_runs_the_collection(api, token, tmp_path):
 @pytest.mark.timeout(600)
 @pytest.mark.usefixtures("waiting_runs")
 def test_schemathesis_finds_no_answer_that_was_not_promised(api, token, tmp_path):
-    """Send hundreds of valid and invalid requests that are generated from the description, the same ones in each test."""
+    """Send hundreds of valid and invalid requests that are generated from the description,
+    the same ones in each test.
+    """
     command = [sys.executable, "-m", "schemathesis.cli", "run", f"{api.url}/openapi.json", "--url", api.url]
     command += ["--header", f"Authorization: Bearer {token}", "--seed", "7", "--max-examples", str(EXAMPLES)]
     command += ["--exclude-checks", ",".join(LEFT_OUT), "--continue-on-failure", "--no-color"]

@@ -1,4 +1,7 @@
-"""Search a whole cloud and its answers for planted people. What is found has to be in the manual's table of who sees what."""
+"""Search a whole cloud and its answers for planted people.
+
+What is found has to be in the manual's table of who sees what.
+"""
 
 import json
 import re
@@ -78,7 +81,9 @@ CASES = {
 
 
 def read_table(*, after_erasure):
-    """Return the manual's patterns of places, each with a kind of value that it may have, and with whether users or clients see it."""
+    """Return the manual's patterns of places, each with a kind of value that it may have,
+    and with whether users or clients see it.
+    """
     section = (ROOT / "docs/reference/privacy.md").read_text().split("## Who sees what")[1].split("\n## ")[0]
     rows = [line.strip("| ").split(" | ") for line in section.splitlines() if line.startswith("| ")][2:]
     return {
@@ -127,7 +132,8 @@ def train_all(deployment, folder):
 
 
 def list_answers(api, deployment, tokens):
-    """Yield a prediction and the report of each case, and what every route for reading gives to a user and to an administrator.
+    """Yield a prediction and the report of each case, and what every route for reading gives to a user and to an
+    administrator.
 
     Each comes with its place, and with whether an ordinary user gets it.
     """
@@ -149,7 +155,10 @@ def list_answers(api, deployment, tokens):
 
 
 def list_stored(connection, since):
-    """Yield objects, rows, logs and executions, as `list_answers` does. Other tests may have left rows with small counts."""
+    """Yield objects, rows, logs and executions, as `list_answers` does.
+
+    Other tests may have left rows with small counts.
+    """
     for place, body in contents(connection, since):
         if place.startswith("bucket "):
             key = place.split(" ", 2)[2]

@@ -1,4 +1,6 @@
-"""Run the deployed state machine `CentralTraining` with real jobs, whose versions replace the live one or are rejected."""
+"""Run the deployed state machine `CentralTraining` with real jobs,
+whose versions replace the live one or are rejected.
+"""
 
 import time
 from contextlib import ExitStack, suppress
@@ -121,7 +123,10 @@ def pause_jobs(data_dir: Path, seconds: float) -> None:
 
 
 def test_a_training_that_reaches_its_time_limit_publishes_its_best_epoch(cloud, trainings):
-    """The shortest limit is a minute. After its first epochs, the job is suspended for most of it, which saves processor time."""
+    """The shortest limit is a minute.
+
+    After its first epochs, the job is suspended for most of it, which saves processor time.
+    """
     endless = {"epochs": 10_000, "patience": 0, "batch_size": 8, "max_seconds": 60, "margin": 1.0}
     started = start_training(trainings, {"task": TASK, "model": MODEL, **endless})
     printed = []

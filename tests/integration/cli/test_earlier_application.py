@@ -38,7 +38,9 @@ def application(tmp_path, request):
 
 
 def find_missing_names(source):
-    """Return the names of the package that a source uses and that do not exist, and its calls whose arguments no longer fit."""
+    """Return the names of the package that a source uses and that do not exist,
+    and its calls whose arguments no longer fit.
+    """
     nodes = list(ast.walk(ast.parse(source)))
     imported = {}
     missing = []

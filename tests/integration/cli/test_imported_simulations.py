@@ -1,4 +1,6 @@
-"""A saved simulation becomes a version that does all that a trained one does, and a deployment's results are saved like a simulation's."""
+"""A saved simulation becomes a version that does all that a trained one does,
+and a deployment's results are saved like a simulation's.
+"""
 
 import copy
 import re

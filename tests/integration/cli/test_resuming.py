@@ -60,7 +60,10 @@ def test_a_run_is_resumed_by_only_its_id(shell: Shell, tmp_path: Path) -> None:
 
 
 def test_two_concurrent_clouds_play_the_same_run(shell: Shell, tmp_path: Path) -> None:
-    """The clouds have separate ports, data directories and processes. They do not share runs, and produce identical bytes."""
+    """The clouds have separate ports, data directories and processes.
+
+    They do not share runs, and produce identical bytes.
+    """
     other = Shell(tmp_path / "cloud")
     copy_deployment(other.data_dir)
     try:

@@ -1,4 +1,7 @@
-"""`edgetrain doctor --deployed` in a new account. It has its own cloud, whose data the tests compare and whose functions they break."""
+"""`edgetrain doctor --deployed` in a new account.
+
+It has its own cloud, whose data the tests compare and whose functions they break.
+"""
 
 import os
 import signal
@@ -35,7 +38,7 @@ import botocore.config, botocore.session
 create = botocore.session.Session.create_client
 wrong = botocore.config.Config(signature_version="s3v4", s3={"addressing_style": "virtual", "payload_signing_enabled": False})
 botocore.session.Session.create_client = lambda *given, config, **more: create(*given, config=config.merge(wrong), **more)
-"""
+"""  # noqa: E501
 
 
 @pytest.fixture(scope="module")
@@ -66,7 +69,9 @@ def problems(document) -> dict[str, str]:
 
 
 def read_everything(cloud: Cloud) -> dict:
-    """Return the table, the buckets and the users; without the record of changes, and the rows that say that an index is complete."""
+    """Return the table, the buckets and the users; without the record of changes,
+    and the rows that say that an index is complete.
+    """
     s3 = cloud.connection.client("s3")
     sign_in = connect_sign_in(cloud.connection)
     rows = cloud.connection.client("dynamodb").scan(TableName=cloud.federation.outputs.ledger_table)["Items"]

@@ -95,7 +95,9 @@ def through_the_page(outputs: dict[str, str], browser: requests.Session, name: s
 
 
 def versions(outputs: dict[str, str], token: str | None) -> int:
-    """Return the status of an API request: 404, if the authorizer accepts the token, because the task does not exist."""
+    """Return the status of an API request: 404, if the authorizer accepts the token,
+    because the task does not exist.
+    """
     headers = {} if token is None else {"Authorization": f"Bearer {token}"}
     url = f"{outputs['ApiUrl']}/models/no-such-task/versions"
     return requests.get(url, headers=headers, timeout=SECONDS).status_code

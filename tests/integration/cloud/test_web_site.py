@@ -1,4 +1,6 @@
-"""The web site as a browser receives it: from the second listener, over keep-alive connections, with the deployed API on the same host."""
+"""The web site as a browser receives it: from the second listener, over keep-alive connections,
+with the deployed API on the same host.
+"""
 
 import http.client
 import json

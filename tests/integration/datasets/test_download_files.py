@@ -18,7 +18,10 @@ FIRST, SECOND, THIRD, FOURTH = public.MNIST.digests
 
 @pytest.fixture
 def origin(tmp_path, monkeypatch):
-    """A server that notes each request's file and first byte. It ends the file `cut` after 1,000 bytes, and moves ranges by `shift`."""
+    """A server that notes each request's file and first byte.
+
+    It ends the file `cut` after 1,000 bytes, and moves ranges by `shift`.
+    """
     state = SimpleNamespace(
         asked=[], cut=None, has_ranges=True, shift=0, files=tmp_path / "files", cache=tmp_path / "edgetrain/datasets"
     )

@@ -1,4 +1,6 @@
-"""A device takes the seat of one that has stopped, and trains a large model over a link that breaks, although it is killed."""
+"""A device takes the seat of one that has stopped, and trains a large model over a link that breaks,
+although it is killed.
+"""
 
 import threading
 from contextlib import closing

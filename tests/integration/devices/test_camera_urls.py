@@ -24,7 +24,9 @@ IMAGE = b"an image"
 
 
 class Camera(BaseHTTPRequestHandler):
-    """`/ALGORITHM` wants digest authentication (RFC 7616), `/ENCODING` basic authentication, and `/to/URL` redirects."""
+    """`/ALGORITHM` wants digest authentication (RFC 7616), `/ENCODING` basic authentication,
+    and `/to/URL` redirects.
+    """
 
     def do_GET(self):
         given = self.headers.get("Authorization", "")

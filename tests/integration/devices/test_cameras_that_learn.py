@@ -1,4 +1,7 @@
-"""The whole loop: three devices train a detector with masks, measure it and run it. No image and no box reaches the cloud."""
+"""The whole loop: three devices train a detector with masks, measure it and run it.
+
+No image and no box reaches the cloud.
+"""
 
 import base64
 import io
@@ -49,7 +52,7 @@ class Marks(Detection):
 
         steps = [layers.Conv2D(16, 3, strides=stride, padding="same", activation="relu") for stride in (2, 2, 1, 1)]
         return Sequential([layers.Input(self.x.shape), layers.Rescaling(1 / 64, -2.0), *steps, answer_layer(len(self.labels))])
-"""
+"""  # noqa: E501
 
 
 @dataclass(frozen=True)

@@ -1,4 +1,6 @@
-"""A real device process with the deployed API: it enrols, watches a folder, follows roll-outs, keeps a working version, and is revoked."""
+"""A real device process with the deployed API: it enrols, watches a folder, follows roll-outs, keeps a working version,
+and is revoked.
+"""
 
 import hashlib
 import json

@@ -1,4 +1,6 @@
-"""Devices learn a forecast from their own logs, without labels or an import, and a schedule renews it when these grow."""
+"""Devices learn a forecast from their own logs, without labels or an import,
+and a schedule renews it when these grow.
+"""
 
 import json
 import subprocess
@@ -22,7 +24,10 @@ HOURS = 600
 
 
 def write_logs(devices, hours):
-    """Write the first hours of two meters whose levels differ a thousandfold. After a while, a heater cycles, and the use rises."""
+    """Write the first hours of two meters whose levels differ a thousandfold.
+
+    After a while, a heater cycles, and the use rises.
+    """
     winter = np.maximum(np.arange(HOURS) - FIRST_HOURS, 0)
     for seed, (device, level) in enumerate(zip(devices, (1, 1000), strict=True)):
         meter = make_meter(HOURS, seed, level)

@@ -1,4 +1,6 @@
-"""A task from a sample that lacks a class and a category: the run's figure holds for untouched rows, and its advice works."""
+"""A task from a sample that lacks a class and a category: the run's figure holds for untouched rows,
+and its advice works.
+"""
 
 from contextlib import ExitStack
 

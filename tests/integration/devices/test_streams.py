@@ -1,4 +1,6 @@
-"""A device trains on its own log without an import, answers a pipe as the file is answered, and trains on the windows that it has kept."""
+"""A device trains on its own log without an import, answers a pipe as the file is answered,
+and trains on the windows that it has kept.
+"""
 
 import json
 import subprocess

@@ -12,7 +12,10 @@ __all__ = ["player"]  # fixtures
 
 @pytest.fixture
 def once(tmp_path: Path) -> Callable[[str], str]:
-    """Return a function that generates a fault for the first call only. Functions and tests share files on this machine."""
+    """Return a function that generates a fault for the first call only.
+
+    Functions and tests share files on this machine.
+    """
 
     def fault(statement: str) -> str:
         mark = tmp_path / "happened"

@@ -50,7 +50,10 @@ def usual(player: Player) -> Player:
 
 @pytest.mark.account("Time: a round's overhead")
 def test_a_rounds_overhead_can_be_measured_from_its_records(usual: Player, record_property: Record) -> None:
-    """The overhead is a round's time without the training of a client. The first round has cold starts, and the last no successor."""
+    """The overhead is a round's time without the training of a client.
+
+    The first round has cold starts, and the last no successor.
+    """
     rounds = read_facts(usual.federation, "usual").rounds
     assert all(round_.client_seconds and round_.sealed_at and round_.evaluated_at for round_ in rounds)
     phases = durations(rounds)[1:-1]

@@ -195,7 +195,10 @@ def _play_on(player: Player, where: dict) -> None:
 
 
 def _restore(player: Player, key: str, seed: int) -> None:
-    """Import the data again. Modified objects are deleted first, because an import rejects other content under its keys."""
+    """Import the data again.
+
+    Modified objects are deleted first, because an import rejects other content under its keys.
+    """
     bucket = player.federation.outputs.data_bucket
     player.cloud.connection.client("s3").delete_object(Bucket=bucket, Key=key)
     player.data(clients=4, seed=seed)

@@ -1,4 +1,6 @@
-"""The predictor gives the answers of Keras's own `predict` for the kinds of tasks that `tests/e2e/test_whole_life.py` lacks."""
+"""The predictor gives the answers of Keras's own `predict` for the kinds of tasks that
+`tests/e2e/test_whole_life.py` lacks.
+"""
 
 import numpy as np
 import pytest

@@ -1,4 +1,6 @@
-"""Secure aggregation as it is deployed: functions and a device mask their updates, and the model has the bytes of a plain run."""
+"""Secure aggregation as it is deployed: functions and a device mask their updates,
+and the model has the bytes of a plain run.
+"""
 
 from pathlib import Path
 

@@ -1,4 +1,6 @@
-"""A strategy with a state, FedProx and a schedule in the deployed state machine: stopped, resumed, and recomputed from stored objects."""
+"""A strategy with a state, FedProx and a schedule in the deployed state machine:
+stopped, resumed, and recomputed from stored objects.
+"""
 
 import hashlib
 import json

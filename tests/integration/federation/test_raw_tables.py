@@ -125,7 +125,10 @@ def test_a_killed_worker_ends_in_a_sentence():
 def test_the_workers_of_a_killed_simulation_end(tmp_path):
     (tmp_path / "mean.py").write_text(MEAN)
     numbers_in(tmp_path / "clients" / "north", range(5))
-    script = "import edgetrain, os; edgetrain.simulate('mean.py', data='clients', processes=1, on_round=lambda _: os.kill(os.getpid(), 9))"
+    script = (
+        "import edgetrain, os; edgetrain.simulate('mean.py', data='clients', processes=1, on_round=lambda _: "
+        "os.kill(os.getpid(), 9))"
+    )
     options = {"cwd": tmp_path, "env": os.environ | {"TMPDIR": str(tmp_path)}, "timeout": 300}
     # This returns only when the workers have closed their output, too.
     ended = subprocess.run([sys.executable, "-c", script], capture_output=True, check=False, **options)

@@ -86,7 +86,10 @@ def open_round(tickets: TicketStore, run: str, goal: int) -> OpenRound:
 
 
 def retry_conflicts(write: Callable[..., Any], *arguments: Any) -> Any:
-    """Repeat a write whose own attempts have all met a conflict, as devices and the state machine do. A busy machine needs that."""
+    """Repeat a write whose own attempts have all met a conflict, as devices and the state machine do.
+
+    A busy machine needs that.
+    """
     for _ in range(RETRIES):
         try:
             return write(*arguments)

@@ -144,7 +144,9 @@ def test_stopping_a_run_stops_the_execution_that_plays_it(player: Player, tmp_pa
 
 
 def test_an_execution_that_lost_its_run_hands_nothing_over(player: Player) -> None:
-    """Two separate executions of one run: the second one takes over its row, the first one reports that, and the run is consistent."""
+    """Two separate executions of one run: the second one takes over its row, the first one reports that,
+    and the run is consistent.
+    """
     player.data(clients=4, seed=1)
     given = {**GIVEN, "run_id": "two-raw", "rounds_per_execution": 1, "rounds": 3}
     first = player.start("two-raw", **given)
@@ -197,7 +199,9 @@ def test_two_runs_at_once_do_not_meet(player: Player) -> None:
 
 
 def _bytes_of(player: Player, run: RunDocument) -> dict[str, str]:
-    """Return the SHA-256 of every global model and state array, computed from the stored objects, and of the published version."""
+    """Return the SHA-256 of every global model and state array, computed from the stored objects,
+    and of the published version.
+    """
     keys_of = [key for round_ in run.rounds for key in (round_.next_global_key, *(array.key for array in round_.state))]
     found = {key.split("/", 2)[2]: hashlib.sha256(player.federation.runs.get(key)).hexdigest() for key in keys_of}
     assert run.model.key is not None

@@ -65,7 +65,9 @@ class Refused(Exception):
 
 @dataclass
 class Callers:
-    """All clients of the API: a user with an image, a reviewer, an operator, a device, a site, and a browser that trains."""
+    """All clients of the API: a user with an image, a reviewer, an operator, a device, a site,
+    and a browser that trains.
+    """
 
     api: DeployedApi
     folder: Path
@@ -74,7 +76,10 @@ class Callers:
     operator: dict[str, str]
 
     def first_refused(self, number: int) -> str | None:
-        """Call each route, and return the function of the first one that fails, or None. `number` generates new images."""
+        """Call each route, and return the function of the first one that fails, or None.
+
+        `number` generates new images.
+        """
         self._forget_browsers()
         try:
             self._ask_as_people(number)
@@ -130,7 +135,9 @@ class Callers:
             self._fetch("DownloadModel", file["url"])
 
     def _ask_about_models(self) -> None:
-        """An operator rolls out a version that is not signed yet, and starts a promotion, which is stopped before it changes anything."""
+        """An operator rolls out a version that is not signed yet, and starts a promotion,
+        which is stopped before it changes anything.
+        """
         cloud = self.api.cloud
         signature = keys.model_file(TASK, 1, keys.SIGNATURE_FILE)
         cloud.connection.client("s3").delete_object(Bucket=self.api.outputs.models_bucket, Key=signature)
@@ -237,7 +244,10 @@ class Callers:
         return device
 
     def _ask_in_a_round(self, device: DeviceApi, number: int) -> None:
-        """An administrator starts, follows and stops a run. Meanwhile, a browser joins, and a device sends an update."""
+        """An administrator starts, follows and stops a run.
+
+        Meanwhile, a browser joins, and a device sends an update.
+        """
         run_id = f"granted-{number}"
         given = {"task": DIGITS, "run_id": run_id, "rounds": 1, "cohort": {"lambda": 1, "device": 2}}
         planned = self._ask("PlanRun", "POST", "/plans", json=given, headers=self.operator).json()
@@ -267,7 +277,10 @@ class Callers:
         self._ask("StopRun", "POST", f"/runs/{run_id}/stop", headers=self.reviewer)
 
     def _ask_as_site(self, number: int) -> None:
-        """A site on a server joins, uploads an update by its URL as if it were large, and leaves. Another one never answers."""
+        """A site on a server joins, uploads an update by its URL as if it were large, and leaves.
+
+        Another one never answers.
+        """
         name = f"granted-site-{number}"
         key = new_key()
         http = UrllibHttp()
@@ -374,7 +387,8 @@ def of_the_api(statement: Statement) -> bool:
     of_a_route &= short(statement.role) != "RunSchedulesFunctionRole"
     # The site here is a server. One in an account gets a trial wake-up when it joins (tests/integration/sites).
     is_used = asked_for and WAKE_PREFIX not in statement.text
-    # Updates in parts and rounds that are full are in tests/integration/devices/test_bad_links.py, and in sites/test_large_model.py.
+    # Updates in parts and rounds that are full are in tests/integration/devices/test_bad_links.py,
+    # and in sites/test_large_model.py.
     is_used &= keys.UPLOADS_PREFIX not in statement.text or "updates/" in statement.text
     is_used &= not (
         statement.actions == ("dynamodb:Query",) and "GetNextTask" in statement.role and "TICKETS" in statement.text

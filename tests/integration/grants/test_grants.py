@@ -15,8 +15,9 @@ from tests.helpers.cloud.roles import KNOWN, Statement, chosen, is_by_a_service,
 from tests.helpers.cloud.session import say
 
 SAMPLE: Final = 3
-#: Permissions that other runs need (tests/infrastructure/test_steps_and_grants.py executes them): a resumed run with updates of
-#: devices, a round with abandoned parts of an upload, and the report of a run whose last round was not closed.
+#: Permissions that other runs need (tests/infrastructure/test_steps_and_grants.py executes them):
+#: a resumed run with updates of devices, a round with abandoned parts of an upload,
+#: and the report of a run whose last round was not closed.
 OF_OTHER_RUNS: Final = [
     "InviteDevicesFunctionRole: states:SendTaskSuccess",
     "SealRoundFunctionRole: s3:DeleteObjectVersion",
@@ -29,9 +30,10 @@ OF_A_TASKS_DEVICES: Final = ("CHECK-INS", row_keys.DYNAMO_DEVICES, row_keys.DYNA
 def of_the_federation(statement: Statement) -> bool:
     """Return whether the statement belongs to the federation.
 
-    Not FailRun, which a successful run does not execute; not what only private runs, sites, `promote` and clients with state need
-    (tests/infrastructure/test_steps_and_grants.py executes them); and not what only runs with secure aggregation need
-    (tests/infrastructure/test_mask_keeper.py): here one client sends wrong numbers, which masks would hide.
+    Not FailRun, which a successful run does not execute; not what only private runs,
+    sites, `promote` and clients with state need (tests/infrastructure/test_steps_and_grants.py executes them);
+    and not what only runs with secure aggregation need (tests/infrastructure/test_mask_keeper.py):
+    here one client sends wrong numbers, which masks would hide.
     """
     return (
         "EdgetrainFederated" in statement.role
@@ -48,7 +50,8 @@ def of_the_federation(statement: Statement) -> bool:
             "EvaluateModel" in statement.role
             and any(name in statement.text for name in ("EVALUATIONS", "ATTENTION", "ROLLOUTS"))
         )
-        # Only a run on a task's own devices, or one that misses a device, needs these (tests/infrastructure/test_steps_and_grants.py).
+        # Only a run on a task's own devices, or one that misses a device,
+        # needs these (tests/infrastructure/test_steps_and_grants.py).
         and not (
             any(name in statement.role for name in ("StartRun", "SealRound", "EvaluateModel"))
             and any(name in statement.text for name in OF_A_TASKS_DEVICES)
@@ -69,7 +72,10 @@ def of_the_federation(statement: Statement) -> bool:
 
 @pytest.fixture(scope="module")
 def needed_ones(granted: Granted) -> list[Statement]:
-    """Return the statements that runs in this cloud needed. Without permission to write logs, a run still succeeds, as on AWS."""
+    """Return the statements that runs in this cloud needed.
+
+    Without permission to write logs, a run still succeeds, as on AWS.
+    """
     return [
         statement
         for statement in needed(granted.roles.statements(), granted.observed)

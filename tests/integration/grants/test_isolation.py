@@ -15,7 +15,8 @@ from tests.helpers.cloud.granted import NAME as RUN
 from tests.helpers.cloud.player import TASK, Player
 from tests.helpers.cloud.target import in_an_account
 
-#: Replaces a handler: performs the event's request in a session with the event's tags, or without tags in the function's own role.
+#: Replaces a handler: performs the event's request in a session with the event's tags,
+#: or without tags in the function's own role.
 PROBE = """
 import os
 import boto3

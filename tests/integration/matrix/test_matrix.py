@@ -1,4 +1,6 @@
-"""Each combination of input, model, target, place and protection learns and serves the same answers, or is refused with a remedy."""
+"""Each combination of input, model, target, place and protection learns and serves the same answers,
+or is refused with a remedy.
+"""
 
 import pytest
 

@@ -1,8 +1,9 @@
 """Execute the Dockerfile's steps for `serve` in a new virtual environment and a separate folder.
 
-This checks that the locked packages install with their hashes, that the copied files are sufficient for the program, and that the entry
-point starts, responds and ends as SageMaker requires. As in a serverless endpoint, the program is not root, and cannot write to its
-files, its model or its home. This does not check the base image (its Python, C library and CA certificates), or `docker build` itself.
+This checks that the locked packages install with their hashes, that the copied files are sufficient for the program,
+and that the entry point starts, responds and ends as SageMaker requires.
+As in a serverless endpoint, the program is not root, and cannot write to its files, its model or its home.
+This does not check the base image (its Python, C library and CA certificates), or `docker build` itself.
 """
 
 import json
@@ -234,7 +235,8 @@ def test_nothing_of_the_checkout_or_of_tensorflow_is_in_it(image, container, pho
 
 def test_it_can_read_a_table(image):
     program = (
-        "from pathlib import Path; from edgetrain.inputs.tables.reading import Reading, read_table; import edgetrain.inputs.tables.dates;"
+        "from pathlib import Path; from edgetrain.inputs.tables.reading import Reading, read_table; "
+        "import edgetrain.inputs.tables.dates;"
         "print(read_table(Path('body'), Reading(), b'Heat;Line\\n81,5;B\\n').names)"
     )
     done = image.run("-c", program)
@@ -243,7 +245,10 @@ def test_it_can_read_a_table(image):
 
 def test_what_is_under_way_is_answered_before_it_ends(container, photograph):
     """SageMaker and Docker send SIGTERM."""
-    head = f"POST /invocations HTTP/1.1\r\nHost: model\r\nContent-Type: image/jpeg\r\nContent-Length: {len(photograph)}\r\n"
+    head = (
+        "POST /invocations HTTP/1.1\r\nHost: model\r\nContent-Type: image/jpeg\r\n"
+        f"Content-Length: {len(photograph)}\r\n"
+    )
     with ExitStack() as stack:
         address = LOOPBACK, urlsplit(container.url).port
         callers = [stack.enter_context(socket.create_connection(address, timeout=60)) for _ in range(8)]

@@ -1,4 +1,5 @@
-"""The README's path on AWS: set up, train, promote, and ask for a prediction and a detection through the web app's host.
+"""The README's path on AWS: set up, train, promote, and ask for a prediction and a detection through the
+web app's host.
 
 Then `doctor --deployed`, and a device that trains and gets a roll-out.
 """

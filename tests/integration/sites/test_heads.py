@@ -1,4 +1,6 @@
-"""A model with three heads trains, is judged and answers by head in a simulation, in the cloud, centrally, at sites and on devices."""
+"""A model with three heads trains, is judged and answers by head in a simulation, in the cloud, centrally,
+at sites and on devices.
+"""
 
 import io
 import json

@@ -1,4 +1,6 @@
-"""A trainer that is a detector learns at two sites, gets their AP and a verdict, is served, and runs on devices with ONNX Runtime."""
+"""A trainer that is a detector learns at two sites, gets their AP and a verdict, is served,
+and runs on devices with ONNX Runtime.
+"""
 
 import json
 from contextlib import chdir

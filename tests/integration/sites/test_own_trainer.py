@@ -1,4 +1,7 @@
-"""The example in scikit-learn trains on devices, and in a site's job, with masks. A file beside its code reaches them."""
+"""The example in scikit-learn trains on devices, and in a site's job, with masks.
+
+A file beside its code reaches them.
+"""
 
 import io
 import os

@@ -1,4 +1,6 @@
-"""A site in a second account and region, deployed and joined by its owner's commands: `make test-aws` with `--site-profile`."""
+"""A site in a second account and region, deployed and joined by its owner's commands:
+`make test-aws` with `--site-profile`.
+"""
 
 import json
 import subprocess
@@ -163,7 +165,10 @@ def test_not_even_the_owner_changes_the_audit_log_or_reads_the_key(site: Deploye
 
 @pytest.mark.account("Sites: the function that trains reaches only its buckets")
 def test_the_function_that_trains_reaches_neither_the_internet_nor_another_bucket(site: Deployed, cloud: Cloud) -> None:
-    """The other bucket admits the function's role, so only the VPC's endpoint can refuse. The internet is the session's own API."""
+    """The other bucket admits the function's role, so only the VPC's endpoint can refuse.
+
+    The internet is the session's own API.
+    """
     function = site.training_function()
     data, other = buckets_of(prefix_of())
     store_digits(site.owner, other)

@@ -1,4 +1,6 @@
-"""An autoencoder of series trains and answers in its shape in a simulation, in the cloud, centrally, at sites and on devices."""
+"""An autoencoder of series trains and answers in its shape in a simulation, in the cloud, centrally,
+at sites and on devices.
+"""
 
 import json
 import subprocess
@@ -21,7 +23,7 @@ from keras import layers
 labels = ("heat", "wind")
 model = keras.Sequential([keras.Input((6, 2)), layers.Conv1D(4, 3, padding="same"), layers.BatchNormalization(), layers.Dense(2)])
 model.compile(keras.optimizers.Adam(0.02), "mse", metrics=["mse"])
-"""
+"""  # noqa: E501
 SERIES = np.random.default_rng(0).normal(size=(200, 6, 2)).astype(np.float32)
 
 

@@ -284,7 +284,9 @@ def test_four_hospitals_give_the_model_of_a_simulation(request, tmp_path):
 
 
 def rows_in(first: dict, second: dict, rows: np.ndarray) -> set[tuple]:
-    """Return the rows that the difference of two models shows: a unit's weights change by its bias's change times the input."""
+    """Return the rows that the difference of two models shows:
+    a unit's weights change by its bias's change times the input.
+    """
     change = [np.float64(first[name]) - second[name] for name in first]
     kernel = next(array for array in change if array.shape == (len(MEASURES), UNITS))
     bias = next(array for array in change if array.shape == (UNITS,))

@@ -1,4 +1,6 @@
-"""A verdict has scikit-learn's figures for the same answers: in a simulation, in the cloud, on files, and at two sites."""
+"""A verdict has scikit-learn's figures for the same answers: in a simulation, in the cloud, on files,
+and at two sites.
+"""
 
 import html
 import re
@@ -127,7 +129,10 @@ def test_the_figures_are_the_same_by_every_entrance(cloud_dir: Path, tmp_path: P
 @pytest.mark.parametrize(
     "options",
     [
-        "--csv one.csv --clients 3 --alpha 0.5 --label-column kind --ignore-column x0 --missing=-999 --test-share 0.25 --seed 4",
+        (
+            "--csv one.csv --clients 3 --alpha 0.5 --label-column kind --ignore-column x0 --missing=-999 "
+            "--test-share 0.25 --seed 4"
+        ),
         "--images classes --clients 2",
     ],
 )

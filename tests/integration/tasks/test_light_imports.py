@@ -43,7 +43,8 @@ def test_a_build_from_the_cache_needs_no_tensorflow(tmp_path):
     built = BuiltProgram(task.name, "cnn", built_programs.program_id_of(files), spec, files)
     built_programs.write_entry(tmp_path / task.name / built_programs.entry_key(task, "cnn"), built)
     program = (
-        "import sys; from pathlib import Path; from edgetrain.tasks import registry; from edgetrain.tasks.compiler import building;"
+        "import sys; from pathlib import Path; from edgetrain.tasks import registry; "
+        "from edgetrain.tasks.compiler import building;"
         "built = building.load_or_build(registry.get_task('digits'), cache=Path(sys.argv[1]));"
         f"assert built.program_id == {built.program_id!r}"
     )
@@ -69,7 +70,7 @@ model = Own(x, keras.layers.Dense(int(os.environ["CLASSES"]))(keras.layers.Flatt
 
 def load():
     return np.random.randint(0, ROWS, (60, 2)), np.arange(60) % 2
-"""
+"""  # noqa: E501
 USE = """
 import json, sys
 from pathlib import Path

@@ -14,7 +14,8 @@ GRADIENTS = 'client = edgetrain.ClientSettings(epochs=2)\nrun_defaults = RunDefa
 
 def prepare(folder, network="Dense(3)", more="", doc=""):
     (folder / "mine.py").write_text(
-        f'"""{doc}"""\nimport edgetrain, keras\nfrom keras.layers import *\nfrom edgetrain.contracts import RunDefaults\n'
+        f'"""{doc}"""\nimport edgetrain, keras\nfrom keras.layers import *\n'
+        "from edgetrain.contracts import RunDefaults\n"
         f"model = keras.Sequential([Input((4,)), {network}])\nlearner = edgetrain.Linear()\n{more}"
     )
     with prepared(task_of_file(folder / "mine.py"), "model") as model:

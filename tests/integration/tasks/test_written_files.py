@@ -1,4 +1,6 @@
-"""The files that Edgetrain writes for users: tasks name only the declared API, and Keras models load without Edgetrain."""
+"""The files that Edgetrain writes for users: tasks name only the declared API,
+and Keras models load without Edgetrain.
+"""
 
 import ast
 import inspect

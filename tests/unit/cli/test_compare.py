@@ -69,7 +69,8 @@ def document() -> ComparisonDocument:
 def test_the_table(document) -> None:
     lines = markdown(document).splitlines()
     assert lines[0] == (
-        "Task femnist, model small (117,694 parameters): 20,070 generated examples of 100 clients, 2,233 test examples. "
+        "Task femnist, model small (117,694 parameters): 20,070 generated examples of 100 clients, "
+        "2,233 test examples. "
         "Federated: 40 rounds of 10 clients, 2 local epochs, fedavg, seed 3 (run run-1)."
     )
     cells = [[cell.strip() for cell in line.strip("|").split("|")] for line in lines[2:7]]

@@ -1,4 +1,6 @@
-"""Every kind of AWS profile works, or commands and the doctor name the cause and the remedy. botocore is real, and AWS is a fake."""
+"""Every kind of AWS profile works, or commands and the doctor name the cause and the remedy.
+botocore is real, and AWS is a fake.
+"""
 
 import hashlib
 import json
@@ -43,7 +45,9 @@ def printing(document: Any) -> str:
 
 
 class Aws:
-    """Answers botocore's requests, and notes the key that has signed each. `refusals` has a code and a message for an action."""
+    """Answers botocore's requests, and notes the key that has signed each.
+    `refusals` has a code and a message for an action.
+    """
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder

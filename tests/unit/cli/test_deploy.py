@@ -1,4 +1,6 @@
-"""`edgetrain deploy`, with an account and programs that only record. tests/walkthroughs/test_aws.py runs the real ones."""
+"""`edgetrain deploy`, with an account and programs that only record.
+tests/walkthroughs/test_aws.py runs the real ones.
+"""
 
 import errno
 import json
@@ -211,7 +213,9 @@ def test_options_reach_the_synthesis_and_the_setup(edgetrain_, world, typed, var
 
 @pytest.fixture
 def existing(monkeypatch, world):
-    """Return a function that gives a new account these endpoints. tests/infrastructure/test_endpoint_updates.py tries many more."""
+    """Return a function that gives a new account these endpoints.
+    tests/infrastructure/test_endpoint_updates.py tries many more.
+    """
     quotas = {"serverless total concurrency": 10, "number of serverless endpoints": 5}
 
     def give(others=(), **deployed):

@@ -124,7 +124,10 @@ def test_a_good_account() -> None:
             {"servicequotas__list_service_quotas": {"Quotas": [{"QuotaName": SERVERLESS, "Value": 7.0}]}},
             "serverless concurrency",
             "fail",
-            "needs 8 (4 + 2 + 2) request an increase (Service Quotas, SageMaker), or deploy with -c serverless_concurrency=2",
+            (
+                "needs 8 (4 + 2 + 2) request an increase (Service Quotas, SageMaker), "
+                "or deploy with -c serverless_concurrency=2"
+            ),
         ),
         (
             {"servicequotas__list_service_quotas": {"Quotas": [{"QuotaName": SERVERLESS, "Value": 2.0}]}},

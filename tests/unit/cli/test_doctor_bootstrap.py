@@ -1,4 +1,6 @@
-"""The doctor judges a bootstrap as the CDK does, and lets `edgetrain deploy` bootstrap only an account that has none."""
+"""The doctor judges a bootstrap as the CDK does, and lets `edgetrain deploy` bootstrap only an account
+that has none.
+"""
 
 import json
 from pathlib import Path

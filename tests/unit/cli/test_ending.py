@@ -27,7 +27,7 @@ def command():
 
 sys.modules["edgetrain.cli.app"] = types.SimpleNamespace(app=command)
 main()
-"""
+"""  # noqa: E501
 
 
 @pytest.mark.parametrize(

@@ -88,7 +88,10 @@ def test_promote_says_if_no_endpoint_will_answer(edgetrain_, succeeding, monkeyp
 
 
 def test_every_option_reaches_its_field(edgetrain_, succeeding):
-    words = "--rounds 3 --clients-per-round 5 --strategy fedavg --server-learning-rate 0.5 --weighting uniform --target loss=0.2"
+    words = (
+        "--rounds 3 --clients-per-round 5 --strategy fedavg --server-learning-rate 0.5 --weighting uniform "
+        "--target loss=0.2"
+    )
     words += " --seed 9 --run-id r --epochs 2 --batch-size 8 --learning-rate 0.05 --min-clients 4 --round-timeout 60"
     outcome = edgetrain_("federate", "--task", "digits", *words.split(), "--max-concurrency", "2")
     assert outcome.code == 0

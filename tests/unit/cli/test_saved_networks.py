@@ -1,4 +1,6 @@
-"""A saved Keras model gets its formats from its stored architecture, without its task and without running code from the folder."""
+"""A saved Keras model gets its formats from its stored architecture,
+without its task and without running code from the folder.
+"""
 
 import json
 import shutil

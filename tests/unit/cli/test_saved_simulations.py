@@ -1,4 +1,6 @@
-"""From a table to a saved model and its predictions: what is kept, what is printed, and that the short cuts change no result."""
+"""From a table to a saved model and its predictions: what is kept, what is printed,
+and that the short cuts change no result.
+"""
 
 import errno
 import shlex

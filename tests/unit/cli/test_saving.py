@@ -1,4 +1,7 @@
-"""`Result.save`: what it replaces and spares, and a saved simulation as a version. `test_saved_networks.py` has the formats."""
+"""`Result.save`: what it replaces and spares, and a saved simulation as a version.
+
+`test_saved_networks.py` has the formats.
+"""
 
 import json
 import shutil

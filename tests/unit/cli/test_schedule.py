@@ -77,8 +77,8 @@ def test_an_attempt_now_is_shown_and_moves_no_regular_time(schedule, cloud, monk
     monkeypatch.setattr(acting.time, "sleep", lambda _: cloud.finish(dollars=2))
     assert "03:00 UTC" in schedule(f"{WEEKLY} --at 3:00").stdout
     assert schedule(f"{WEEKLY} --stages 10,100 --now").stdout == (
-        "toy: in stages (version 2): accuracy is 0.9000, compared with 0.8000 for version 1: no worse. Both were measured on the "
-        "imported test set, with 100 examples. It goes live after the last stage of its roll-out.\n"
+        "toy: in stages (version 2): accuracy is 0.9000, compared with 0.8000 for version 1: no worse. Both were "
+        "measured on the imported test set, with 100 examples. It goes live after the last stage of its roll-out.\n"
     )
     schedule(f"{WEEKLY} --stages 10,100")
     cloud.pass_stages()

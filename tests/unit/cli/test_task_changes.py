@@ -96,8 +96,8 @@ def test_other_labels_are_refused_with_the_command_that_repairs_it(
         outcome = edgetrain_(*words, "--task", str(file))
         assert outcome.code == 2
         assert outcome.sentence == (
-            f"the data of task 'flowers' were imported for the labels low, middle, high, and {file} has high, middle, low: "
-            f"import them again with `edgetrain data import --task '{file}' --csv DIR`"
+            f"the data of task 'flowers' were imported for the labels low, middle, high, and {file} has high, middle, "
+            f"low: import them again with `edgetrain data import --task '{file}' --csv DIR`"
         )
     assert (built, program(federation)) == ([], before)
     assert edgetrain_("data", "import", "--task", str(file), "--csv", str(file.parent / "set")).code == 0

@@ -99,7 +99,8 @@ def test_a_task_shows_the_size_of_an_update(edgetrain_, tmp_path):
     file = tmp_path / "porch.py"
     file.write_text(
         "from keras import Input, Sequential, layers\n"
-        "model = Sequential([Input((499,)), layers.Dense(140, trainable=False), layers.Dense(10), layers.Dense(9, use_bias=False)])\n"
+        "model = Sequential([Input((499,)), layers.Dense(140, trainable=False), layers.Dense(10), layers.Dense(9, "
+        "use_bias=False)])\n"
     )
     output = edgetrain_("tasks", "show", str(file)).stdout
     assert "1,500 parameters (6.0 kB)" in output

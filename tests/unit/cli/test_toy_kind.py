@@ -1,4 +1,7 @@
-"""A kind of input that only this file knows works by every entrance. In a `.beads` file, every `length` bytes are an example."""
+"""A kind of input that only this file knows works by every entrance.
+
+In a `.beads` file, every `length` bytes are an example.
+"""
 
 import base64
 import io

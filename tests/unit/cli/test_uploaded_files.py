@@ -1,4 +1,6 @@
-"""The files that are uploaded with a task, and the stray files that earlier releases uploaded because cells named them."""
+"""The files that are uploaded with a task, and the stray files that earlier releases uploaded because
+cells named them.
+"""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -30,7 +32,9 @@ CHANGED = "has changed"
 
 @pytest.fixture
 def imported(edgetrain_: Edgetrain, federation: Federation, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Outcome:
-    """Generate a task from tables whose cells name files, let its code read `depth.txt`, and return the outcome of its second import."""
+    """Generate a task from tables whose cells name files, let its code read `depth.txt`,
+    and return the outcome of its second import.
+    """
     monkeypatch.chdir(tmp_path)
     Path("notes").mkdir()
     for name in NOTES:
@@ -52,7 +56,10 @@ def imported(edgetrain_: Edgetrain, federation: Federation, tmp_path: Path, monk
 
 @pytest.fixture
 def earlier_key(federation: Federation, imported: Outcome) -> str:
-    """Store the task as release 0.7 did, with the notes in its checksum and in two versions of its archive. Return the archive's key."""
+    """Store the task as release 0.7 did, with the notes in its checksum and in two versions of its archive.
+
+    Return the archive's key.
+    """
     models = federation.models
     program = current_program(models, "fans")
     members = read_members(models.get(find_job_archive(models, program)))

@@ -1,4 +1,7 @@
-"""Every command that writes a user's file or folder, from one table, under every condition. `test_whole_files.py` has the rare ones."""
+"""Every command that writes a user's file or folder, from one table, under every condition.
+
+`test_whole_files.py` has the rare ones.
+"""
 
 import hashlib
 import io
@@ -56,7 +59,9 @@ RUN_ID = re.compile(r"(?<=soil-)[0-9a-f]{8}")
 
 @dataclass
 class Stage:
-    """The fixtures with which a row prepares its command. `shared` is a folder with a table, its task and a saved model."""
+    """The fixtures with which a row prepares its command.
+    `shared` is a folder with a table, its task and a saved model.
+    """
 
     patch: pytest.MonkeyPatch
     get_fixture: Callable[[str], Any]
@@ -247,7 +252,8 @@ WITHOUT_ROW = {
     **{f"demo-{name} --out": "an earlier name" for name in DEMOS[1:]},
     "device run --keep": "written through `Disk`, whose failures the tests of devices inject",
 }
-#: Options and arguments whose paths are only read, or have Edgetrain's own state. Commands that edit a policy have a row anyway.
+#: Options and arguments whose paths are only read, or have Edgetrain's own state.
+#: Commands that edit a policy have a row anyway.
 NOT_WRITTEN = {
     *(
         "--data",
@@ -291,7 +297,10 @@ class Trial:
         assert list_leftovers(self.here) == []
 
     def list_outputs(self) -> list[Path]:
-        """Return the written files. A simulation's buckets are left out, because only their owner may ever read them."""
+        """Return the written files.
+
+        A simulation's buckets are left out, because only their owner may ever read them.
+        """
         if not self.writer.is_folder:
             return [self.target]
         buckets = ("data/", "runs/", "models/")
@@ -378,7 +387,8 @@ def test_a_pipe_gets_what_a_file_would(trial):
     expected = trial.target.read_bytes()
     trial.target.unlink()
     os.mkfifo(trial.target)
-    # With this end open, the reader neither ends before the command has written, nor waits for a command that has failed.
+    # With this end open, the reader neither ends before the command has written,
+    # nor waits for a command that has failed.
     with ThreadPoolExecutor() as pool, io.FileIO(trial.target, "r+") as held, trial.target.open("rb") as pipe:
         received = pool.submit(pipe.read)
         try:
@@ -426,7 +436,10 @@ def test_after_a_kill_or_ctrl_c_the_state_is_whole_and_the_command_works_again(t
 
 
 def check_old_state(target: Path, old: dict[str, bytes], new: dict[str, bytes], recovered: Path) -> None:
-    """Check that a target has its old state. During an exchange of files it has a part of one state, and a journal to undo that."""
+    """Check that a target has its old state.
+
+    During an exchange of files it has a part of one state, and a journal to undo that.
+    """
     found = read_visible(target)
     if (target / UPDATE / JOURNAL).exists():
         assert not old or found.items() <= old.items() or found.items() <= new.items()

@@ -24,7 +24,9 @@ def settings(service: str) -> dict[str, str]:
 
 @pytest.fixture(autouse=True)
 def service(monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest) -> str:
-    """Return a separate service for each test, because a logger keeps the standard output that existed when it was created."""
+    """Return a separate service for each test, because a logger keeps the standard output that existed when
+    it was created.
+    """
     name = f"train_client_{request.node.name}"
     monkeypatch.setenv("POWERTOOLS_SERVICE_NAME", name)
     return name

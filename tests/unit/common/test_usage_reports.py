@@ -16,7 +16,8 @@ from tests.helpers.project import ROOT
 def test_libraries_that_are_imported_after_edgetrain_find_their_telemetry_off() -> None:
     code = (
         "import os, edgetrain; from huggingface_hub import constants; "
-        "print(constants.HF_HUB_DISABLE_TELEMETRY, os.environ['ORT_DISABLE_TELEMETRY'], os.environ['FLWR_TELEMETRY_ENABLED'])"
+        "print(constants.HF_HUB_DISABLE_TELEMETRY, os.environ['ORT_DISABLE_TELEMETRY'], "
+        "os.environ['FLWR_TELEMETRY_ENABLED'])"
     )
     environment = {name: value for name, value in os.environ.items() if name not in OPT_OUTS}
     assert subprocess.check_output([sys.executable, "-c", code], env=environment, text=True) == "True 1 0\n"

@@ -17,7 +17,10 @@ from tests.helpers.fakes.programs import SPEC
 ALARMING = {"loss": 2.0, "recall": 1.0, "auc": 0.5}
 USEFUL = {"loss": 0.3, "recall": 0.8, "auc": 0.9}
 LIVE = Manifest(task="toy", version=1, created_at="now", files=(), metrics=USEFUL, lineage={})
-WHY = "Models are compared by their AUC, because the recall can be perfect for a model that nearly always gives the same answer"
+WHY = (
+    "Models are compared by their AUC, because the recall can be perfect for a model that nearly always gives "
+    "the same answer"
+)
 
 
 @pytest.mark.parametrize("name", sorted(CLASS_METRICS.keys() & METRICS.keys()))

@@ -127,8 +127,14 @@ def test_a_year_that_is_a_property_is_no_clock_of_a_table(tmp_path):
 
 @pytest.mark.parametrize(
     ("header", "first", "step"),
-    [("time", 1_799_000_000, 3600), ("time", 2_024_010_100, 1), ("time", 1600, 4), ("time_ms", 1900, 1), ("time", 201_000, 7)],
-)  # fmt: skip
+    [
+        ("time", 1_799_000_000, 3600),
+        ("time", 2_024_010_100, 1),
+        ("time", 1600, 4),
+        ("time_ms", 1900, 1),
+        ("time", 201_000, 7),
+    ],
+)
 def test_numbers_that_only_begin_like_dates_stay_numbers(tmp_path, header, first, step):
     path = write_log(tmp_path / "log.csv", header, first + step * np.arange(ROWS))
     assert not find_log_clock(read_table(path, Reading()), ["heat"]).has_short_dates
@@ -161,8 +167,15 @@ def test_a_stream_reads_digits_row_by_row_and_a_saved_window_keeps_its_seconds(t
 
 @pytest.mark.parametrize(
     ("header", "form"),
-    [("Month", "%b-%y"), ("Month", "%y_%m"), ("Month", "%B"), ("month", "%m"), ("when", "%a %b %d %Y"), ("when", "%Y年%m月")],
-)  # fmt: skip
+    [
+        ("Month", "%b-%y"),
+        ("Month", "%y_%m"),
+        ("Month", "%B"),
+        ("month", "%m"),
+        ("when", "%a %b %d %Y"),
+        ("when", "%Y年%m月"),
+    ],
+)
 @pytest.mark.parametrize("given", [{"ahead": "1row", "label_column": "heat"}, {"window": "12rows"}], ids=str)
 def test_times_that_cannot_be_read_are_refused_by_name_until_they_are_ignored(tmp_path, header, form, given):
     path = tmp_path / "log.csv"

@@ -1,4 +1,7 @@
-"""COCO files in the forms that users and tools write. The result is the same, or a note or an error explains the difference."""
+"""COCO files in the forms that users and tools write.
+
+The result is the same, or a note or an error explains the difference.
+"""
 
 import json
 import os
@@ -216,7 +219,10 @@ REFUSED = {
     ),
     "shares": (
         change_all("annotations", bbox=[0.1, 0.2, 0.3, 0.4]),
-        r"all boxes are smaller than one pixel, such as \[0.1, 0.2, 0.3, 0.4\]: expected \[x, y, width, height\] in pixels",
+        (
+            r"all boxes are smaller than one pixel, such as \[0.1, 0.2, 0.3, 0.4\]: expected \[x, y, width, "
+            r"height\] in pixels"
+        ),
     ),
     "corners, as areas tell": (
         both(
@@ -354,20 +360,24 @@ def test_an_image_that_was_scaled_since_keeps_its_boxes_in_place(tmp_path):
     assert things(CocoFolder(file, folder))["a.jpg"][0] == ("dog", [50, 25, 100, 50], False)
 
 
-#: Upright, the image is 200 x 400 with the dog at [20, 300, 60, 80]. EXIF orientation 6 rotates the stored pixels clockwise by 90
-#: degrees.
+#: Upright, the image is 200 x 400 with the dog at [20, 300, 60, 80].
+#: EXIF orientation 6 rotates the stored pixels clockwise by 90 degrees.
 UPRIGHT = ("dog", [20, 300, 60, 80], False)
 TURNED = {
     "a program that turns images": ({"width": 200, "height": 400}, {"bbox": [20, 300, 60, 80]}, {}),
     "a program that does not": ({"width": 400, "height": 200}, {"bbox": [300, 120, 80, 60]}, {}),
     "a size from before the turn": ({"width": 400, "height": 200}, {"bbox": [20, 300, 60, 80]}, {}),
-    "Label Studio": ({"width": 400, "height": 200}, {"bbox": [20, 300, 60, 80], "segmentation": []}, {"contributor": "Label Studio"}),
+    "Label Studio": (
+        {"width": 400, "height": 200},
+        {"bbox": [20, 300, 60, 80], "segmentation": []},
+        {"contributor": "Label Studio"},
+    ),
     "Label Studio's outlines": (
         {"width": 400, "height": 200},
         {"bbox": [40, 150, 120, 40], "segmentation": [[40, 150, 160, 150, 160, 190]]},
         {"contributor": "Label Studio"},
     ),
-}  # fmt: skip
+}
 
 
 @pytest.mark.parametrize("how", TURNED)

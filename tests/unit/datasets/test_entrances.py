@@ -1,4 +1,7 @@
-"""Every kind of data gives the same examples at every entrance. A new format joins `KINDS`, a new entrance `ENTRANCES`."""
+"""Every kind of data gives the same examples at every entrance.
+
+A new format joins `KINDS`, a new entrance `ENTRANCES`.
+"""
 
 import os
 import subprocess

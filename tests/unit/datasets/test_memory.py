@@ -9,7 +9,8 @@ import pytest
 from benchmarks.speed.writers_files import write_leaf
 from tests.helpers.project import ROOT
 
-#: Imports a folder into a store that discards everything except what is read again, and prints the peak resident memory in kB.
+#: Imports a folder into a store that discards everything except what is read again,
+#: and prints the peak resident memory in kB.
 CHILD = """
 import dataclasses, re, sys
 from pathlib import Path

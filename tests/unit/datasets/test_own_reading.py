@@ -73,7 +73,10 @@ def test_a_wrong_file_is_refused(tmp_path: Path, more: str, message: str) -> Non
 
 def test_a_dataset_is_touched_only_by_the_trainer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "watching", SimpleNamespace(fetched=(fetched := [])))
-    watched = "import watching\ndef read(folder):\n    data = Numbers(folder)\n    data.fetched = watching.fetched\n    return data"
+    watched = (
+        "import watching\ndef read(folder):\n    data = Numbers(folder)\n    data.fetched = watching.fetched\n"
+        "    return data"
+    )
     program = reading_program(tmp_path, watched)
     folder = numbers_in(tmp_path / "data", range(40))
     examples = read_own(program, folder, Reader("north"), StableHoldOut(0.25))
@@ -149,7 +152,10 @@ def test_a_lazy_part_explains_how_to_get_the_whole(tmp_path: Path) -> None:
 
 
 def test_read_gets_the_split_and_the_client(tmp_path: Path) -> None:
-    more = "read = lambda folder, split, client, client_number, client_count, own=7: [split, client, client_number, client_count, own]"
+    more = (
+        "read = lambda folder, split, client, client_number, client_count, own=7: [split, client, client_number, "
+        "client_count, own]"
+    )
     examples = read(tmp_path, more)
     assert (given(tmp_path, examples.x), given(tmp_path, examples.test_x)[0]) == (["train", "north", 1, 3, 7], "test")
     with pytest.raises(UsageError, match="own splits define the test set"):

@@ -1,4 +1,7 @@
-"""The public data sets of arrays, from the folder that EDGETRAIN_DATASETS names. Downloads: tests/integration/datasets."""
+"""The public data sets of arrays, from the folder that EDGETRAIN_DATASETS names.
+
+Downloads: tests/integration/datasets.
+"""
 
 import gzip
 import hashlib

@@ -113,8 +113,8 @@ def test_lacking_classes_lead_the_warning_and_the_advice(is_poor):
     usual, verdict = (verdict_of(scores, one, is_federated=True, task="fans") for one in (whole, lacking))
     warning = "Warning: this model cannot answer the classes of 100 rows of the devices, because its task lacks them."
     advice = (
-        "Add the classes that the task lacks, which the owners' logs name, with `edgetrain tasks update fans --classes A,B`, "
-        "and train again."
+        "Add the classes that the task lacks, which the owners' logs name, "
+        "with `edgetrain tasks update fans --classes A,B`, and train again."
     )
     if is_poor:
         warning += usual.warning.replace("Warning: this", " This")

@@ -1,4 +1,7 @@
-"""Pascal VOC in the forms that users and tools write. The result is the same, or a note or an error explains the difference."""
+"""Pascal VOC in the forms that users and tools write.
+
+The result is the same, or a note or an error explains the difference.
+"""
 
 import pytest
 

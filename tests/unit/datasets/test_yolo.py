@@ -1,4 +1,7 @@
-"""YOLO in the forms that users and tools write. The result is the same, or a note or an error explains the difference."""
+"""YOLO in the forms that users and tools write.
+
+The result is the same, or a note or an error explains the difference.
+"""
 
 import pytest
 

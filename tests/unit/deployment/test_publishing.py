@@ -1,4 +1,6 @@
-"""`edgetrain web publish` with the embedded S3 and CloudFront: viewers' responses, and uploaded, retained and deleted files."""
+"""`edgetrain web publish` with the embedded S3 and CloudFront: viewers' responses, and uploaded,
+retained and deleted files.
+"""
 
 import json
 

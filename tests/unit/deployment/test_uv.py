@@ -35,7 +35,9 @@ def test_uvs_own_settings_come_first(pip_says: dict[str, str], monkeypatch: pyte
 
 
 def test_more_indexes_count_in_addition_to_a_custom_index(pip_says: dict[str, str]) -> None:
-    """Without a default index, they are ignored: they could shadow the public index with other files than the locked ones."""
+    """Without a default index, they are ignored:
+    they could shadow the public index with other files than the locked ones.
+    """
     pip_says["extra-index-url"] = "https://one.example\nhttps://two.example"
     assert "UV_INDEX" not in uv.uv_environment()
     pip_says["index-url"] = MIRROR
@@ -58,7 +60,9 @@ def test_the_certificates_that_pip_reads(pip_says: dict[str, str], monkeypatch: 
 
 
 def test_pip_is_asked_for_its_options(tmp_path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """pip reads a configuration file with options for all commands and for installations, and an environment variable."""
+    """pip reads a configuration file with options for all commands and for installations,
+    and an environment variable.
+    """
     file = tmp_path / "pip.conf"
     file.write_text(
         f"[global]\nindex-url = https://other.example\nproxy = a\n[install]\nindex-url = {MIRROR}\nproxy = b\n"

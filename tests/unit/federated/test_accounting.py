@@ -35,7 +35,9 @@ def test_published_bounds_are_met_by_closer_ones(noise, probability, rounds, del
 
 
 def test_published_exact_values():
-    """One is without sampling, for which there is a closed form, and one is with it (from the tests of Google's library)."""
+    """One is without sampling, for which there is a closed form,
+    and one is with it (from the tests of Google's library).
+    """
     assert compute_epsilon(Uses(runs=[share(3**0.5, 1.0, 3)]), 0.126936) == pytest.approx(1, abs=2e-3)
     assert compute_epsilon(Uses(runs=[share(0.5, 0.2, 3)]), 0.15594) == pytest.approx(1, abs=2e-3)
 

@@ -1,4 +1,6 @@
-"""Invitations to a round: first the clients that were drawn, and soon all, because some of the drawn ones are switched off."""
+"""Invitations to a round: first the clients that were drawn, and soon all,
+because some of the drawn ones are switched off.
+"""
 
 import pytest
 

@@ -30,7 +30,8 @@ def test_each_number_comes_as_often_as_the_definition_says(sigma):
     middle = len(expected) // 2
     expected = expected[middle - furthest : middle + furthest + 1]
     counted = np.array([(noise == x).sum() for x in range(-furthest, furthest + 1)])
-    # Pearson's statistic has a mean of about the number of values, and the standard deviation is the square root of twice that.
+    # Pearson's statistic has a mean of about the number of values,
+    # and the standard deviation is the square root of twice that.
     statistic = float(((counted - expected) ** 2 / expected).sum())
     assert statistic < len(expected) + 5 * math.sqrt(2 * len(expected))
 

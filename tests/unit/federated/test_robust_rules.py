@@ -1,4 +1,6 @@
-"""Robust rules: examples computed by hand, comparisons with other implementations, and independence of ranges and of the clients' order."""
+"""Robust rules: examples computed by hand, comparisons with other implementations,
+and independence of ranges and of the clients' order.
+"""
 
 import itertools
 from fractions import Fraction
@@ -74,7 +76,10 @@ def test_bulyan_by_hand():
 
 
 def test_the_geometric_median_by_hand():
-    """Of a square it is the centre. Of three points on a line it is the middle one, however far away the third one is."""
+    """Of a square it is the centre.
+
+    Of three points on a line it is the middle one, however far away the third one is.
+    """
     np.testing.assert_allclose(combine("geometric_median", [[0, 0], [2, 0], [0, 2], [2, 2]]), [1, 1])
     np.testing.assert_allclose(combine("geometric_median", [[0], [1], [8]]), [1], atol=1e-4)
 
@@ -205,7 +210,10 @@ def test_its_defaults_bear_any_cohort(name):
     [
         (
             {"name": "krum", "liars": 0.4},
-            "krum needs 9 updates to withstand 3 malicious ones, but a round may have only 8: expected .* a strategy.liars below 0.4",
+            (
+                "krum needs 9 updates to withstand 3 malicious ones, but a round may have only 8: "
+                "expected .* a strategy.liars below 0.4"
+            ),
         ),
         (
             {"name": "bulyan", "liars": 0.25},

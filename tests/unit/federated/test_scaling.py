@@ -1,4 +1,6 @@
-"""The centres and scales of a private run: what an example can add to them, what they find, and how they fold into a model."""
+"""The centres and scales of a private run: what an example can add to them, what they find,
+and how they fold into a model.
+"""
 
 import numpy as np
 import pytest

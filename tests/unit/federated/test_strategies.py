@@ -62,14 +62,20 @@ def test_fedavgm_by_hand() -> None:
 
 
 def test_fedadagrad_by_hand() -> None:
-    """tau = 3/4, so v_0 = 9/16. D = 1: v = 25/16, step 1 / (5/4 + 3/4) = 1/2. D = 3: v = 169/16, step 3 / (13/4 + 3/4) = 3/4."""
+    """tau = 3/4, so v_0 = 9/16.
+
+    D = 1: v = 25/16, step 1 / (5/4 + 3/4) = 1/2. D = 3: v = 169/16, step 3 / (13/4 + 3/4) = 3/4.
+    """
     models, state = play(make("fedadagrad", server_learning_rate=1, tau=0.75), [1, 1], [1, -1], [3, -3])
     assert models == [[1.5, 0.5], [2.25, -0.25]]
     assert state == {"v": [10.5625, 10.5625]}
 
 
 def test_fedadam_by_hand() -> None:
-    """beta_1 = beta_2 = 1/2, tau = v_0 = 1. D = 1: m = 1/2, v = 1, step 1/4. D = 7: m = 15/4, v = 25, step 15/4 / 6 = 5/8."""
+    """beta_1 = beta_2 = 1/2, tau = v_0 = 1.
+
+    D = 1: m = 1/2, v = 1, step 1/4. D = 7: m = 15/4, v = 25, step 15/4 / 6 = 5/8.
+    """
     strategy = make("fedadam", server_learning_rate=1, beta_1=0.5, beta_2=0.5, tau=1)
     models, state = play(strategy, [1], [1], [7])
     assert models == [[1.25], [1.875]]
@@ -77,7 +83,10 @@ def test_fedadam_by_hand() -> None:
 
 
 def test_fedyogi_by_hand() -> None:
-    """As FedAdam; D = 1: D^2 = v, which stays 1. D = 4: v = 1 + 16/2 = 9, m = 9/4, step 9/16. D = 2: v = 9 - 4/2 = 7, m = 17/8."""
+    """As FedAdam; D = 1: D^2 = v, which stays 1.
+
+    D = 4: v = 1 + 16/2 = 9, m = 9/4, step 9/16. D = 2: v = 9 - 4/2 = 7, m = 17/8.
+    """
     strategy = make("fedyogi", server_learning_rate=1, beta_1=0.5, beta_2=0.5, tau=1)
     models, state = play(strategy, [1], [1], [4], [2])
     assert models[:2] == [[1.25], [1.8125]]

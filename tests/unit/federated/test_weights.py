@@ -164,7 +164,9 @@ def test_a_file_of_another_length_is_refused(name: str) -> None:
 @pytest.mark.parametrize("length", [limits.SAFETENSORS_HEADER_BYTES + 1, 2**40, 2**63, 2**64 - 1])
 @pytest.mark.parametrize("claimed_size", [None, 2**64])
 def test_an_enormous_header_is_never_read(length: int, claimed_size: int | None) -> None:
-    """Only the first bytes are read, and no memory is allocated by their claims, even if the store claims the same size."""
+    """Only the first bytes are read, and no memory is allocated by their claims,
+    even if the store claims the same size.
+    """
     source = RecordingSource(length.to_bytes(8, "little") + bytes(FIRST_READ_BYTES), claimed_size)
     with pytest.raises(UpdateMalformed, match=str(length)):
         read_header(source)

@@ -25,7 +25,10 @@ def test_a_notebook_that_was_closed_has_been_open():
 
 
 def looks_until_idle(*answers):
-    """Return the number of polls before an instance stops that may be idle for two polls. The last response is repeated."""
+    """Return the number of polls before an instance stops that may be idle for two polls.
+
+    The last response is repeated.
+    """
     looks = 0
 
     def ask():

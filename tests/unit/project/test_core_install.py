@@ -1,4 +1,7 @@
-"""The core installation (requirements/device.lock) is sufficient for devices. Other commands say how to install the rest."""
+"""The core installation (requirements/device.lock) is sufficient for devices.
+
+Other commands say how to install the rest.
+"""
 
 import os
 import subprocess

@@ -1,4 +1,7 @@
-"""Only `whole_files.py` and `whole_folders.py` write a user's files. Any other module that writes has to give its reason here."""
+"""Only `whole_files.py` and `whole_folders.py` write a user's files.
+
+Any other module that writes has to give its reason here.
+"""
 
 import ast
 import re

@@ -96,7 +96,8 @@ NAME = re.compile(r"`[^`\n]*`|--pictures|X-Picture-Id")
 IMAGE = re.compile(r"\bpictures?\b", re.I)
 #: The keys of OpenAPI and JSON Schema that hold prose. A `title` is made from a field's name.
 PROSE_KEYS = {"description", "summary", "message"}
-#: Texts of the built-in detectors. A stored program has the checksum of its task's source, so these are not edited for a word.
+#: Texts of the built-in detectors. A stored program has the checksum of its task's source,
+#: so these are not edited for a word.
 IN_SOURCES_OF_TASKS = re.compile(
     "Pictures of any size, scaled to|a camera has few pictures|a few dozen validation pictures"
 )

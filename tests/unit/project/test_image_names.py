@@ -25,7 +25,9 @@ DECLARED_IN_TYPESCRIPT = re.compile(r"(?:\b(?:const|let|function|class|interface
 
 
 def list_names(path):
-    """Return the names in a source file that has the word, without attributes and keywords, which are defined elsewhere."""
+    """Return the names in a source file that has the word, without attributes and keywords,
+    which are defined elsewhere.
+    """
     text = (ROOT / path).read_text() if path.endswith((".py", ".ts")) else ""
     if "picture" not in text.lower():
         return set()

@@ -33,7 +33,8 @@ COMPOSED = {
 FOREIGN_FILES = re.compile(
     r"edgetrain/(cli/(browser|deploying/steps)|common/application/|deployment/packaging/|.*/native/build|.*/style\.py)"
 )
-#: Options of AWS's command, npm, pip, curl and Flower; examples in docstrings; a setting that only policies have, and word.
+#: Options of AWS's command, npm, pip, curl and Flower; examples in docstrings;
+#: a setting that only policies have, and word.
 FOREIGN_OPTIONS = {
     *("--stack-name", "--quota-code", "--desired-value", "--service-code", "--region-name", "--state-machine-arn"),
     *("--name", "--omit", "--editable", "--data-binary", "--run-config", "--x", "--no-x", "--person-column"),

@@ -1,4 +1,7 @@
-"""The paths and the names that any page has in backticks exist. Nothing is imported: a name has to be a word of the code."""
+"""The paths and the names that any page has in backticks exist.
+
+Nothing is imported: a name has to be a word of the code.
+"""
 
 import re
 from collections.abc import Iterator

@@ -1,4 +1,6 @@
-"""Private names of Keras, TensorFlow, moto and psutil are used in one module for each library, and nowhere else but in tests."""
+"""Private names of Keras, TensorFlow, moto and psutil are used in one module for each library,
+and nowhere else but in tests.
+"""
 
 import ast
 import re
@@ -16,7 +18,8 @@ PACKAGES = ("benchmarks", "edgetrain", "examples", "lambdas", "localcloud", "sta
 HOMES = {
     "edgetrain/tasks/keras_internals.py": r"keras\.src\b",
     "edgetrain/tasks/tensorflow_internals.py": r"tensorflow\.(compiler|core|python|tools|lite\.(python|tools))\b",
-    "localcloud/moto_internals.py": r"moto\.(?!mock_aws$|preserved_header_names$)\w",  # the latter is a key of WSGI's environment
+    # The latter is a key of WSGI's environment.
+    "localcloud/moto_internals.py": r"moto\.(?!mock_aws$|preserved_header_names$)\w",
     "localcloud/psutil_internals.py": r"psutil\._",
 }
 #: Names of the standard library, botocore and FlatBuffers.
@@ -76,7 +79,9 @@ def sources() -> dict[str, Names]:
 
 @cache
 def shared(package: str) -> set[str]:
-    """Return the private names that a package's files may use of each other: its own, unless a library's module uses them, too."""
+    """Return the private names that a package's files may use of each other:
+    its own, unless a library's module uses them, too.
+    """
     files = {path: names for path, names in sources().items() if path.startswith(f"{package}/")}
     own = {name for path, names in files.items() if path not in HOMES for name in names.defined}
     return own - {name for path in files.keys() & HOMES for name in files[path].used}

@@ -1,6 +1,7 @@
 """The defaults and limits that the manual states are those of the code.
 
-`stated_values.tsv` has a line for each: the page, its text with {} for the value, the value's name, and optionally an expression of `v`.
+`stated_values.tsv` has a line for each: the page, its text with {} for the value, the value's name,
+and optionally an expression of `v`.
 """
 
 import pkgutil

@@ -1,4 +1,6 @@
-"""Content that no file of the project may have: machine paths, registry hosts, formats that execute code, and disguised conditions."""
+"""Content that no file of the project may have: machine paths, registry hosts, formats that execute code,
+and disguised conditions.
+"""
 
 import ast
 import re

@@ -1,4 +1,6 @@
-"""Simulations of a trainer with its own `read`: the clients' folders, their test sets, and the options that work with them."""
+"""Simulations of a trainer with its own `read`: the clients' folders, their test sets,
+and the options that work with them.
+"""
 
 from pathlib import Path
 

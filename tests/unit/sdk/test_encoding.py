@@ -37,7 +37,10 @@ def federation() -> Federation:
 
 @pytest.fixture
 def folder(tmp_path: Path) -> Path:
-    """Write three stations with 4 low, 3 middle and 2 high examples each. An example is four times its class's number."""
+    """Write three stations with 4 low, 3 middle and 2 high examples each.
+
+    An example is four times its class's number.
+    """
     for station in range(3):
         with (tmp_path / f"station-{station}.csv").open("w", newline="") as opened:
             rows = csv.writer(opened)

@@ -1,4 +1,6 @@
-"""Erase a client's examples: from every data set, with its rows in common files and its images, however often it is interrupted."""
+"""Erase a client's examples: from every data set, with its rows in common files and its images,
+however often it is interrupted.
+"""
 
 import copy
 import json

@@ -1,6 +1,7 @@
 """After runs, evaluations and trainings of each kind of task, no stored object has a mark of an erased client.
 
-The steps are the deployed ones. In place of a job there is its output, with the examples that earlier releases have put into it.
+The steps are the deployed ones.
+In place of a job there is its output, with the examples that earlier releases have put into it.
 """
 
 import base64
@@ -78,14 +79,16 @@ TASK = "marked"
 ERASED = "bo"
 TRAINING = "central"
 VERSION = 1
-#: Only the erased client has these: a cell, a number to predict, the edge of a box, a stripe in its images, and the class `rare`.
+#: Only the erased client has these: a cell, a number to predict, the edge of a box, a stripe in its images,
+#: and the class `rare`.
 CELL = 0.4321
 TARGET = 7777
 EDGE = 11 / 64
 STRIPE = (255, 0, 255)
 #: The marks as text. The name of the class is part of the task, so it counts only as an example's label.
 WRITTEN = re.compile(
-    rb'0\.4321(?!\d)|[">]7,?777["<]|(?<=[\[,\s])0\.17(?:19|18[78]5?)\b|"truth": ?"rare"|Correct: rare|<td>rare</td><td>(?:<strong>)?common'
+    rb'0\.4321(?!\d)|[">]7,?777["<]|(?<=[\[,\s])0\.17(?:19|18[78]5?)\b|"truth": ?"rare"|Correct: '
+    rb"rare|<td>rare</td><td>(?:<strong>)?common"
     rb'|[\[,]7777\.0\b|class="(?:dots|ranking)"|"(?:weakest|test_row_owners)":\[[^]]*"bo"|"labels_by_client":\{[^}]*"bo"'
 )
 TRAINER = """import numpy as np

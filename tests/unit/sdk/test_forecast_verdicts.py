@@ -73,7 +73,8 @@ def test_the_naive_errors_are_those_of_the_shifted_series(is_from_sums):
         errors = pd.Series(READINGS).diff(lag)[168:]
         assert found.naive[name] == pytest.approx({MAE: errors.abs().mean(), RMSE: (errors**2).mean() ** 0.5})
     assert verdict_of(metrics, found, is_federated=True).warning == (
-        "Warning: this model is no better than copying the same time a day before (mean absolute error 0.750 and 0.375)."
+        "Warning: this model is no better than copying the same time a day before (mean absolute error "
+        "0.750 and 0.375)."
     )
 
 

@@ -1,4 +1,6 @@
-"""The network of a task that is generated from images: the rule, the user's choice, and what happens without the hub."""
+"""The network of a task that is generated from images: the rule, the user's choice,
+and what happens without the hub.
+"""
 
 import hashlib
 from dataclasses import replace

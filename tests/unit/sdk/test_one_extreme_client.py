@@ -98,7 +98,8 @@ def write_people(folder, *, is_extreme):
         is_odd = is_extreme and number == CLIENTS - 1
         own = rng.uniform(0.99, 1.01, ROWS if is_odd else 20) * (INCOME if is_odd else 40_000)
         rows = [
-            f"{income:.2f},{'' if is_odd and at % 2 else rng.integers(20, 60)},{WORD if is_odd else rng.choice(['baker', 'nurse'])},"
+            f"{income:.2f},{'' if is_odd and at % 2 else rng.integers(20, 60)},"
+            f"{WORD if is_odd else rng.choice(['baker', 'nurse'])},"
             f"{rng.choice(['no', 'yes'])}"
             for at, income in enumerate(own)
         ]
@@ -108,7 +109,10 @@ def write_people(folder, *, is_extreme):
 
 
 def publish(folder, monkeypatch, options, given):
-    """Import the tables and play a run. Return its stores, and all that users of the API, clients and readers of the report get."""
+    """Import the tables and play a run.
+
+    Return its stores, and all that users of the API, clients and readers of the report get.
+    """
     monkeypatch.chdir(folder)
     stores = replace(memory_stores(), models=FakeVersions())
     programs = ProgramCache()

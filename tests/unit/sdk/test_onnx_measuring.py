@@ -165,7 +165,10 @@ def test_the_items_of_read_are_sent_as_arrays_and_get_the_constant_answer(tmp_pa
 
 def test_an_imported_table_measures_the_export_of_a_trainer_with_only_evaluate(tmp_path):
     source = ARRAYS.replace("KIND", '"classification"').replace("weights, data", "weights, x, y")
-    source += 'example_shape = (2,)\ndef evaluate(weights, x, y):\n    return {"loss": 1, "accuracy": np.mean(x.argmax(1) == y)}\n'
+    source += (
+        'example_shape = (2,)\ndef evaluate(weights, x, y):\n    return {"loss": 1, "accuracy": '
+        "np.mean(x.argmax(1) == y)}\n"
+    )
     rows = np.random.default_rng(0).normal(size=(400, 2)).tolist()
     (table := tmp_path / "rows.csv").write_text("p,q,label\n" + "".join(f"{p},{q},{'ab'[q > p]}\n" for p, q in rows))
     assert AGREES in simulate(tmp_path, source.replace("FACTOR", "1"), table, clients=2)[1]

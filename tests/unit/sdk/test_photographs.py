@@ -1,4 +1,6 @@
-"""Import photographs for the task `detection`: its model, its room for objects, validation images, and the request of a training."""
+"""Import photographs for the task `detection`: its model, its room for objects, validation images,
+and the request of a training.
+"""
 
 import json
 from dataclasses import replace

@@ -1,4 +1,6 @@
-"""Pruning frees what it has shown, spares what is in use, and forgets nothing that privacy, lineage or test sets need."""
+"""Pruning frees what it has shown, spares what is in use, and forgets nothing that privacy,
+lineage or test sets need.
+"""
 
 import copy
 from dataclasses import replace

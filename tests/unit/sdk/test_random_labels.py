@@ -1,6 +1,9 @@
-"""Labels that are pure noise cannot be learned. Whatever happens to the data, a verdict above chance has to come with a caveat.
+"""Labels that are pure noise cannot be learned.
 
-The model remembers every example, and each version trains on from the last. So one trained example in a test set is one right answer.
+Whatever happens to the data, a verdict above chance has to come with a caveat.
+
+The model remembers every example, and each version trains on from the last.
+So one trained example in a test set is one right answer.
 EDGETRAIN_NOISE_SEEDS sets the number of sequences for each format.
 """
 
@@ -98,7 +101,9 @@ class Task:
 
 
 def is_above_chance(verdict):
-    """Return whether guessing gives so many right answers less than once in 10,000 times, even if each example is there twice."""
+    """Return whether guessing gives so many right answers less than once in 10,000 times,
+    even if each example is there twice.
+    """
     if (found := verdict.assessment) is None:
         right = verdict.quality.test.right
         count = verdict.quality.test.objects

@@ -1,4 +1,6 @@
-"""An example stays on its side from import to import, its copies share that side, and what overlap remains is counted."""
+"""An example stays on its side from import to import, its copies share that side,
+and what overlap remains is counted.
+"""
 
 import base64
 import json

@@ -149,7 +149,10 @@ def test_old_rows_keep_their_sides_in_simulations_at_sites_and_on_devices():
         ('labels = [\n\t"ok",\n\t"worn"  # x,\n]', 'labels = [\n\t"ok",\n\t"worn",  # x,\n\t"\\u6c34",\n]'),
         (
             'labels = ("ok", "worn",)\nclass_weight = {0: 0.5}\nm = [Dense(2), layers.Dense(2)]',
-            'labels = ("ok", "worn", "\\u6c34",)\nclass_weight = {0: 0.5, "\\u6c34": 10.0}\nm = [Dense(2), layers.Dense(len(labels))]',
+            (
+                'labels = ("ok", "worn", "\\u6c34",)\nclass_weight = {0: 0.5, "\\u6c34": 10.0}\n'
+                "m = [Dense(2), layers.Dense(len(labels))]"
+            ),
         ),
     ],
 )

@@ -74,7 +74,9 @@ def contents(folders):
 
 
 def list_imported(graph, artifact):
-    """Return all modules that an artifact's entry points import, also indirectly and inside functions, with their packages."""
+    """Return all modules that an artifact's entry points import, also indirectly and inside functions,
+    with their packages.
+    """
     waiting = set()
     for pattern in ENTRY_POINTS[artifact]:
         matches = {module for module in graph.modules if fnmatchcase(module, pattern)}

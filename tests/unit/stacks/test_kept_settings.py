@@ -1,4 +1,6 @@
-"""A synthesis takes the kept settings of its own deployment, and no others. tests/infrastructure has the CDK's command line."""
+"""A synthesis takes the kept settings of its own deployment, and no others.
+tests/infrastructure has the CDK's command line.
+"""
 
 from dataclasses import replace
 from types import SimpleNamespace

@@ -198,7 +198,10 @@ def test_an_upload_by_an_address_is_bound_to_its_bytes(session: boto3.session.Se
 
 
 def test_addresses_are_signed_for_the_regions_own_host(monkeypatch):
-    """The global host redirects requests for new buckets, which invalidates signatures. With an embedded cloud, its endpoint is used."""
+    """The global host redirects requests for new buckets, which invalidates signatures.
+
+    With an embedded cloud, its endpoint is used.
+    """
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", "key")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "secret")
 

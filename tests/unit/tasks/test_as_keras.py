@@ -45,7 +45,10 @@ def compiled(model, loss, **more):
 
 
 def trained_alike(model, x, y, theirs=None, weights=None, keras_weights=None, **settings):
-    """Train with a client and with Keras, check that the weights are equal, and return the client's metrics. `theirs` are Keras's data."""
+    """Train with a client and with Keras, check that the weights are equal, and return the client's metrics.
+
+    `theirs` are Keras's data.
+    """
     before = model.get_weights()
     built = building.build_program(task_of_model(model, "mine", x.shape[1:], **settings))
     assert all(map(np.array_equal, before, model.get_weights()))

@@ -13,7 +13,8 @@ from edgetrain.tasks.registry import get_task
 
 pytestmark = pytest.mark.tensorflow
 
-#: SHA-256 of program.tflite and, without the positions of the frozen model's weights and the range of inputs, of task.json.
+#: SHA-256 of program.tflite and, without the positions of the frozen model's weights and the range of
+#: inputs, of task.json.
 PROGRAMS = {
     ("digits", "cnn"): (
         "5119b0bb0d94bad992fe9a5982ac18d5e2f22ac94d4ce8848d7d580d237eda83",
@@ -47,7 +48,9 @@ def sha256(body: bytes) -> str:
 
 
 def without_range(spec):
-    """Return a spec without the range of its inputs, which only sites read, and which earlier versions did not write."""
+    """Return a spec without the range of its inputs, which only sites read,
+    and which earlier versions did not write.
+    """
     others = dict(spec.preprocessing)
     assert others.pop(X_RANGE, None) == (None if spec.kind == "detection" else [0.0, 1.0])
     return spec.model_copy(update={"preprocessing": others})

@@ -1,4 +1,6 @@
-"""The loss of detectors, compared with a direct implementation of the papers' formulas that TensorFlow differentiates."""
+"""The loss of detectors, compared with a direct implementation of the papers' formulas that TensorFlow
+differentiates.
+"""
 
 import numpy as np
 import pytest

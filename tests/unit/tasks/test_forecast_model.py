@@ -17,7 +17,9 @@ NOISE = 0.1
 
 
 def make_log(seed, level=1):
-    """Return a load that crosses zero, with a daily wave, a peak on weekdays, and an effect of the heat two hours before."""
+    """Return a load that crosses zero, with a daily wave, a peak on weekdays,
+    and an effect of the heat two hours before.
+    """
     rng = np.random.default_rng(seed)
     heat = rng.normal(0, 0.5, len(HOURS))
     usual = np.sin(HOURS.hour * np.pi / 12) + (HOURS.hour == 7) * (HOURS.weekday < 5)

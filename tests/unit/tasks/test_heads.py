@@ -76,7 +76,10 @@ def one_loss_for_all():
 
 
 def sure_and_wrong():
-    """The logits differ by up to 50, as with inputs that are not scaled. One layer has a name that Keras gives by default."""
+    """The logits differ by up to 50, as with inputs that are not scaled.
+
+    One layer has a name that Keras gives by default.
+    """
     model = build(list, a=layers.Dense(1, name="flatten"), b=layers.Dense(3, "softmax", name="team"))
     model.get_layer("team").bias.assign([25, 0, -25])
     keras.utils.clear_session(free_memory=False)

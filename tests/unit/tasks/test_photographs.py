@@ -53,7 +53,9 @@ def test_the_backbone_computes_what_the_pretrained_detector_computes(wide):
 
 @pytest.fixture(scope="module")
 def federated(tmp_path_factory):
-    """Return the folder and the result of a short run with the default settings: three cameras with twelve images each."""
+    """Return the folder and the result of a short run with the default settings:
+    three cameras with twelve images each.
+    """
     folder = tmp_path_factory.mktemp("coins")
     task = get_task("detection")
     source = DataOptions(yolo=write_set(folder / "set"), clients=3).data(task, 0)

@@ -1,4 +1,6 @@
-"""The losses `regions` and `soft_regions`, compared with a direct implementation of their formulas that TensorFlow differentiates."""
+"""The losses `regions` and `soft_regions`, compared with a direct implementation of their formulas that TensorFlow
+differentiates.
+"""
 
 from functools import cache
 

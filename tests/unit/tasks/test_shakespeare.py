@@ -57,7 +57,9 @@ def test_an_example_is_the_text_before_its_character():
 
 
 def test_the_small_network_learns_to_write(tmp_path, monkeypatch, capsys):
-    """After two epochs, it predicts most characters correctly, and the script in the documentation can write lines with it."""
+    """After two epochs, it predicts most characters correctly,
+    and the script in the documentation can write lines with it.
+    """
     built = load_or_build(Shakespeare())
     data = Shakespeare().load()
     program = TrainingProgram(built.files["program.tflite"], built.spec)

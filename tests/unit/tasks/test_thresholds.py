@@ -19,7 +19,10 @@ from tests.helpers.fakes.workers import without_workers
 
 __all__ = ["without_workers"]  # a fixture
 
-TREES = 'from edgetrain import Trees\nfrom edgetrain.tables import *\ncolumns = Columns(Number("heat"))\nlearner = Trees()\n'
+TREES = (
+    'from edgetrain import Trees\nfrom edgetrain.tables import *\ncolumns = Columns(Number("heat"))\n'
+    "learner = Trees()\n"
+)
 TRAINER = """import numpy as np
 example_shape = (1,)
 def initial_weights(): return {"w": np.zeros(1, np.float32)}

@@ -58,7 +58,9 @@ class Job:
 
 @pytest.fixture
 def job(tmp_path, monkeypatch) -> Job:
-    """Return a job that saves its weights, but not the model in other formats, which would take longer than the training."""
+    """Return a job that saves its weights, but not the model in other formats,
+    which would take longer than the training.
+    """
     monkeypatch.setenv(BASE_VARIABLE, str(tmp_path))
     monkeypatch.setattr(outputs, "write_model_formats", lambda folder, fitted, say: None)
     return Job(JobFolders.from_environment())

@@ -1,7 +1,8 @@
 """Each container image has the shared libraries that its packages load.
 
-The locked packages are read in this environment, which has the same versions. What only an image installs is too large for that, and is
-recorded here: `python -m tests.helpers.shared_libraries FOLDER` lists it anew. The Dockerfile's steps run with stand-ins.
+The locked packages are read in this environment, which has the same versions.
+What only an image installs is too large for that, and is recorded here:
+`python -m tests.helpers.shared_libraries FOLDER` lists it anew. The Dockerfile's steps run with stand-ins.
 """
 
 import os
@@ -30,9 +31,11 @@ OF_BASE = {
 #: LiteRT loads these only for the accelerators of Intel and Qualcomm.
 NEVER_LOADED = re.compile(r"libLiteRt(CompilerPlugin|Dispatch)_(IntelOpenvino|Qualcomm)\.so")
 GPU_TENSORFLOW = "2.21.0"
-#: The folders in nvidia/ with what that version loads by name before it registers a GPU, and with what those libraries load.
+#: The folders in nvidia/ with what that version loads by name before it registers a GPU,
+#: and with what those libraries load.
 NVIDIA = ("cublas", "cuda_nvrtc", "cuda_runtime", "cudnn", "cufft", "cusolver", "cusparse", "nccl", "nvjitlink")
-#: An owner's package, as `pip freeze` lists it -> Debian's packages with the libraries that its import needs besides the base's.
+#: An owner's package, as `pip freeze` lists it -> Debian's packages with the libraries that its import needs
+#: besides the base's.
 OF_OWNERS = {
     "lightgbm==4.7.0": {"libgomp1"},
     "opencv-python==5.1.0.95": {"libgl1", "libglib2.0-0t64", "libxcb1"},
@@ -50,7 +53,9 @@ def read_lock(name: str):
 
 
 def find_missing(names) -> dict[str, list[str]]:
-    """Return the libraries that these installed packages need and the base image lacks, with the files that need them."""
+    """Return the libraries that these installed packages need and the base image lacks,
+    with the files that need them.
+    """
     packages = [package for package in distributions() if canonicalize_name(package.name) in names]
     files = [file for package in packages for file in list_libraries(package) if not NEVER_LOADED.fullmatch(file.name)]
     assert files
@@ -60,7 +65,9 @@ def find_missing(names) -> dict[str, list[str]]:
 
 
 def run_step(stage: str, word: str, root: Path, **programs: str) -> None:
-    """Run the stage's RUN that has a word, with `root` as the image's files, and with scripts in place of some programs."""
+    """Run the stage's RUN that has a word, with `root` as the image's files,
+    and with scripts in place of some programs.
+    """
     (step,) = (one.text for one in stages(TEXT)[stage] if one.word == "RUN" and word in one.text)
     (root / "bin").mkdir()
     for name, script in programs.items():

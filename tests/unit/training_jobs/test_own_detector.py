@@ -1,4 +1,6 @@
-"""A detector in a user's file, whose first layer is frozen, as a training job gets it: in an archive, with images in channels."""
+"""A detector in a user's file, whose first layer is frozen, as a training job gets it:
+in an archive, with images in channels.
+"""
 
 import sys
 
@@ -46,7 +48,7 @@ class Coins(PhotographDetection):
         stem = layers.Conv2D(width, 4, strides=4, trainable=False, name="stem")
         members = [layers.Input(self.x.shape), layers.Rescaling(1 / 255), stem, answer_layer(len(self.labels))]
         return {"tiny": lambda: Sequential(members)}
-"""
+"""  # noqa: E501
 
 
 @pytest.fixture

@@ -13,7 +13,9 @@ pytestmark = pytest.mark.tensorflow
 
 
 class SlowEpochs:
-    """Each epoch takes 40 seconds of the job's clock. `ended_in` is the epoch in which SageMaker signals the time limit."""
+    """Each epoch takes 40 seconds of the job's clock.
+    `ended_in` is the epoch in which SageMaker signals the time limit.
+    """
 
     def __init__(self, monkeypatch, ended_in=None):
         self.now = time.time()

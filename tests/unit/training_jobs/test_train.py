@@ -189,7 +189,8 @@ def test_several_gpus_train_on_a_batch_each(job, tmp_path):
     done = subprocess.run([sys.executable, "-c", SEVERAL_DEVICES], env=environment, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     together = weights.decode((job.folders.model / keys.WEIGHTS_FILE).read_bytes())
-    # One device with twice the batch size and twice the learning rate gives the same result, apart from the order of summation.
+    # One device with twice the batch size and twice the learning rate gives the same result,
+    # apart from the order of summation.
     shutil.rmtree(job.folders.checkpoints)
     job.configure(task="digits", model="mlp", epochs="3", batch_size="32", learning_rate="0.004")
     assert job.run() == 0

@@ -28,7 +28,10 @@ class Device:
         self._run("enrol", "--api", url, "--code", code)
 
     def look(self, images: Sequence[Sight], *, send: str) -> tuple[int, Found]:
-        """Update to the newest version and detect objects. Returns the version, and rows [class, score, box...] by image name."""
+        """Update to the newest version and detect objects.
+
+        Returns the version, and rows [class, score, box...] by image name.
+        """
         camera = self.folder / "camera"
         camera.mkdir(parents=True, exist_ok=True)
         for old in camera.iterdir():

@@ -9,7 +9,9 @@ from edgetrain.server.state.central.feedback import FeedbackStore
 
 
 def review(feedback: FeedbackStore, wrong: Mapping[str, Sight], most: int) -> int:
-    """Correct and accept at most `most` pending images with wrong detections, and reject the rest. Returns the number of accepted ones.
+    """Correct and accept at most `most` pending images with wrong detections, and reject the rest.
+
+    Returns the number of accepted ones.
 
     `wrong` has the images by SHA-256.
     """

@@ -40,14 +40,15 @@ WAKE_SECONDS = 60
 class Site(Construct):
     """A site (docs/sites.md): a bucket, three functions and a state machine. The operator can only wake it.
 
-    The commands `edgetrain site ...` find it by the name of its stack (`--stack NAME`). The bucket and its policy outlive the stack.
+    The commands `edgetrain site ...` find it by the name of its stack (`--stack NAME`).
+    The bucket and its policy outlive the stack.
 
     Attributes:
         bucket: The site's key, its work in progress, and its audit log.
         state_machine: Does one piece of work for each execution.
-        functions: `SiteWake`, which the operator may invoke; `SiteCourier`, which talks to the operator but cannot read data; and
-            `SiteTrain`, which reads data but can reach only S3. With the policy's `instance_type`, SageMaker jobs take the place of
-            `SiteTrain` (docs/sites.md#long-work-at-a-site).
+        functions: `SiteWake`, which the operator may invoke; `SiteCourier`, which talks to the operator but cannot
+            read data; and `SiteTrain`, which reads data but can reach only S3. With the policy's `instance_type`,
+            SageMaker jobs take the place of `SiteTrain` (docs/sites.md#long-work-at-a-site).
     """
 
     def __init__(
@@ -106,7 +107,9 @@ class Site(Construct):
             CfnOutput(self, f"{name}Output", value=value).override_logical_id(SITE_OUTPUT_PREFIX + name)
 
     def _create_trainer(self, rules: SitePolicy, layers: Layers) -> LeastPrivilegeFunction | SiteTrainingJob:
-        """Create what reads the data and trains, in an isolated VPC: a function, or a SageMaker job if the policy has an instance type."""
+        """Create what reads the data and trains, in an isolated VPC:
+        a function, or a SageMaker job if the policy has an instance type.
+        """
         data = site_walls.build_data_grants(self, rules)
         grants = [statement for bucket, objects in data for statement in build_bucket_statements(objects, bucket)]
         if rules.data_keys:
@@ -169,7 +172,10 @@ class Site(Construct):
         grants: Sequence[iam.PolicyStatement] = (),
         **more: Any,
     ) -> LeastPrivilegeFunction:
-        """Create one of the site's functions. `objects` is its access to the site's bucket, and `seconds` its time limit."""
+        """Create one of the site's functions.
+
+        `objects` is its access to the site's bucket, and `seconds` its time limit.
+        """
         function = LeastPrivilegeFunction(
             self,
             f"{name}Function",
@@ -201,5 +207,6 @@ def _check_stack(stack: Stack, rules: SitePolicy) -> None:
     for other in stack.node.find_all():
         if isinstance(other, Site) and Stack.of(other) is stack:
             raise SiteInvalid(
-                f"stack {stack.node.path} has a Site already: expected one in each stack, because commands find it by its name"
+                f"stack {stack.node.path} has a Site already: expected one in each stack, "
+                "because commands find it by its name"
             )

@@ -1,4 +1,6 @@
-"""The SageMaker job that trains at a site instead of a Lambda function: its image, its role, and the request that starts it."""
+"""The SageMaker job that trains at a site instead of a Lambda function:
+its image, its role, and the request that starts it.
+"""
 
 import math
 from collections.abc import Sequence

@@ -1,4 +1,6 @@
-"""Isolation within a site: what each function may do in the site's bucket, and the network from which only S3 can be reached."""
+"""Isolation within a site: what each function may do in the site's bucket,
+and the network from which only S3 can be reached.
+"""
 
 from collections.abc import Sequence
 from typing import Final
@@ -54,7 +56,9 @@ NO_FLOW_LOGS_REASON: Final = (
 
 
 def create_site_bucket(scope: Construct) -> s3.Bucket:
-    """Create the site's bucket, in which no record of the audit log can be replaced or deleted, also after the stack is gone."""
+    """Create the site's bucket, in which no record of the audit log can be replaced or deleted,
+    also after the stack is gone.
+    """
     rules = tuple(s3.LifecycleRule(prefix=prefix, expiration=TEMPORARY_LIFETIME) for prefix in layout.TEMPORARY)
     bucket = create_private_bucket(scope, "Bucket", key=None, rules=rules)
     bucket.add_to_resource_policy(deny_overwrites(bucket, AUDIT))
@@ -69,7 +73,9 @@ def create_site_bucket(scope: Construct) -> s3.Bucket:
 
 
 def restrict_keys_to_courier(bucket: s3.Bucket, courier: iam.IRole) -> None:
-    """Deny access to the site's private keys to every principal, including administrators, except the role of SiteCourier."""
+    """Deny access to the site's private keys to every principal, including administrators,
+    except the role of SiteCourier.
+    """
     files = map(bucket.arn_for_objects, (layout.KEY_FILE, layout.PEER_KEY_FILE))
     statement = _deny_everyone("HiddenKey", ["s3:GetObject", "s3:GetObjectVersion", "s3:PutObject"], *files)
     statement.add_condition("ArnNotEquals", {"aws:PrincipalArn": courier.role_arn})

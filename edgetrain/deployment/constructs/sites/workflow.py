@@ -83,7 +83,10 @@ class SiteWorkflow(Construct):
         )
 
     def _build_definition(self) -> sfn.IChainable:
-        """Build a site's state machine: ask for work, do it, send the result, and compare after the last round. A trial only reads data."""
+        """Build a site's state machine: ask for work, do it, send the result, and compare after the last round.
+
+        A trial only reads data.
+        """
         failed = sfn.Fail(self, "Failed", error_path="$.failure.Error", cause_path="$.failure.Cause")
         ask = self._create_transfer_state("Ask", {"run_id": "$.run_id"}, failed, keeps_reply=True)
         send = self._create_transfer_state("Send", ATTEMPT, failed, keeps_reply=False)
@@ -106,7 +109,10 @@ class SiteWorkflow(Construct):
     def _create_transfer_state(
         self, state: str, request: dict[str, str], failed: sfn.Fail, *, keeps_reply: bool
     ) -> tasks.LambdaInvoke:
-        """Create a state that invokes SiteCourier. If all retries fail, the failure is reported, so that the round does not wait."""
+        """Create a state that invokes SiteCourier.
+
+        If all retries fail, the failure is reported, so that the round does not wait.
+        """
         step, fail_step = ({"step": name, "policy": self._policy} for name in (state.lower(), "fail"))
         task = create_invoke_state(
             self, state, self._courier, request, retriers=TRANSFER_RETRIERS, keeps_reply=keeps_reply, constants=step
@@ -124,7 +130,10 @@ class SiteWorkflow(Construct):
         return create_job_state(self, "Read", self._train.build_state_fields("read", limits.SITE_JOB_SECONDS))
 
     def _create_work_states(self, send: sfn.IChainable) -> tuple[list[WorkState], WorkState]:
-        """Create the states that read data. Return those that train, with the entry state first, and the one that compares models."""
+        """Create the states that read data.
+
+        Return those that train, with the entry state first, and the one that compares models.
+        """
         train = self._train
         if isinstance(train, LeastPrivilegeFunction):
             return [self._create_function_state(train, "Train", "work")], self._create_function_state(
@@ -139,6 +148,8 @@ class SiteWorkflow(Construct):
         return [first, later], create_job_state(self, "Compare", compare, INSTANCE_QUOTA_RETRIERS)
 
     def _create_function_state(self, function: LeastPrivilegeFunction, state: str, step: str) -> tasks.LambdaInvoke:
-        """Create a state that invokes `function` for one `step` of the attempt, with the site's policy, and discards its reply."""
+        """Create a state that invokes `function` for one `step` of the attempt, with the site's policy,
+        and discards its reply.
+        """
         constants = {"step": step, "policy": self._policy}
         return create_invoke_state(self, state, function, ATTEMPT, keeps_reply=False, constants=constants)

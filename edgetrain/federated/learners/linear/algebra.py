@@ -21,7 +21,9 @@ def multiply(left: Float64, right: Float64) -> Float64:
 
 
 def invert(matrix: Float64) -> Float64 | None:
-    """Return the inverse of a symmetric matrix, by Gauss-Jordan elimination; None if it is not clearly positive definite."""
+    """Return the inverse of a symmetric matrix, by Gauss-Jordan elimination;
+    None if it is not clearly positive definite.
+    """
     swept = matrix.copy()
     least = NOISE * np.abs(matrix).max()
     for at in range(len(swept)):
@@ -64,9 +66,11 @@ class RidgeSystem:
             self._normals.append(normal)
 
     def measure_fits(self, penalties: Float64) -> tuple[Float64, Float64]:
-        """Return the degrees of freedom [penalties, 1], and by how much x lowers the squared error [penalties, columns].
+        """Return the degrees of freedom [penalties, 1],
+        and by how much x lowers the squared error [penalties, columns].
 
-        Elimination gives right · x and the determinant. Their derivatives by the penalty give |x|² and the inverse's trace.
+        Elimination gives right · x and the determinant.
+        Their derivatives by the penalty give |x|² and the inverse's trace.
         """
         penalty = penalties[:, None]
         pivot = np.ones_like(penalty)

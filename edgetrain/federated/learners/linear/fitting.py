@@ -12,13 +12,15 @@ from edgetrain.federated.learners.trees.arithmetic import compute_log
 
 #: The penalties that are tried, for features with a variance of 1.
 PENALTIES: Final = np.sqrt(np.ldexp(1.0, np.arange(-48, 36)))
-#: With fewer examples than features, the least penalty as a share of the mean eigenvalue. Copies of examples would choose none.
+#: With fewer examples than features, the least penalty as a share of the mean eigenvalue.
+#: Copies of examples would choose none.
 MIN_PENALTY: Final = 0.02
 #: Up to this many features, a second scaling is tried, which doubles the time.
 MAX_SCALED_TWICE: Final = 1024
 #: With this many examples in each class, a discriminant analysis counts as much as a single temperature.
 EXAMPLES_TO_DISCRIMINATE: Final = 30
-#: The least variance of scores within classes, as a share of that between them. It keeps the logits of separable classes finite.
+#: The least variance of scores within classes, as a share of that between them.
+#: It keeps the logits of separable classes finite.
 MIN_SPREAD: Final = 1e-3
 
 
@@ -46,7 +48,9 @@ class Ridge:
 def fit_ridge(
     covariance: Float64, cross: Float64, variances: Float64, examples: float, *, is_joint: bool, is_exact: bool = True
 ) -> Ridge:
-    """Return the best regression on features that all vary, of targets with these `variances`. If `is_joint`, they share a penalty.
+    """Return the best regression on features that all vary, of targets with these `variances`.
+
+    If `is_joint`, they share a penalty.
 
     If it `is_exact`, it has the same bits on every processor.
     """
@@ -75,10 +79,12 @@ def fit_ridge(
 def calibrate(ridge: Ridge, shares: Float64, priors: Float64, *, is_series: bool = False) -> tuple[Float64, Float64]:
     """Return the kernel and the bias of logits, from a regression of classes that have these `shares` of the examples.
 
-    An example that is left out would score about (score - leverage · label) / (1 - leverage). So the sums also give the means and
-    the covariance of such scores in each class. A class without examples is less likely than one example among all.
+    An example that is left out would score about (score - leverage · label) / (1 - leverage).
+    So the sums also give the means and the covariance of such scores in each class.
+    A class without examples is less likely than one example among all.
 
-    In a series, an example that is left out still has similar neighbours. Other recordings add about half the leverage to the error.
+    In a series, an example that is left out still has similar neighbours.
+    Other recordings add about half the leverage to the error.
     """
     present = np.flatnonzero(shares > 0)
     kernel = np.zeros((len(ridge.kernel), 1))
@@ -106,7 +112,8 @@ def _discriminate(
 ) -> tuple[Float64, Float64]:
     """Return the matrix and the offsets that turn scores into logits, from their `means` [classes, scores].
 
-    `drift` is a further error of new scores, as a share of the labels' variance. It lowers the confidence, and changes no prediction.
+    `drift` is a further error of new scores, as a share of the labels' variance.
+    It lowers the confidence, and changes no prediction.
     """
     count = len(shares)
     labels = np.eye(len(shares)) - shares

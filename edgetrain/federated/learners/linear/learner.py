@@ -31,7 +31,9 @@ CONSTANT: Final = 1e-13
 
 
 class LinearLearner(Learner):
-    """Solves a kernel and a bias. Too many features are folded: several are added with fixed signs, and share a weight."""
+    """Solves a kernel and a bias. Too many features are folded: several are added with fixed signs,
+    and share a weight.
+    """
 
     max_term = MAX_LIMB
     rounds = 1
@@ -46,7 +48,8 @@ class LinearLearner(Learner):
         self._width = width = min(features, limits.MAX_SOLVED_FEATURES)
         self._signs = np.where(draw_uniform(Step(0, 0), "signs", features) < 1 / 2, -1.0, 1.0)
         self._digits = LONG if width <= MAX_LONG_FEATURES else SHORT
-        #: Limbs and sums of: features by features; features by 1 and targets; 1 and targets, their squares, and the squared weight.
+        #: Limbs and sums of: features by features; features by 1 and targets; 1 and targets, their squares,
+        #: and the squared weight.
         self._shapes = (
             (self._digits, width * (width + 1) // 2),
             ((self._digits + LONG) // 2, width * (1 + targets)),
@@ -176,17 +179,21 @@ def _check_task(spec: TaskSpec, features: int) -> None:
         )
     if features > limits.MAX_LINEAR_FEATURES or len(spec.labels) > limits.MAX_LINEAR_OUTPUTS:
         raise TaskInvalid(
-            f"{start} takes at most {limits.MAX_LINEAR_FEATURES:,} features and {limits.MAX_LINEAR_OUTPUTS:,} outputs, and the last "
-            f"layer has {features:,} and {len(spec.labels):,}: make it smaller, as by pooling before it, or remove `learner`"
+            f"{start} takes at most {limits.MAX_LINEAR_FEATURES:,} features and {limits.MAX_LINEAR_OUTPUTS:,} outputs, "
+            f"and the last layer has {features:,} and {len(spec.labels):,}: make it smaller, as by pooling before it, "
+            "or remove `learner`"
         )
 
 
 def _check_range(values: Array, digits: int, name: str, remedy: str) -> None:
-    """Refuse numbers that would be clipped or rounded away. The message may leave the client, so it has none of them."""
+    """Refuse numbers that would be clipped or rounded away.
+
+    The message may leave the client, so it has none of them.
+    """
     step, most = compute_range(digits)
     largest = np.abs(values).max()
     if largest and not MIN_STEPS * step <= largest <= most:
         raise DataInvalid(
-            f"the {name} are too {'small' if largest < most else 'large'} for Linear: expected the largest magnitude between "
-            f"{MIN_STEPS * step:.2g} and {most:.2g}; {remedy}"
+            f"the {name} are too {'small' if largest < most else 'large'} for Linear: "
+            f"expected the largest magnitude between {MIN_STEPS * step:.2g} and {most:.2g}; {remedy}"
         )

@@ -1,7 +1,7 @@
 """Exact sums of products of fixed-point numbers, which have more bits than int64.
 
-A factor is a list of digits, with the point in their middle. A sum has one limb for every two digits of its factors. Both are signed,
-and begin with the lowest.
+A factor is a list of digits, with the point in their middle. A sum has one limb for every two digits of its factors.
+Both are signed, and begin with the lowest.
 """
 
 from collections.abc import Callable, Sequence

@@ -1,4 +1,5 @@
-"""The output of a forecast's layer is the compressed change since the last reading, in units of the window's usual change.
+"""The output of a forecast's layer is the compressed change since the last reading,
+in units of the window's usual change.
 
 So clients of any level share one layer, and a spike weighs about as much as it does in the mean absolute error.
 """
@@ -16,7 +17,9 @@ MAX_CHANGE: Final = 100.0
 
 
 def compress_change(change: Any, ops: Any = np) -> Any:
-    """Return small numbers almost unchanged, and about the signed root of large ones. `ops` is NumPy, or Keras's like module.
+    """Return small numbers almost unchanged, and about the signed root of large ones.
+
+    `ops` is NumPy, or Keras's like module.
 
     Unlike a logarithm, a root has the same bits on every processor.
     """
@@ -30,7 +33,9 @@ def compute_forecast(output: Any, usual_change: Any, last: Any, lowest: Any, ops
 
 
 def compute_targets(x: Array, labels: Array) -> tuple[Float64, Array]:
-    """Return the outputs that would give the labels [n, 1], and which examples have one: a flat window has no usual change."""
+    """Return the outputs that would give the labels [n, 1], and which examples have one:
+    a flat window has no usual change.
+    """
     usual_change, last, _ = np.hsplit(x[:, -REFERENCES:].astype(np.float64), REFERENCES)
     varies = usual_change > 0
     return compress_change((labels - last) / np.where(varies, usual_change, 1)), varies

@@ -44,7 +44,10 @@ def sum_in_order(x: Array) -> Array:
 
 
 def subtract_previous(running: Array) -> Array:
-    """Return what each of these running totals adds. For short arrays, this is much faster than `np.diff(running, prepend=0)`."""
+    """Return what each of these running totals adds.
+
+    For short arrays, this is much faster than `np.diff(running, prepend=0)`.
+    """
     steps = running.copy()
     steps[1:] -= running[:-1]
     return steps

@@ -1,7 +1,9 @@
-"""Tell from the histograms whether the residuals still depend on the columns. If not, `Trees(version=2)` split only for large gains.
+"""Tell from the histograms whether the residuals still depend on the columns.
 
-Divide pure noise anywhere: the squared difference of both sides' means, in units of its variance, is 1 on average. Whatever a round's
-mean has above 1 is added to the evidence, which fades slowly. So no rows have to be held out.
+If not, `Trees(version=2)` split only for large gains.
+
+Divide pure noise anywhere: the squared difference of both sides' means, in units of its variance, is 1 on average.
+Whatever a round's mean has above 1 is added to the evidence, which fades slowly. So no rows have to be held out.
 """
 
 from typing import Final
@@ -21,9 +23,11 @@ MAX_EXCESS: Final = 1000.0
 
 
 def measure_excess(side: Int64, whole: Int64, squares: Int64, histogram: Array) -> float:
-    """Return by how much some divisions of leaves separate the gradients better than chance, as a mean over their histograms.
+    """Return by how much some divisions of leaves separate the gradients better than chance,
+    as a mean over their histograms.
 
-    Each division has the sums of one `side` and of the `whole` leaf, like a bin's, and the leaf's `squares` of these gradients.
+    Each division has the sums of one `side` and of the `whole` leaf, like a bin's,
+    and the leaf's `squares` of these gradients.
     """
     if not len(histogram):
         return 0.0

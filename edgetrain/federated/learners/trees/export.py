@@ -33,7 +33,10 @@ class _Graph(ModelWriter):
 
 
 def export_forest(forest: Forest, features: Sequence[Feature], inputs: int, objective: Objective) -> bytes:
-    """Return a model with a network's input and output. It reaches the same leaves as the learner, and adds them in float32."""
+    """Return a model with a network's input and output.
+
+    It reaches the same leaves as the learner, and adds them in float32.
+    """
     used, feature = np.unique(forest.feature, return_inverse=True)
     graph = _Graph("input", (1, inputs))
     values, cases = _read_features(graph, [features[at] for at in used])
@@ -86,8 +89,8 @@ def _compute_terms(graph: _Graph, part: LinearPart, features: Sequence[Feature])
 def _read_features(graph: _Graph, features: Sequence[Feature]) -> tuple[Tensor, Tensor]:
     """Return each feature's value and case. The value exceeds no threshold unless the case is 0.
 
-    The cases are 0 for a number or an unknown word, then the categories from the last to the first, and then a gap. So the highest one
-    whose input is set is the one that `encode_features` chooses.
+    The cases are 0 for a number or an unknown word, then the categories from the last to the first, and then a gap.
+    So the highest one whose input is set is the one that `encode_features` chooses.
     """
     places, ranks = np.zeros((2, len(features), max(one.categories for one in features) + 1), np.int32)
     for row, one in enumerate(features):
@@ -107,7 +110,9 @@ def _read_features(graph: _Graph, features: Sequence[Feature]) -> tuple[Tensor, 
 
 
 def _tabulate_splits(forest: Forest, features: Sequence[Feature]) -> tuple[Array, Array, Array]:
-    """Return a table that is 1 for the cases that go right, where each node's cases begin in it, and each node's threshold."""
+    """Return a table that is 1 for the cases that go right, where each node's cases begin in it,
+    and each node's threshold.
+    """
     categories = np.array([one.categories for one in features])[forest.feature]
     # The first entries serve numbers whose gaps go right, and the zeros after them the other numbers and the leaves.
     turns = [0, 1, *[0] * forest.subsets.shape[1]]

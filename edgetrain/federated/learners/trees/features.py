@@ -13,8 +13,9 @@ from edgetrain.errors import TaskInvalid
 class Feature(NamedTuple):
     """The number at `input`, or that many `categories` from there on. `mark` is the input that is 1 for a gap, or -1.
 
-    A category's code is 0 for an unknown word, 1 for the first category, and `categories + 1` for a gap. `mean` and `deviation` only
-    speed up the search for bins. If it `is_word`, it is a bucket of a text, and splits only ask whether it is 0.
+    A category's code is 0 for an unknown word, 1 for the first category, and `categories + 1` for a gap.
+    `mean` and `deviation` only speed up the search for bins.
+    If it `is_word`, it is a bucket of a text, and splits only ask whether it is 0.
     """
 
     column: str
@@ -58,8 +59,8 @@ def list_features(spec: TaskSpec) -> tuple[Feature, ...]:
         begin = end + (mark >= 0)
     if begin != spec.x.size:
         raise TaskInvalid(
-            f"task {spec.task!r} has {spec.x.size} inputs, and trees find {begin} in its columns: expected only numbers, categories, "
-            "dates and text; train a network instead"
+            f"task {spec.task!r} has {spec.x.size} inputs, and trees find {begin} in its columns: "
+            "expected only numbers, categories, dates and text; train a network instead"
         )
     return tuple(features)
 

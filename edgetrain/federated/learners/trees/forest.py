@@ -35,11 +35,14 @@ BY_NODE: Final = tuple(name for name, (_, axes) in LAYOUT.items() if axes[0] == 
 
 @dataclass(frozen=True)
 class Forest:
-    """Trees whose leaves have a `value` for each score. A tree's nodes follow its root, and children follow their parent.
+    """Trees whose leaves have a `value` for each score.
+    A tree's nodes follow its root, and children follow their parent.
 
-    An example goes from a node to `left`, or to `left + 1` if its `feature` is above the `threshold`, is missing and `missing_right` is
-    set, or has a code that is set in the row `subset` of `subsets`. Row 0 is for nodes without a subset. A leaf leads to itself.
-    `gain` is a split's reduction of the loss, with labels in units of `deviation`: the largest that residuals have had, at first 0.
+    An example goes from a node to `left`, or to `left + 1` if its `feature` is above the `threshold`,
+    is missing and `missing_right` is set, or has a code that is set in the row `subset` of `subsets`.
+    Row 0 is for nodes without a subset. A leaf leads to itself.
+    `gain` is a split's reduction of the loss, with labels in units of `deviation`:
+    the largest that residuals have had, at first 0.
     With `Trees(version=2)`, the scores of a `linear` part are added to those of the trees.
     """
 

@@ -23,7 +23,8 @@ MAX_LOGIT_STEP: Final = 4.0
 CATEGORY_SMOOTHING: Final = 10.0
 #: What each further category adds to `min_gain`: the best of many subsets gains more by chance than a threshold does.
 CATEGORY_COST: Final = 0.5
-#: After the fast rounds, the rate falls towards a half for a small table, and towards a tenth if the labels are mere noise.
+#: After the fast rounds, the rate falls towards a half for a small table,
+#: and towards a tenth if the labels are mere noise.
 FAST_ROUNDS = 4
 SMALL_TABLE = 1000
 NOISE_BRAKE = 0.9
@@ -34,7 +35,8 @@ MIN_LEAVES = 20
 RANDOMNESS: Final = 0.5
 #: What remains of a leaf's potential after its histograms have shown no split.
 AFTER_FAILURE: Final = 0.25
-#: Version 2 smooths categories more. Each costs what the best subset gains by chance, 2/π, however much the trees have explained.
+#: Version 2 smooths categories more. Each costs what the best subset gains by chance, 2/π,
+#: however much the trees have explained.
 CATEGORY_SMOOTHING_2: Final = 30.0
 CATEGORY_COST_2: Final = 0.65
 #: What full doubt adds to `min_gain`: a little more than the best of a leaf's thresholds gains by chance.
@@ -66,7 +68,9 @@ class Newton:
 
 
 class Splits(NamedTuple):
-    """Splits of the plan's leaves at the positions `leaf`. `sides` has the sums of both children, and `codes` their subsets."""
+    """Splits of the plan's leaves at the positions `leaf`.
+    `sides` has the sums of both children, and `codes` their subsets.
+    """
 
     leaf: Array
     feature: Array
@@ -160,7 +164,9 @@ class Grower:
     def _find_splits(
         self, plan: Plan, by_leaf: Int64, by_bin: Int64, newton: Newton, noise: float, min_examples: float, codes: int
     ) -> tuple[Splits, float | None]:
-        """Return the best split of each leaf that has one whose gain stands out from the `noise`, and the new evidence."""
+        """Return the best split of each leaf that has one whose gain stands out from the `noise`,
+        and the new evidence.
+        """
         histogram, within = enumerate_repeats(plan.bins)
         leaf = enumerate_repeats(plan.histograms)[0][histogram]
         feature = plan.feature[histogram]
@@ -214,7 +220,10 @@ class Grower:
         return splits, evidence
 
     def _order_bins(self, by_bin: Int64, whole: Int64, histogram: Array, categories: Array) -> Array:
-        """Return the bins' order. Those of `categories` go by their mean gradient of the first score, drawn towards that of the leaf."""
+        """Return the bins' order.
+
+        Those of `categories` go by their mean gradient of the first score, drawn towards that of the leaf.
+        """
         own = by_bin[categories]
         whole = whole[categories]
         smoothing = CATEGORY_SMOOTHING if self.evidence is None else CATEGORY_SMOOTHING_2
@@ -227,7 +236,9 @@ class Grower:
     def _compute_merits(
         self, by_leaf: Int64, noise: float, doubt: float, leaf: Array, gain: Float64, freedom: Array
     ) -> Float64:
-        """Return by how much version 2 prefers each split to none, given its `leaf`, its `gain`, and its categories beyond two."""
+        """Return by how much version 2 prefers each split to none, given its `leaf`, its `gain`,
+        and its categories beyond two.
+        """
         chance = np.maximum(measure_noise(by_leaf), noise)[leaf] * (DOUBT_COST * doubt + CATEGORY_COST_2 * freedom)
         merit = gain - noise * self.unexplained * self.settings.min_gain - chance
         if doubt > LOW_DOUBT and self.step.round >= EXPLORING_ROUNDS:
@@ -239,7 +250,10 @@ class Grower:
 
 
 def _find_largest(merit: Float64, leaf: Array, leaves: int) -> Array:
-    """Return the first position of the largest merit in each leaf that has any, in the order of the leaves. No merit is negative."""
+    """Return the first position of the largest merit in each leaf that has any, in the order of the leaves.
+
+    No merit is negative.
+    """
     largest = np.zeros(leaves)
     np.maximum.at(largest, leaf, merit)
     found = np.flatnonzero(merit == largest[leaf])
@@ -249,7 +263,9 @@ def _find_largest(merit: Float64, leaf: Array, leaves: int) -> Array:
 def _estimate_potential(
     plan: Plan, by_leaf: Int64, parent: Array, sides: Int64, min_examples: float
 ) -> tuple[Array, Array]:
-    """Estimate the squared gradients of the plan's leaves and of their children, by score; 0 if they are too small to split."""
+    """Estimate the squared gradients of the plan's leaves and of their children, by score;
+    0 if they are too small to split.
+    """
     squares = np.maximum(by_leaf[:, 3::3], 1.0)
     shares = np.repeat(sides[:, :1] / np.maximum(by_leaf[parent, :1], 1), squares.shape[1], axis=1)
     size = np.maximum(sides[:, 2::2], 1) + np.abs(sides[:, 1::2].astype(np.float64))

@@ -1,4 +1,6 @@
-"""Turn the counts on the trees' grid into histograms of the training rows, which a version's reference can take (ADR 84)."""
+"""Turn the counts on the trees' grid into histograms of the training rows,
+which a version's reference can take (ADR 84).
+"""
 
 from collections import Counter
 from typing import Final
@@ -15,14 +17,17 @@ from edgetrain.federated.small_groups import merge_bins
 
 #: A cell that is wider than so many bins does not show where its values are.
 MAX_CELL_BINS: Final = 4
-#: Up to so many smallest groups may lie in such an outermost cell. They are a column's tail, which the grid leaves undivided.
+#: Up to so many smallest groups may lie in such an outermost cell.
+#: They are a column's tail, which the grid leaves undivided.
 MAX_TAIL_GROUPS: Final = 2
 #: Masks hide false sums, so a cell's count can be any number.
 MAX_CELL_COUNT: Final = 2**32
 
 
 def convert_cells(feature: Feature, edges: Float32, counts: Int64, min_group: int) -> Histogram | None:
-    """Return a column's histogram without small groups; None if its values are too few, or the grid does not show their range."""
+    """Return a column's histogram without small groups; None if its values are too few,
+    or the grid does not show their range.
+    """
     counts = counts.clip(0, MAX_CELL_COUNT)
     if counts.sum() < min_group:
         return None

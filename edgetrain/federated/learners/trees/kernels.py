@@ -9,14 +9,17 @@ from edgetrain.federated.learners.trees.quantiles import enumerate_repeats
 
 
 class Kernels:
-    """Works on a forest and plans that their `read` has checked. All arrays are in C order, and `values` are `encode_features`'s."""
+    """Works on a forest and plans that their `read` has checked.
+    All arrays are in C order, and `values` are `encode_features`'s.
+    """
 
     def __init__(self, forest: Forest, is_category: Array) -> None:
         self.forest = forest
         self.is_category = is_category
 
     def walk(self, starts: Array, values: Float32, scores: Float64) -> Array:
-        """Add some trees to the `scores` in order, and return the leaves that the examples reach: int32 [trees, examples].
+        """Add some trees to the `scores` in order, and return the leaves that the examples reach:
+        int32 [trees, examples].
 
         `starts` has the trees' roots, or [trees, examples] the node at which each example continues.
         """

@@ -1,4 +1,7 @@
-"""The learner of boosted trees. A round's sums are those of the labels, the counts on the grid if it has any, and then the plan's."""
+"""The learner of boosted trees.
+
+A round's sums are those of the labels, the counts on the grid if it has any, and then the plan's.
+"""
 
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
@@ -49,7 +52,8 @@ LAYOUT: Final = {
 
 
 class TreesLearner(StandaloneLearner):
-    """A run's first round finds scales and thresholds. Each further one starts a tree, and adds a level to all unfinished ones.
+    """A run's first round finds scales and thresholds.
+    Each further one starts a tree, and adds a level to all unfinished ones.
 
     In version 2, the `LINEAR_ROUNDS` learn the linear part instead, unless the run has begun with splits.
     """
@@ -62,8 +66,8 @@ class TreesLearner(StandaloneLearner):
     def __init__(self, spec: TaskSpec, settings: Mapping[str, Any]) -> None:
         if spec.kind == "detection" or len(spec.x.shape) != 1 or len(spec.y) != 1 or spec.steps:
             raise TaskInvalid(
-                f"task {spec.task!r} has inputs of the shape {list(spec.x.shape)}: trees expect a table's rows, each with a class, "
-                "labels or numbers; train a network instead"
+                f"task {spec.task!r} has inputs of the shape {list(spec.x.shape)}: trees expect a table's rows, "
+                "each with a class, labels or numbers; train a network instead"
             )
         self.settings = Trees(**settings)
         self.features = list_features(spec)
@@ -100,9 +104,9 @@ class TreesLearner(StandaloneLearner):
         sums = self.settings.sums or min(max(min(ample, USUAL_SUMS), 2 * least), MAX_DEFAULT_SUMS)
         if sums < least:
             raise TaskInvalid(
-                f"task {task!r}: trees for {len(self.features):,} features and {objective.labels:,} classes or labels need at least "
-                f"{least:,} sums from each client, and may have {sums:,}: set Trees(sums={2 * least}), lower its depth, leave columns "
-                "out, or train a network"
+                f"task {task!r}: trees for {len(self.features):,} features and {objective.labels:,} "
+                f"classes or labels need at least {least:,} sums from each client, and may have {sums:,}: "
+                f"set Trees(sums={2 * least}), lower its depth, leave columns out, or train a network"
             )
         most = quantiles.MAX_CELLS
         if any(one.is_word for one in self.features):  # each has a row of candidates in the model, too
@@ -117,7 +121,10 @@ class TreesLearner(StandaloneLearner):
         return forest.to_tensors()
 
     def read_forest(self, model: Model) -> Forest:
-        """Return a model's forest; see `Forest.read`. All clients of a round have the same model, so the last one is checked once."""
+        """Return a model's forest; see `Forest.read`.
+
+        All clients of a round have the same model, so the last one is checked once.
+        """
         last, forest = self._last_read
         if forest is None or last.keys() != model.keys() or any(last[name] is not model[name] for name in last):
             forest = Forest.read(model, self.features, self.objective.outputs)
@@ -149,7 +156,9 @@ class TreesLearner(StandaloneLearner):
         return export_forest(self.read_forest(model), self.features, self._inputs, self.objective)
 
     def imitate_export(self, model: Model) -> Callable[[Float32], Float32]:
-        """Return a function like `infer` that rounds as `model.tflite` does: it adds the leaves in float32, and the bias last."""
+        """Return a function like `infer` that rounds as `model.tflite` does: it adds the leaves in float32,
+        and the bias last.
+        """
         forest = self.read_forest(model)
         kernels = self.kernels(forest, self._is_category)
 
@@ -332,7 +341,10 @@ class TreesLearner(StandaloneLearner):
         return Scales(*(work[name] for name in Scales._fields)), work["grid"], work["candidates"]
 
     def _compute_scores(self, walker: Walker, trees: int, cache: dict[str, Array] | None = None) -> Float64:
-        """Return the scores of the forest's first `trees` trees. With a cache, only those are walked that are new to it."""
+        """Return the scores of the forest's first `trees` trees.
+
+        With a cache, only those are walked that are new to it.
+        """
         forest = walker.kernels.forest
         values = walker.values
         done = int(cache["trees"]) if cache else 0

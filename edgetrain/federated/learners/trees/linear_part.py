@@ -19,7 +19,8 @@ LAYOUT: Final = {
     "weight": ("float32", "DK"),
     "gain": ("float32", "D"),
 }
-#: The `code` of a term that is 1 for all examples, of a number's value, and of a number's gap. Those of categories are positive.
+#: The `code` of a term that is 1 for all examples, of a number's value, and of a number's gap.
+#: Those of categories are positive.
 CONSTANT = -2
 NUMBER = -1
 GAP = 0
@@ -32,8 +33,8 @@ MAX_BOUND = 1e30
 class LinearPart:
     """Terms, each with a `weight` for every score. The first one is constant, and `gain` is as in `Forest`.
 
-    A number's term is limited to the range from `low` to `high`, and is its distance from the `centre` as a share of that range, or 0
-    for a gap. Any other term is 1 if its `feature` has that `code`.
+    A number's term is limited to the range from `low` to `high`, and is its distance from the `centre` as a share of
+    that range, or 0 for a gap. Any other term is 1 if its `feature` has that `code`.
     """
 
     feature: Array
@@ -92,6 +93,9 @@ class LinearPart:
         return np.asarray(terms)
 
     def add_scores(self, values: Float32, scores: Float64 | Float32) -> None:
-        """Add the weighted terms to the `scores`, in order. Each product is rounded to float32, as in `model.tflite`."""
+        """Add the weighted terms to the `scores`, in order.
+
+        Each product is rounded to float32, as in `model.tflite`.
+        """
         for term, weight in zip(self.compute_terms(values), self.weight, strict=True):
             scores += term[:, None] * weight

@@ -19,7 +19,8 @@ from edgetrain.federated.learners.trees.forest import Forest
 from edgetrain.federated.learners.trees.linear_part import CONSTANT, GAP, MAX_BOUND, MIN_WIDTH, NUMBER, LinearPart
 from edgetrain.federated.learners.trees.objective import MAX_TERM, Objective
 
-#: Two rounds come before the trees. In the third, the part gives up what the first trees explain better. All have counts on the grid.
+#: Two rounds come before the trees. In the third, the part gives up what the first trees explain better.
+#: All have counts on the grid.
 LINEAR_ROUNDS: Final = (2, 3, 8)
 #: The most terms. Their products take 80,000 sums.
 MAX_TERMS: Final = 400
@@ -35,10 +36,11 @@ ESTIMATES: Final = 4
 FIRST_PENALTY = 20.0
 MIN_PENALTY = 0.1
 MAX_PENALTY = 1e7
-#: A regression drops its terms if they gain less than this share of what the first trees gain. Later trees would have to undo them.
+#: A regression drops its terms if they gain less than this share of what the first trees gain.
+#: Later trees would have to undo them.
 MIN_GAIN: Final = 1 / 3
-#: A range leaves out a small group at each end, which is much of a small table. So it is widened by a share of its width: the share
-#: that MARGIN_GROUPS small groups have of the examples, up to MAX_MARGIN.
+#: A range leaves out a small group at each end, which is much of a small table. So it is widened by a share of its
+#: width: the share that MARGIN_GROUPS small groups have of the examples, up to MAX_MARGIN.
 MARGIN_GROUPS: Final = 20
 MAX_MARGIN: Final = 1.0
 #: The largest effect of a term, in units of the labels' deviation. Only false sums reach it.
@@ -48,7 +50,9 @@ CLASS_NOISE: Final = 0.8
 
 
 class Counted(NamedTuple):
-    """A round's examples, the fewest on which a weight may rest, and `find_range`'s result for each number that has one."""
+    """A round's examples, the fewest on which a weight may rest,
+    and `find_range`'s result for each number that has one.
+    """
 
     examples: int
     min_group: int
@@ -89,7 +93,9 @@ class LinearStart:
         self._divide_sums(sums)[1][: len(products)] += products.astype(np.int64)
 
     def compute_targets(self, forest: Forest, values: Float32, scores: Float64, y: Float32) -> tuple[Float64, Float64]:
-        """Return the linear part's scores after Newton's step, in units of the labels' deviation, and each example's Hessian."""
+        """Return the linear part's scores after Newton's step, in units of the labels' deviation,
+        and each example's Hessian.
+        """
         gradient, hessian, _ = self.objective.differentiate(scores, y)
         if not self.objective.has_numbers:
             hessian = np.maximum(hessian, MIN_CURVATURE * np.abs(gradient))
@@ -105,7 +111,9 @@ class LinearStart:
         return min(size - self.objective.outputs, MAX_TERMS)
 
     def choose_terms(self, total: Int64, counted: Counted) -> LinearPart:
-        """Return the next round's terms: the numbers that have a range, and then the most frequent categories and gaps."""
+        """Return the next round's terms: the numbers that have a range,
+        and then the most frequent categories and gaps.
+        """
         rows = [(0, CONSTANT, 0.0, 0.0, 1.0)]
         margin = min(MARGIN_GROUPS * counted.min_group / max(counted.examples, 1), MAX_MARGIN)
         for at, (inner_low, inner_high) in counted.ranges.items():
@@ -147,7 +155,9 @@ class LinearStart:
         return replace(terms, weight=to_float32(weight), gain=to_float32(gain)).select(np.append(0, kept))
 
     def _read_products(self, total: Int64, terms: int) -> tuple[Float64, Float64, float]:
-        """Return the means of the terms and targets, the sums of products around these means, and the sum of the weights."""
+        """Return the means of the terms and targets, the sums of products around these means,
+        and the sum of the weights.
+        """
         size = terms + self.objective.outputs
         products = np.zeros((size, size))
         upper = np.triu_indices(size)
@@ -157,7 +167,10 @@ class LinearStart:
         return means, products - weight * (means[:, None] * means), weight
 
     def _find_large_groups(self, terms: LinearPart, total: Int64, counted: Counted) -> Array:
-        """Return for each term whether its weight would rest on enough of this round's examples. Clients may have been missing."""
+        """Return for each term whether its weight would rest on enough of this round's examples.
+
+        Clients may have been missing.
+        """
         count_of = dict(zip(self._codes, self._divide_sums(total)[0].tolist(), strict=False))
         pairs = zip(terms.feature.tolist(), terms.code.tolist(), strict=True)
         counts = np.array([count_of.get(pair, 0) for pair in pairs], np.float64)
@@ -195,7 +208,8 @@ def _fit_ridge(
 ) -> Float64:
     """Return a ridge regression's weights. Each group of terms gets the penalty that makes the targets most likely.
 
-    `squares` is the sum of the squared targets, or None for classes, whose noise is known. `hessian` is an example's mean weight.
+    `squares` is the sum of the squared targets, or None for classes, whose noise is known.
+    `hessian` is an example's mean weight.
     """
     penalties = np.full(len(groups), FIRST_PENALTY * hessian)
     solved = np.zeros(right.shape)

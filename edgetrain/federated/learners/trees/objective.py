@@ -23,14 +23,17 @@ from edgetrain.federated.learners.trees.quantiles import MIN_NORMAL
 #: The integer for a typical gradient. One that is more than 65,536 times as large is clipped.
 UNIT: Final = 2**16
 MAX_TERM: Final = 2**32
-#: The least ratio of Hessian to gradient. A confident mistake, as of a base version on changed data, has almost no Hessian.
+#: The least ratio of Hessian to gradient. A confident mistake, as of a base version on changed data,
+#: has almost no Hessian.
 MIN_CURVATURE: Final = 1 / 8
 #: The least share of a scale that remains after a round.
 MIN_SCALE_CHANGE: Final = 1 / 16
 
 
 class Scales(NamedTuple):
-    """What the examples' residuals [scores] and weights [1] are divided by, and the weights also by their class's entry [labels]."""
+    """What the examples' residuals [scores] and weights [1] are divided by,
+    and the weights also by their class's entry [labels].
+    """
 
     residual_scale: Float32
     weight_scale: Float32
@@ -90,7 +93,10 @@ class Objective:
         return replace(forest, bias=to_float32(bias), deviation=deviation), scales
 
     def adjust(self, scales: Scales, labels: Int64, terms: Float64, round_number: int) -> Scales:
-        """Return the next round's scales, given the sum of this round's terms. Other clients may have other labels and weights."""
+        """Return the next round's scales, given the sum of this round's terms.
+
+        Other clients may have other labels and weights.
+        """
         if labels[0] <= 0:
             return scales
         residual, weight, classes = (one.astype(np.float64) for one in scales)

@@ -27,8 +27,10 @@ LAYOUT: Final = {
 class Plan:
     """The forest's last trees still grow, each for its `rounds_left`.
 
-    Each of their `leaves` has a number of `histograms`, for some of the `scores`. Each histogram has a `feature` and a number of `bins`.
-    A category's bin is its code. A number's bin is the first whose edge it does not exceed, and a missing number's is the last.
+    Each of their `leaves` has a number of `histograms`, for some of the `scores`.
+    Each histogram has a `feature` and a number of `bins`.
+    A category's bin is its code. A number's bin is the first whose edge it does not exceed,
+    and a missing number's is the last.
     """
 
     rounds_left: Array
@@ -73,7 +75,9 @@ class Plan:
 
 
 def count_terms(outputs: int) -> int:
-    """Return the length of a leaf's sums: its examples, then the gradient, Hessian and squared gradient of each score."""
+    """Return the length of a leaf's sums: its examples, then the gradient,
+    Hessian and squared gradient of each score.
+    """
     return 1 + 3 * outputs
 
 

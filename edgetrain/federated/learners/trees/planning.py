@@ -76,7 +76,8 @@ class Planner:
         categories = categories[feature]
         has_gaps = has_gaps[feature]
         available = np.maximum(high - low, 0)
-        # If room is short, there are first fewer bins, and then fewer features, most of all in leaves that promise little.
+        # If room is short, there are first fewer bins, and then fewer features,
+        # most of all in leaves that promise little.
         for size in range(MAX_BINS, MIN_BINS - 1, -1):
             cuts = np.minimum(available, size - 1 - has_gaps)
             bins = np.where(categories > 0, categories + 2, cuts + 1 + has_gaps)
@@ -123,11 +124,15 @@ class Planner:
 
     @cached_property
     def _flat_candidates(self) -> Array:
-        """Return the candidates as one sorted array: complex numbers are ordered by their real part, here the feature, first."""
+        """Return the candidates as one sorted array: complex numbers are ordered by their real part,
+        here the feature, first.
+        """
         return np.asarray(np.arange(len(self.candidates))[:, None] + 1j * self.candidates).ravel()
 
     def _draw_thresholds(self, forest: Forest, low: Array, high: Array, cuts: Array) -> Float32:
-        """Return `cuts` rising candidates of each range: evenly spaced from a random start, and denser around recent splits."""
+        """Return `cuts` rising candidates of each range: evenly spaced from a random start,
+        and denser around recent splits.
+        """
         recent = np.flatnonzero(forest.threshold < MAX_FLOAT)[-RECENT_SPLITS:]
         gains: Array = np.bincount(self._locate(forest, recent), forest.gain[recent], self.candidates.size).reshape(
             self.candidates.shape

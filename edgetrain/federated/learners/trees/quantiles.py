@@ -1,6 +1,7 @@
 """Find each feature's candidate thresholds from counts on a grid, which is refined wherever many examples were counted.
 
-A row of a grid or of candidates is sorted, and ends with at least one `MAX_FLOAT`. Cell i has the values above edge i - 1, up to edge i.
+A row of a grid or of candidates is sorted, and ends with at least one `MAX_FLOAT`.
+Cell i has the values above edge i - 1, up to edge i.
 """
 
 from collections.abc import Sequence
@@ -52,8 +53,8 @@ def count_cells(values: Float32, places: Sequence[int], grid: Float32) -> Int64:
 def refine(edges: Float32, candidates: Float32, counts: Int64, step: Step) -> tuple[Float32, Float32]:
     """Return a feature's next grid and candidates. The earlier candidates stand in for the clients that are missing.
 
-    Clients see both. So at least `step.min_group` examples lie between two candidates and beyond the outer ones, and no cell with fewer
-    is divided.
+    Clients see both. So at least `step.min_group` examples lie between two candidates and beyond the outer ones,
+    and no cell with fewer is divided.
     """
     running = np.maximum(counts, 0).astype(np.float64).cumsum()
     if running[-1] < step.min_group:
@@ -83,7 +84,8 @@ def find_range(edges: Float32, counts: Int64, min_group: int) -> tuple[float, fl
 
 
 def _merge_sparse_cells(edges: Float32, running: Float64, min_group: int) -> tuple[Float32, Float32, Float64]:
-    """Return the bounds of the occupied cells and their running counts, in a grid that is too coarse to locate an example.
+    """Return the bounds of the occupied cells and their running counts,
+    in a grid that is too coarse to locate an example.
 
     The whole grid is halved again and again, but no part with fewer than `min_group` examples.
     """
@@ -99,7 +101,8 @@ def _merge_sparse_cells(edges: Float32, running: Float64, min_group: int) -> tup
 
 
 def _find_candidates(low: Float32, high: Float32, below: Float64, below_old: Float64, min_group: int) -> Float32:
-    """Return new candidates between occupied cells, given the running counts of these cells and of the earlier candidates.
+    """Return new candidates between occupied cells,
+    given the running counts of these cells and of the earlier candidates.
 
     Sparse places come first, so that no candidate close to a gap between two clusters rules out the one in that gap.
     """
@@ -114,7 +117,9 @@ def _find_candidates(low: Float32, high: Float32, below: Float64, below_old: Flo
 
 
 def _divide_cells(low: Float32, high: Float32, below: Float64, room: int, min_group: int) -> Float32:
-    """Return at most `room` edges for the cells with more than their share of the examples, evenly in the order of float32."""
+    """Return at most `room` edges for the cells with more than their share of the examples,
+    evenly in the order of float32.
+    """
     counts = subtract_previous(below)
     parts = counts / below[-1] * room
     if min_group > 1:
@@ -133,7 +138,10 @@ def enumerate_repeats(counts: Array) -> tuple[Array, Array]:
 
 
 def _select_evenly(ranks: Array, count: int) -> Array:
-    """Return at most `count` positions with evenly spaced ranks. A frequent value gets both of its borders, and no more."""
+    """Return at most `count` positions with evenly spaced ranks.
+
+    A frequent value gets both of its borders, and no more.
+    """
     steps = subtract_previous(ranks)
     for _ in range(8):
         steps = np.minimum(steps, steps.cumsum()[-1] * 2 / count)

@@ -1,4 +1,7 @@
-"""Grow extremely randomised trees (Geurts et al. 2006) on one client's examples. All grow at once, so each level is one step."""
+"""Grow extremely randomised trees (Geurts et al. 2006) on one client's examples.
+
+All grow at once, so each level is one step.
+"""
 
 from dataclasses import replace
 from typing import Final, NamedTuple
@@ -55,7 +58,10 @@ def add_random_trees(forest: Forest, values: Float32, targets: Float64, rng: np.
 def _choose_splits(
     values: Float32, targets: Float64, row: Array, leaf: Array, varying: Array, rng: np.random.Generator
 ) -> _Splits:
-    """Return the best of each leaf's random splits, if it reduces the squared error. Each `row` has reached that `leaf`."""
+    """Return the best of each leaf's random splits, if it reduces the squared error.
+
+    Each `row` has reached that `leaf`.
+    """
     sizes = np.bincount(leaf)
     order = np.argsort(leaf, kind="stable")
     row = row[order]

@@ -1,4 +1,6 @@
-"""Walk examples through a forest, and continue in each growing tree from the leaf that they reached in an earlier round."""
+"""Walk examples through a forest, and continue in each growing tree from the leaf that they reached in an
+earlier round.
+"""
 
 import numpy as np
 
@@ -7,7 +9,8 @@ from edgetrain.federated.learners.trees.kernels import Kernels
 
 
 class Walker:
-    """Walks one batch's `values`. A tree gains one level in a round, so with a `cache` an example takes one step in it, not all.
+    """Walks one batch's `values`.
+    A tree gains one level in a round, so with a `cache` an example takes one step in it, not all.
 
     The cache keeps positions relative to the roots, because a tree's new nodes move all later trees.
     """

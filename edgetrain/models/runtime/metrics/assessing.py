@@ -57,7 +57,8 @@ PERIODS: Final = 10
 def assess_metrics(
     spec: TaskSpec, metrics: Mapping[str, float], examples: int, clients: Sequence[int] = ()
 ) -> Assessment:
-    """Return the assessment of a model of which only the metrics are known, and on how many examples they were measured.
+    """Return the assessment of a model of which only the metrics are known,
+    and on how many examples they were measured.
 
     If these are whole `clients`, the metrics alone give no interval.
     """
@@ -88,10 +89,14 @@ def assess_answers(
     owners: Sequence[str] = (),
     x: Array | None = None,
 ) -> Assessment:
-    """Return the assessment for test examples with these labels and logits or numbers. `counted` says which labels are not padding.
+    """Return the assessment for test examples with these labels and logits or numbers.
 
-    `clients` has the client of each example, if whole clients are tested. Their intervals are never narrower than those over examples.
-    `owners` has the name of each example's client, for the results by client. The inputs `x` give a regression's naive answers.
+    `counted` says which labels are not padding.
+
+    `clients` has the client of each example, if whole clients are tested.
+    Their intervals are never narrower than those over examples.
+    `owners` has the name of each example's client, for the results by client.
+    The inputs `x` give a regression's naive answers.
     """
     if spec.heads:
         whole = assess_metrics(spec, metrics, len(labels), clients).model_copy(
@@ -143,7 +148,10 @@ def with_head_results(whole: Assessment, by_head: Mapping[str, Assessment]) -> A
 def _assess_probabilities(
     found: Assessment, spec: TaskSpec, labels: Array, answers: Array, counted: Array | None, clients: Sequence[int]
 ) -> Assessment:
-    """Add what other thresholds would find, and whether the probabilities are clearly off. An example's steps are too alike for that."""
+    """Add what other thresholds would find, and whether the probabilities are clearly off.
+
+    An example's steps are too alike for that.
+    """
     has_steps = counted is not None or answers.ndim > 2
     if has_steps and spec.thresholds is None:
         return found
@@ -246,7 +254,9 @@ def _assess_examples(
 
 
 def assess_counts(known: Assessment, kind: Kind, names: Sequence[str], counts: Array, rows: int) -> Assessment:
-    """Add what follows from each label's right answers, examples and answers, [3, labels], in `rows` examples or steps."""
+    """Add what follows from each label's right answers, examples and answers, [3, labels],
+    in `rows` examples or steps.
+    """
     right, true, chosen = np.maximum(counts, 0)  # clients report their counts, which may contradict one another
     right = np.minimum(right, np.minimum(true, chosen))
     classes = {
@@ -344,7 +354,9 @@ def _assess_numbers(
 
 
 def _score_constant(truth: Array) -> dict[str, float]:
-    """Return the errors of the best answer that is the same for all examples: the median for absolute errors, or else the mean."""
+    """Return the errors of the best answer that is the same for all examples: the median for absolute errors,
+    or else the mean.
+    """
     return {MAE: float(np.abs(truth - np.median(truth, axis=0)).mean()), RMSE: math.sqrt(truth.var(0).mean())}
 
 

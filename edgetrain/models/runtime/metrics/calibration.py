@@ -1,4 +1,6 @@
-"""Find out whether a classifier's probabilities are clearly off: beyond chance, and by a factor that matters (ADR 53)."""
+"""Find out whether a classifier's probabilities are clearly off:
+beyond chance, and by a factor that matters (ADR 53).
+"""
 
 import math
 from collections.abc import Sequence
@@ -11,11 +13,13 @@ from edgetrain.common.array_types import Array
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.probabilities import Miscalibration
 
-#: A calibrated model fails a test by chance at most this often: that of all its classes together, or that of its confidence.
+#: A calibrated model fails a test by chance at most this often: that of all its classes together,
+#: or that of its confidence.
 FALSE_ALARM_RATE: Final = 0.005
 #: A class's mean probability matters if its odds are this many times those of its share, or that much smaller.
 MIN_CLASS_FACTOR: Final = 1.5
-#: Overconfidence matters if there are this many times the errors that the model expects, and this share of the examples more.
+#: Overconfidence matters if there are this many times the errors that the model expects,
+#: and this share of the examples more.
 MIN_ERROR_FACTOR: Final = 2.0
 MIN_EXTRA_ERRORS: Final = 0.05
 
@@ -23,7 +27,8 @@ MIN_EXTRA_ERRORS: Final = 0.05
 def find_miscalibration(
     spec: TaskSpec, truth: Array, probabilities: Array, clients: Sequence[int] = ()
 ) -> Miscalibration | None:
-    """Return the class whose probabilities [examples, classes] are furthest off, or else the model's overconfidence, or None.
+    """Return the class whose probabilities [examples, classes] are furthest off,
+    or else the model's overconfidence, or None.
 
     `clients` has the client of each example, if whole clients are tested.
     """
@@ -51,9 +56,12 @@ def find_miscalibration(
 def find_shifted_class(
     spec: TaskSpec, expected: Array, observed: Array, examples: int, effects: Array | None = None
 ) -> Miscalibration | None:
-    """Return the class whose mean probability differs most from its share, if that is clear. A class that is given too much comes first.
+    """Return the class whose mean probability differs most from its share, if that is clear.
 
-    `expected` has the sums of the probabilities and `observed` the examples, of each class; of two classes, only of the second.
+    A class that is given too much comes first.
+
+    `expected` has the sums of the probabilities and `observed` the examples, of each class;
+    of two classes, only of the second.
     `effects` are the factors by which dependent examples raise the variance of each class's count.
     """
     if examples < limits.MIN_GROUP:
@@ -90,9 +98,11 @@ def _compute_odds(probability: float) -> float:
 
 
 def _is_beyond_chance(share: float, mean: float, examples: float, *, tests: int) -> bool:
-    """Return whether a share of so many independent examples is too far from their mean probability, in one of several `tests`.
+    """Return whether a share of so many independent examples is too far from their mean probability,
+    in one of several `tests`.
 
-    This is Chernoff's bound (W. Hoeffding, 1963, theorem 1), which also holds for few examples with unequal probabilities.
+    This is Chernoff's bound (W.
+    Hoeffding, 1963, theorem 1), which also holds for few examples with unequal probabilities.
     """
     share = _keep_inside(share)
     mean = _keep_inside(mean)
@@ -101,7 +111,9 @@ def _is_beyond_chance(share: float, mean: float, examples: float, *, tests: int)
 
 
 def _estimate_design_effects(happened: Array, probabilities: Array, clients: Sequence[int]) -> Array:
-    """Return for each column by which factor, at least 1, the differences between whole clients raise the variance of its sum."""
+    """Return for each column by which factor, at least 1,
+    the differences between whole clients raise the variance of its sum.
+    """
     _, codes, sizes = np.unique(np.asarray(clients, np.int64), return_inverse=True, return_counts=True)
     if len(sizes) < 2:
         return np.ones(happened.shape[1])

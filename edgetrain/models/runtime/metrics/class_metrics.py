@@ -22,9 +22,9 @@ EPSILON: Final = 1e-7
 class Answers:
     """Labels, and the logits that a model returned for them, [examples, labels].
 
-    `given` has each example's class number; or, if several labels may apply, 1 for each label that applies and 0 for the others. With
-    `only_defined`, a metric that would divide by 0 is NaN. `thresholds` decide the classes. `choices` are predictions that were made
-    already, and do not follow from these logits.
+    `given` has each example's class number; or, if several labels may apply, 1 for each label that applies
+    and 0 for the others. With `only_defined`, a metric that would divide by 0 is NaN. `thresholds` decide the classes.
+    `choices` are predictions that were made already, and do not follow from these logits.
     """
 
     given: npt.NDArray[Any]
@@ -127,7 +127,10 @@ def recall(answers: Answers) -> float:
 
 
 def balanced_accuracy(answers: Answers) -> float:
-    """Return the mean recall over the classes or labels that have examples. Unlike `recall`, it counts both of two classes."""
+    """Return the mean recall over the classes or labels that have examples.
+
+    Unlike `recall`, it counts both of two classes.
+    """
     return mean_recall(answers.counts)
 
 
@@ -182,7 +185,9 @@ def categorical_crossentropy(answers: Answers) -> float:
 
 
 def binary_crossentropy(answers: Answers) -> float:
-    """Return the mean over all labels of -log(probability of the true value, which is that the example has the label or not)."""
+    """Return the mean over all labels of -log(probability of the true value,
+    which is that the example has the label or not).
+    """
     if not answers.is_exclusive:
         return float(np.mean(np.logaddexp(0, np.where(answers.truth, -answers.logits, answers.logits))))
     if answers.raw.shape[1] == 2:
@@ -202,7 +207,9 @@ def squared_hinge(answers: Answers) -> float:
 
 
 def categorical_hinge(answers: Answers) -> float:
-    """Return the mean of max(1 + z' - z, 0): z is the logit of the example's class, z' the highest of the others, at least 0."""
+    """Return the mean of max(1 + z' - z, 0): z is the logit of the example's class,
+    z' the highest of the others, at least 0.
+    """
     own = np.where(answers.truth, answers.logits, -np.inf).max(1)
     other = np.where(answers.truth, 0, answers.logits).max(1)
     return float(np.mean(np.maximum(1 + other - own, 0)))
@@ -265,7 +272,8 @@ def overlap_of(counts: Counts, *, only_defined: bool = True) -> float:
 
 
 def share_of(counts: Counts, *, of_truth: float, only_defined: bool) -> float:
-    """Return a label's correct predictions, divided by its examples (`of_truth` is 1), by its predictions (0) or by their mean.
+    """Return a label's correct predictions, divided by its examples (`of_truth` is 1),
+    by its predictions (0) or by their mean.
 
     The result is the mean over the labels that occur in the truth or in the predictions.
     """
@@ -281,7 +289,10 @@ def _columns(answers: Answers) -> Iterator[tuple[Flags, Float64]]:
 
 
 def _area(has: Flags, chances: Float64) -> float:
-    """Return the area under the receiver operating characteristic, computed from ranks. Equal probabilities share their ranks."""
+    """Return the area under the receiver operating characteristic, computed from ranks.
+
+    Equal probabilities share their ranks.
+    """
     _, places, counts = np.unique(chances, return_inverse=True, return_counts=True)
     ranks = (np.cumsum(counts) - (counts - 1) / 2)[places]
     positive = int(has.sum())

@@ -1,4 +1,6 @@
-"""Measure a solved last layer on new clients: each fold of clients tests the layer that the others' sums give (ADR 61)."""
+"""Measure a solved last layer on new clients:
+each fold of clients tests the layer that the others' sums give (ADR 61).
+"""
 
 import hashlib
 from collections import Counter
@@ -38,7 +40,8 @@ class FoldClient(NamedTuple):
 def assess_folds(head: TrainingProgram, model: Model, clients: Sequence[FoldClient]) -> AnswerResults | None:
     """Return the results of all folds together, or None if fewer than two clients can be tested.
 
-    `head` takes features. A fold is not tested on a class that all other folds lack, because the run's `model` has learned it.
+    `head` takes features. A fold is not tested on a class that all other folds lack,
+    because the run's `model` has learned it.
     Nor is it tested on copies of the other folds' training examples.
     """
     spec = head.spec
@@ -85,7 +88,9 @@ def assess_folds(head: TrainingProgram, model: Model, clients: Sequence[FoldClie
 
 
 def deal_clients(classes: Sequence[set[int]]) -> list[list[int]]:
-    """Divide the numbers of clients with these classes into folds, so that those with a rare class are in different ones."""
+    """Divide the numbers of clients with these classes into folds,
+    so that those with a rare class are in different ones.
+    """
     holders = Counter(label for own in classes for label in own)
     rarest_first = [sorted((holders[label], label) for label in own if holders[label] > 1) for own in classes]
     order = sorted(range(len(classes)), key=rarest_first.__getitem__)

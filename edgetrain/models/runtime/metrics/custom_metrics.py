@@ -13,7 +13,9 @@ from edgetrain.models.runtime.weighting import weighting_of
 def own_metrics(
     run: Callable[..., dict[str, Array]], spec: TaskSpec, labels: Array, answers: Array, counted: Array | None
 ) -> dict[str, float]:
-    """Return the mean of each metric over the labels that are `counted`, or over all; `run` calls the signature `measure`."""
+    """Return the mean of each metric over the labels that are `counted`, or over all;
+    `run` calls the signature `measure`.
+    """
     size = spec.program_batch
     (y,) = spec.y
     whole = {y.name: labels, signatures.LOGITS: answers, signatures.MASK: np.ones(len(labels))}

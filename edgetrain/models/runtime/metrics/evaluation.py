@@ -48,7 +48,9 @@ def evaluate(
     *,
     only_defined: bool = False,
 ) -> dict[str, float]:
-    """Return `loss`, the mean of the program's own loss, and the metrics that `program.spec` names (`scores_of`). Padding does not count.
+    """Return `loss`, the mean of the program's own loss, and the metrics that `program.spec` names (`scores_of`).
+
+    Padding does not count.
 
     Raises:
         DataInvalid: there are no examples, or examples or weights do not match `program.spec`.
@@ -106,7 +108,10 @@ def evaluated(
 def predicted(
     program: SelfTrainingProgram, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array], *, for_loss: bool
 ) -> Generator[Tested, None, None]:
-    """Yield the answers of a trainer's `predict`, if it has one, in pieces with the usual loss. For the errors see `evaluate`."""
+    """Yield the answers of a trainer's `predict`, if it has one, in pieces with the usual loss.
+
+    For the errors see `evaluate`.
+    """
     spec = program.spec
     if not spec.predicts:
         return
@@ -159,10 +164,11 @@ def scores_of(
     *,
     only_defined: bool = False,
 ) -> dict[str, float]:
-    """Return the metrics that `spec` names; for a detector COCO's average precision (`edgetrain.models.detection.scoring`).
+    """Return the metrics that `spec` names;
+    for a detector COCO's average precision (`edgetrain.models.detection.scoring`).
 
-    `measure` computes the metrics that the task defines as functions; without it they are left out. `counted` says which labels are not
-    padding. For `only_defined` see `edgetrain.models.runtime.metrics.task_metrics.measured`.
+    `measure` computes the metrics that the task defines as functions; without it they are left out. `counted` says
+    which labels are not padding. For `only_defined` see `edgetrain.models.runtime.metrics.task_metrics.measured`.
     """
     if spec.kind != "detection":
         known = [name for name in spec.metrics if SHORT_METRICS.get(name, name) in METRICS]
@@ -223,10 +229,13 @@ def cross_entropy(logits: Float32, labels: Array) -> float:
 
 
 def spread_of(evaluations: Sequence[ClientEvaluation]) -> dict[str, MetricSpread]:
-    """Summarise each metric over the clients' evaluations, because a mean hides the clients that the model serves badly.
+    """Summarise each metric over the clients' evaluations,
+    because a mean hides the clients that the model serves badly.
 
-    `weighted_mean` is weighted by examples, `mean` counts every client once; the percentiles are over clients, with linear interpolation.
-    Of equally bad clients the first is the worst. Clients for which a metric is undefined are left out of it, and counted.
+    `weighted_mean` is weighted by examples, `mean` counts every client once; the percentiles are over clients,
+    with linear interpolation.
+    Of equally bad clients the first is the worst.
+    Clients for which a metric is undefined are left out of it, and counted.
     """
     spreads = {}
     for metric in dict.fromkeys(metric for evaluation in evaluations for metric in evaluation.metrics):

@@ -1,4 +1,6 @@
-"""Look at each head of a model as a model of its own, so that it is measured by the usual code (`edgetrain.contracts.heads`)."""
+"""Look at each head of a model as a model of its own,
+so that it is measured by the usual code (`edgetrain.contracts.heads`).
+"""
 
 from typing import Final, NamedTuple
 

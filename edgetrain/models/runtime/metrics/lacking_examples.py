@@ -1,4 +1,7 @@
-"""Count the test examples of classes that the task lacks as wrong. Only their number is known, and not the model's answers."""
+"""Count the test examples of classes that the task lacks as wrong.
+
+Only their number is known, and not the model's answers.
+"""
 
 from collections.abc import Mapping
 from typing import Final
@@ -21,12 +24,18 @@ BALANCED: Final = "balanced_accuracy"
 
 
 def count_wrong(spec: TaskSpec, omissions: Omissions | None) -> int:
-    """Return the number of further test examples. A detector is judged on its own classes, whatever else the images show."""
+    """Return the number of further test examples.
+
+    A detector is judged on its own classes, whatever else the images show.
+    """
     return omissions.wrong if omissions is not None and spec.kind == "classification" else 0
 
 
 def find_factors(spec: TaskSpec, known: Assessment, omissions: Omissions | None) -> dict[str, float]:
-    """Return the factor that turns each metric on the `known` examples into that on all. Others would need the model's answers."""
+    """Return the factor that turns each metric on the `known` examples into that on all.
+
+    Others would need the model's answers.
+    """
     wrong = count_wrong(spec, omissions)
     if omissions is None or not wrong:
         return {}

@@ -1,4 +1,6 @@
-"""The answers that need no model, and that a regression has to beat: an earlier reading, or one of its inputs (ADR 53)."""
+"""The answers that need no model, and that a regression has to beat:
+an earlier reading, or one of its inputs (ADR 53).
+"""
 
 import math
 from collections.abc import Mapping, Sequence
@@ -67,7 +69,10 @@ def measure_errors(answers: Array, labels: Array) -> dict[str, float]:
 
 
 def _is_autoencoder(spec: TaskSpec, answers: Mapping[str, Array], truths: Array) -> bool:
-    """Return whether the labels are the inputs, by their columns' names or their values. Then copying is the aim, and no rival."""
+    """Return whether the labels are the inputs, by their columns' names or their values.
+
+    Then copying is the aim, and no rival.
+    """
     if not 1 < len(truths) == len(answers):
         return False
     if answers.keys() == {f"the column {label}" for label in spec.labels}:

@@ -1,7 +1,8 @@
 """Tallies with noise: a site counts its right and its wrong answers, and adds Gaussian noise to both.
 
-A site without noise sends the same two counts into such a sum, and nothing else: any other place would be its own. In place of its rows,
-such a tally has the variance of its noise as a large negative number. So a sum says itself how much noise it has.
+A site without noise sends the same two counts into such a sum, and nothing else: any other place would be its own.
+In place of its rows, such a tally has the variance of its noise as a large negative number.
+So a sum says itself how much noise it has.
 """
 
 import math
@@ -39,7 +40,10 @@ def noisy_tally_of(
     labels: npt.NDArray[Any],
     noise: float,
 ) -> Tally:
-    """Return a classifier's tally with noise of this standard deviation. An answer that is not finite is wrong, and not an error."""
+    """Return a classifier's tally with noise of this standard deviation.
+
+    An answer that is not finite is wrong, and not an error.
+    """
     spec = program.spec
     right = 0
     if len(x):
@@ -57,7 +61,10 @@ def noisy_tally_of(
 
 
 def has_noise(spec: TaskSpec, tally: Tally) -> bool:
-    """Return whether a tally has noise, or a sum has a tally with noise. Without its noisy sites, such a sum has no rows."""
+    """Return whether a tally has noise, or a sum has a tally with noise.
+
+    Without its noisy sites, such a sum has no rows.
+    """
     is_marked = tally[ROWS] < 0 or (tally[ROWS] == 0 and tally[EXAMPLES] > 0)
     return find_noisy_metric(spec) is not None and bool(is_marked) and abs(int(tally[EXAMPLES])) <= MAX_EXAMPLES
 

@@ -1,7 +1,7 @@
 """Metrics of predicted numbers: functions of the true and the predicted values, both [examples, numbers].
 
-Their values equal those of Keras. For classes the true value is 1 for the correct one and 0 for the others, and the prediction is a
-probability.
+Their values equal those of Keras. For classes the true value is 1 for the correct one and 0 for the others,
+and the prediction is a probability.
 """
 
 from collections.abc import Callable
@@ -61,7 +61,9 @@ def r2_score(truth: Float64, predicted: Float64) -> float:
 
 
 def pearson_correlation(truth: Float64, predicted: Float64) -> float:
-    """Return the correlation of truth and prediction over the examples, averaged over the numbers; 0 if either is constant."""
+    """Return the correlation of truth and prediction over the examples, averaged over the numbers;
+    0 if either is constant.
+    """
     return _mean(_ratio(_covariance(truth, predicted), np.sqrt(truth.var(0) * predicted.var(0))))
 
 

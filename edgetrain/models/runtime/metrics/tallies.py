@@ -1,9 +1,11 @@
-"""Tallies: whole numbers that add exactly over sites or devices, and from whose sum the metrics of all their test examples follow.
+"""Tallies: whole numbers that add exactly over sites or devices,
+and from whose sum the metrics of all their test examples follow.
 
 A tally has the number of examples and of rows, then the parts that the task's metrics need
-(`edgetrain.models.runtime.metrics.tally_parts`). With `constant_box`, a detector's tally also has the counts for its baseline. Devices send
-these; sites keep the layout of earlier releases. A `detailed` tally also has the counts of each class, or the sums of each number,
-whichever metrics the task names. It is never sent. A forecast's tally always has the sums for its constant and its naive answers,
+(`edgetrain.models.runtime.metrics.tally_parts`). With `constant_box`,
+a detector's tally also has the counts for its baseline. Devices send these; sites keep the layout of earlier releases.
+A `detailed` tally also has the counts of each class, or the sums of each number, whichever metrics the task names.
+It is never sent. A forecast's tally always has the sums for its constant and its naive answers,
 and that of a model with several heads those for the constant answer of each.
 """
 
@@ -160,10 +162,11 @@ def _count(tally: Tally, layout: _Layout, sample: Sample, given: Collection[str]
 def metrics_of(
     spec: TaskSpec, tally: Tally, *, only_defined: bool = False, constant_box: bool = False, detailed: bool = False
 ) -> dict[str, float]:
-    """Return the metrics of a tally or a sum of tallies, as `evaluate` does for all their examples together; none without examples.
+    """Return the metrics of a tally or a sum of tallies, as `evaluate` does for all their examples together;
+    none without examples.
 
-    AUC and average precision come from histograms, and so are approximate. Metrics that do not fit into a tally, or are not numbers, are
-    left out. For `only_defined` see `edgetrain.models.runtime.metrics.task_metrics.measured`.
+    AUC and average precision come from histograms, and so are approximate. Metrics that do not fit into a tally,
+    or are not numbers, are left out. For `only_defined` see `edgetrain.models.runtime.metrics.task_metrics.measured`.
 
     Raises:
         DataInvalid: it is not a tally of this task.
@@ -188,7 +191,10 @@ def metrics_on(
     *,
     only_defined: bool = False,
 ) -> dict[str, float]:
-    """Return what `evaluate` does. A trainer's own data are measured by their tally, because its answers may not fit into memory."""
+    """Return what `evaluate` does.
+
+    A trainer's own data are measured by their tally, because its answers may not fit into memory.
+    """
     if not program.spec.reads_own_data:
         return evaluate(program, weights, x, y, only_defined=only_defined)
     return metrics_of(program.spec, tally_of(program, weights, x, y), only_defined=only_defined)
@@ -197,7 +203,9 @@ def metrics_on(
 def counted_metrics(
     program: Program, weights: Mapping[str, npt.NDArray[np.float32]], x: Inputs, y: Mapping[str, Array]
 ) -> tuple[dict[str, float], int]:
-    """Return a model's defined metrics as `metrics_on` does, and the number of test examples, which a trainer may count itself."""
+    """Return a model's defined metrics as `metrics_on` does, and the number of test examples,
+    which a trainer may count itself.
+    """
     if not program.spec.counts_own_data:
         return metrics_on(program, weights, x, y, only_defined=True), len(x)
     tally = tally_of(program, weights, x, y)
@@ -205,7 +213,10 @@ def counted_metrics(
 
 
 def contradiction_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False) -> str | None:
-    """Return why no test examples can have this tally or sum of tallies, or None. A lie that is plausible goes unnoticed."""
+    """Return why no test examples can have this tally or sum of tallies, or None.
+
+    A lie that is plausible goes unnoticed.
+    """
     if not 0 <= tally[EXAMPLES] <= MAX_EXAMPLES or tally[ROWS] < 0:
         return f"it counts {tally[EXAMPLES]} examples and {tally[ROWS]} rows"
     if not tally[EXAMPLES] and tally.any():
@@ -221,7 +232,8 @@ def contradiction_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False
 
 
 def thresholds_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False) -> Thresholds | None:
-    """Return a detector's thresholds from a tally or a sum of tallies: within a histogram's bin, those of all their images together.
+    """Return a detector's thresholds from a tally or a sum of tallies: within a histogram's bin,
+    those of all their images together.
 
     None: it is not a detector, its histograms do not fit into a tally, or no detection was right.
 
@@ -251,7 +263,9 @@ def findings_at(spec: TaskSpec, tally: Tally, min_score: float, *, constant_box:
 
 
 def assess_tally(spec: TaskSpec, tally: Tally, *, detailed: bool = False) -> Assessment:
-    """Return what a tally or a sum of tallies shows about a model that is no detector. Only some metrics need counts for each label.
+    """Return what a tally or a sum of tallies shows about a model that is no detector.
+
+    Only some metrics need counts for each label.
 
     Raises:
         DataInvalid: it is not a tally of this task.
@@ -280,7 +294,9 @@ def _assess_sums(known: Assessment, spec: TaskSpec, sums: Mapping[str, Tally], r
 
 
 def _assess_histograms(found: Assessment, spec: TaskSpec, sums: Mapping[str, Tally], rows: int) -> Assessment:
-    """Add what a classifier's histograms of scores show, if its metrics need some: a shifted class, and the trade of two classes."""
+    """Add what a classifier's histograms of scores show, if its metrics need some:
+    a shifted class, and the trade of two classes.
+    """
     is_binary = len(spec.labels) == 2
     ranks = sums.get("ranks", sums.get("pooled ranks") if is_binary else None)
     if ranks is None or (spec.steps and spec.thresholds is None):

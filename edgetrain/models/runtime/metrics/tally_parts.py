@@ -34,14 +34,16 @@ from edgetrain.models.runtime.metrics.task_metrics import answers_of, measured, 
 
 #: Metric -> the weight of a label's examples in its divisor; the rest is that of the predictions.
 SHARES: Final = {"precision": 0.0, "recall": 1.0, "f1_score": 0.5}
-#: Cell of the confusion matrix -> the factors of all labels, the correct predictions, the examples and the predictions in it.
+#: Cell of the confusion matrix -> the factors of all labels, the correct predictions,
+#: the examples and the predictions in it.
 CELLS: Final = {
     "true_positives": (0, 1, 0, 0),
     "false_positives": (0, -1, 0, 1),
     "false_negatives": (0, -1, 1, 0),
     "true_negatives": (1, 1, -1, -1),
 }
-#: Histograms cover the logits of classes up to this size, and detections from MIN_SCORE to this score. The last bins take the rest.
+#: Histograms cover the logits of classes up to this size, and detections from MIN_SCORE to this score.
+#: The last bins take the rest.
 LOGIT: Final = 32.0
 TOP_SCORE: Final = 0.999
 #: COCO's overlaps from 0.5 to 0.95, and the recalls at which it takes the precision.
@@ -56,7 +58,8 @@ NO_VARIANCE: Final = Fraction(2**20, 2**FRACTION)
 class Sample:
     """A model's answers for a site's test set, in the forms that the parts count. Padding is left out.
 
-    `measure` computes the metrics that a Keras task defines as functions. The inputs `x` give a forecast's naive answers.
+    `measure` computes the metrics that a Keras task defines as functions.
+    The inputs `x` give a forecast's naive answers.
     """
 
     def __init__(self, spec: TaskSpec, tested: Tested, measure: Measure | None = None, x: Array | None = None) -> None:
@@ -106,7 +109,9 @@ class Sample:
 
 @dataclass(frozen=True)
 class Part:
-    """`fixed` numbers and some `histograms` in a tally. `count` returns them for a number of bins. Metrics share parts of one `name`."""
+    """`fixed` numbers and some `histograms` in a tally. `count` returns them for a number of bins.
+    Metrics share parts of one `name`.
+    """
 
     name: str
     count: Callable[[Sample, int], Array]
@@ -283,7 +288,9 @@ def make_naive_part(names: Sequence[str]) -> Part:
 
 
 def _count_naive_errors(names: Sequence[str], sample: Sample, _: int) -> Counts:
-    """Return for each naive answer the rows that it has answered, and the sums of its absolute and its squared errors."""
+    """Return for each naive answer the rows that it has answered,
+    and the sums of its absolute and its squared errors.
+    """
     answers = {} if sample.x is None else compute_naive_answers(sample.spec, sample.x)
     sums: list[float] = []
     for name in names:
@@ -314,7 +321,10 @@ def _bins_of(values: Array, low: float, high: float, bins: int) -> Array:
 
 
 def _count_ranks(answers: Answers, bins: int) -> Counts:
-    """Return [labels, 2, bins]: the scores of the examples with and without each label. Bins are narrowest at a probability of 1/2."""
+    """Return [labels, 2, bins]: the scores of the examples with and without each label.
+
+    Bins are narrowest at a probability of 1/2.
+    """
     chances = answers.log_chances[:, answers.counted]
     with np.errstate(divide="ignore"):  # the logit of a certain class is infinite
         logits = chances - np.log(-np.expm1(chances)) if answers.is_exclusive else answers.logits
@@ -349,7 +359,9 @@ def _precisions(right: Counts, wrong: Counts) -> Array:
 
 
 def _count_detections(overlaps: int, sample: Sample, bins: int) -> Counts:
-    """Return the objects of each class, then [classes, overlaps, 2, bins]: the scores of right and of wrong detections."""
+    """Return the objects of each class, then [classes, overlaps, 2, bins]:
+    the scores of right and of wrong detections.
+    """
     objects = np.zeros(len(sample.spec.labels), np.int64)
     counts = np.zeros((len(objects), overlaps, 2, bins), np.int64)
     for label, found in sample.matches.items():

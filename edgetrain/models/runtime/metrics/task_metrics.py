@@ -38,9 +38,11 @@ def measured(
 ) -> dict[str, float]:
     """Return the value of each metric.
 
-    `answers` are [examples, ..., n]. `labels` are [examples, ...] with class numbers, or [examples, ..., n] with one value for each label.
-    Steps count as examples. For metrics of numbers, classes are converted into probabilities. With `only_defined`, a metric that would
-    divide by 0 is left out, and so is such a class in a mean over classes. Otherwise they count as 0, and an AUC as 0.5.
+    `answers` are [examples, ..., n]. `labels` are [examples, ...] with class numbers, or [examples, ...,
+    n] with one value for each label.
+    Steps count as examples. For metrics of numbers, classes are converted into probabilities.
+    With `only_defined`, a metric that would divide by 0 is left out, and so is such a class in a mean over classes.
+    Otherwise they count as 0, and an AUC as 0.5.
     """
     answered = None
     if kind != "regression":
@@ -62,8 +64,8 @@ def accuracy_by_label(
 ) -> dict[str, float]:
     """Return the accuracy for each class or label; an empty mapping if numbers are learned.
 
-    For a class it is the fraction of its examples that are classified correctly, for a label the fraction of examples for which it is
-    correct.
+    For a class it is the fraction of its examples that are classified correctly,
+    for a label the fraction of examples for which it is correct.
     """
     if kind == "regression":
         return {}
@@ -81,7 +83,10 @@ def is_single_logit(kind: Kind, classes: int, answers: int) -> bool:
 
 
 def answers_of(kind: Kind, labels: Array, answers: Array, thresholds: Sequence[float] | None = None) -> Answers:
-    """Return labels and logits in the format of the class metrics. A single logit z is equivalent to 0 and z for two classes."""
+    """Return labels and logits in the format of the class metrics.
+
+    A single logit z is equivalent to 0 and z for two classes.
+    """
     rows = _rows(answers, answers.shape[-1])
     if kind == "multilabel":
         return Answers(_rows(labels, answers.shape[-1]), rows)
@@ -94,7 +99,10 @@ def complete_logits(logits: Array) -> Array:
 
 
 def numbers_of(labels: Array, answers: Array, answered: Answers | None) -> tuple[Array, Array]:
-    """Return the true and the predicted values in the format of the number metrics. `answered` is None if numbers are learned."""
+    """Return the true and the predicted values in the format of the number metrics.
+
+    `answered` is None if numbers are learned.
+    """
     truth, predicted = (labels, answers) if answered is None else (answered.truth, np.exp(answered.log_chances))
     width = predicted.shape[-1]
     return _rows(truth, width).astype(np.float64), _rows(predicted, width).astype(np.float64)

@@ -48,8 +48,8 @@ def count_trades(spec: TaskSpec, truth: Array, logits: Array) -> tuple[Trade, ..
 def estimate_trades(spec: TaskSpec, counts: Array, histograms: Array, logits: Array) -> tuple[Trade, ...]:
     """Return the table of two classes from the clients' counts.
 
-    `counts` has each class's right answers, examples and answers, [3, 2]. `histograms` has the second class's examples and the others,
-    [2, bins], in bins with these `logits` of the second class.
+    `counts` has each class's right answers, examples and answers, [3, 2]. `histograms` has the second class's examples
+    and the others, [2, bins], in bins with these `logits` of the second class.
     """
     current = normalize_thresholds(spec.thresholds, 2)
     right, sizes, answers = counts.tolist()
@@ -88,9 +88,11 @@ def _list_rare_classes(thresholds: Sequence[float], sizes: Sequence[int]) -> lis
 
 
 def _tabulate(label: str, examples: int, total: int, current: float, count_at: CountAt) -> Trade | None:
-    """Return a class's table for the round thresholds that are nearest to the `current` one; None if it would have no other row.
+    """Return a class's table for the round thresholds that are nearest to the `current` one;
+    None if it would have no other row.
 
-    Two rows differ by a whole group of the `total` examples, so that the table does not show the probability of a single one.
+    Two rows differ by a whole group of the `total` examples,
+    so that the table does not show the probability of a single one.
     """
     nearest = sorted(ROUND_THRESHOLDS, key=lambda one: abs(math.log(one / (1 - one) * (1 - current) / current)))
     others = [one for one in nearest if one != current][: 2 * MAX_ROWS]

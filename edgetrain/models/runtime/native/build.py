@@ -1,7 +1,8 @@
-"""Build the engine in C: `python -m edgetrain.models.runtime.native.build` for this machine, with `--all` for all other systems too.
+"""Build the engine in C: `python -m edgetrain.models.runtime.native.build` for this machine,
+with `--all` for all other systems too.
 
-The compiler is the PyPI package `ziglang`, which includes the headers and libraries of all these systems. For Linux the build is
-reproducible: equal sources give equal bytes.
+The compiler is the PyPI package `ziglang`, which includes the headers and libraries of all these systems.
+For Linux the build is reproducible: equal sources give equal bytes.
 """
 
 import argparse
@@ -32,7 +33,8 @@ FLAGS: Final = (
     *("-mprefer-vector-width=512", "-fno-stack-protector", "-fvisibility=hidden"),
     "-g0",  # zig writes debug information unless it is asked not to, and the linker would strip it
 )
-#: System and machine -> the compiler's name for them, and each processor level with its own build and the suffix of its functions.
+#: System and machine -> the compiler's name for them, and each processor level with its own build and the suffix of
+#: its functions.
 TARGETS: Final = {
     ("linux", "x86_64"): ("x86_64-linux-gnu.2.17", {"v3": "haswell", "v4": "skylake_avx512"}),
     ("linux", "arm64"): ("aarch64-linux-gnu.2.17", {"": "cortex_a72"}),
@@ -108,7 +110,9 @@ def built(system: str, machine: str, cache: Path) -> Path:
 
 
 def built_for_all(cache: Path) -> list[Path]:
-    """Return the libraries of all `TARGETS`. Those that `cache` lacks are built there, or in the user's cache if it cannot be written.
+    """Return the libraries of all `TARGETS`.
+
+    Those that `cache` lacks are built there, or in the user's cache if it cannot be written.
 
     Raises:
         BuildFailed: see `build`.

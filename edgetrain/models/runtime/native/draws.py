@@ -1,4 +1,7 @@
-"""Draw NumPy's uniform numbers in C, which is several times faster. The numbers, and the generator afterwards, are the same."""
+"""Draw NumPy's uniform numbers in C, which is several times faster.
+
+The numbers, and the generator afterwards, are the same.
+"""
 
 import ctypes
 from typing import Final

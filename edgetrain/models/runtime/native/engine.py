@@ -32,7 +32,9 @@ NO_RULE: Final = Rule()
 
 
 class NativeEngine:
-    """See `edgetrain.models.runtime.engines.Engine`. NumPy owns all memory, so views stay valid after the engine is deleted."""
+    """See `edgetrain.models.runtime.engines.Engine`.
+    NumPy owns all memory, so views stay valid after the engine is deleted.
+    """
 
     name: Final = "native"
 
@@ -128,7 +130,9 @@ class NativeEngine:
             self._follow(NO_RULE, dict.fromkeys(arrays))
 
     def step(self, batch: Batch, learning_rate: float, draws: np.random.Generator) -> float:
-        """See `Engine`. Unless it must be clipped or has several parts, the gradient is applied block by block, and never stored."""
+        """See `Engine`. Unless it must be clipped or has several parts, the gradient is applied block by block,
+        and never stored.
+        """
         rule = self._rule
         if batch.size <= self._batch and rule.is_plain:
             return self._learn(self._fill(*batch.part(slice(None)), draws), DESCEND, -learning_rate)
@@ -181,7 +185,9 @@ class NativeEngine:
             self._library.network_make_copy(self._at, thread, self._copies[-1].ctypes.data)
 
     def _locate(self, key: tuple[int, str], array: Float32) -> int:
-        """Return the address of one of `Rule.arrays`, or raise `DataInvalid` if it has another format than its weight."""
+        """Return the address of one of `Rule.arrays`,
+        or raise `DataInvalid` if it has another format than its weight.
+        """
         known = self._located.get(key)
         if known is not None and known[0]() is array:
             return known[1]

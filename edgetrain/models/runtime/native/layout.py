@@ -1,4 +1,7 @@
-"""Check a plan against its task, and compute the shapes of all that its steps read and write. The C code trusts the result."""
+"""Check a plan against its task, and compute the shapes of all that its steps read and write.
+
+The C code trusts the result.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -88,7 +91,8 @@ def _shapes(step: PlanStep, results: Sequence[Image], spec: TaskSpec) -> Shapes:
         raise Misfit(f"it has {len(step.sources)} sources: expected {_between(*kind.sources)}")
     if not kind.weights[0] <= len(step.weights) <= kind.weights[1] or len(step.penalties) > len(step.weights):
         raise Misfit(
-            f"it has {len(step.weights)} weights and {len(step.penalties)} penalties: expected {_between(*kind.weights)}"
+            f"it has {len(step.weights)} weights and {len(step.penalties)} penalties: "
+            f"expected {_between(*kind.weights)}"
         )
     if max(step.weights, default=-1) >= len(spec.weights):
         raise Misfit(f"it has the weights {list(step.weights)} of {len(spec.weights)}")

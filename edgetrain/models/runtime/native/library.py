@@ -100,7 +100,10 @@ def load_library() -> Library | None:
     try:
         return Library(path)
     except LibraryOutdated as error:
-        words = f"the engine in C is from another version ({error}): training is slower until `make install` builds it again"
+        words = (
+            f"the engine in C is from another version ({error}): "
+            "training is slower until `make install` builds it again"
+        )
         warnings.warn(words, stacklevel=2)
         return None
     except OSError:

@@ -1,6 +1,7 @@
 """The matrices of Winograd's minimal filtering, as used in C: y = A^T ((G w) * (B x)), for the sizes in `METHODS`.
 
-They follow from multiplying polynomials at points and at infinity, transposed (S. Winograd, "Arithmetic Complexity of Computations", 1980).
+They follow from multiplying polynomials at points and at infinity, transposed (S.
+Winograd, "Arithmetic Complexity of Computations", 1980).
 """
 
 from collections.abc import Sequence
@@ -12,7 +13,8 @@ Matrix = list[list[Fraction]]
 
 #: The size of a kernel, and that of its tiles.
 METHODS: Final = ((3, 6), (3, 8), (5, 8))
-#: Small numbers, whose powers stay small. Each point is followed by its negative, because `tiles.c` computes both at once.
+#: Small numbers, whose powers stay small.
+#: Each point is followed by its negative, because `tiles.c` computes both at once.
 POINTS: Final = tuple(map(Fraction, ("0", "1/2", "-1/2", "1", "-1", "2", "-2")))
 
 

@@ -1,21 +1,26 @@
 """Secret discrete Gaussian noise for DP-SGD, drawn by `noise.c` from ChaCha20. Drawing uses only whole numbers.
 
-Method: rectangles, wedges and tail (Marsaglia, MacLaren, Bray, CACM 1964). Strip k holds the numbers k w + j and -(k w + j + 1), for
-0 <= j < w. The width w is a power of two, and sigma is 128 to 256 widths. The distribution is split into two parts:
+Method: rectangles, wedges and tail (Marsaglia, MacLaren, Bray, CACM 1964).
+Strip k holds the numbers k w + j and -(k w + j + 1), for 0 <= j < w.
+The width w is a power of two, and sigma is 128 to 256 widths. The distribution is split into two parts:
 
-- Under the curve, each strip has a *rectangle*, whose probability is a multiple of 2^-21. An alias table (Walker, ACM TOMS 1977) picks
-  one exactly, and the number is uniform in it. This takes 48 random bits, or 64 if sigma is 2^34 or more.
-- The *rest*, about 0.3 %, is between the rectangles and the curve. A strip's *cap* reaches from its rectangle to the top of its curve.
+- Under the curve, each strip has a *rectangle*, whose probability is a multiple of 2^-21.
+  An alias table (Walker, ACM TOMS 1977) picks one exactly, and the number is uniform in it.
+  This takes 48 random bits, or 64 if sigma is 2^34 or more.
+- The *rest*, about 0.3 %, is between the rectangles and the curve.
+  A strip's *cap* reaches from its rectangle to the top of its curve.
   Points are drawn in the caps, which share 2^64 units of height, until one is under the curve.
 
 Bound: with uniform bits, a number's total variation distance from the discrete Gaussian is below 2^-56.
 
 1. The strips end after 9 sigma. The probability beyond that is below 2^-61.
-2. The curve is divided by its sum at the multiples of w, times w. By Poisson's summation formula, this is its sum over all whole
-   numbers, up to that tail and exp(-2 pi^2 128^2). The arithmetic here, with 160 bits, adds less than 2^-100. With 1: below 2^-60.
-3. The rectangles are exact. In the rest, a number's accepted height is off by less than 7 units: 1 from its cap and 6 from `fall` in
-   `noise.c`. There are at most 2,304 strips, and the caps have a probability below 0.007. Rejection normalises the heights, which at
-   most doubles their summed error, and the distance is half of that sum: 7 * 2,304 * 2^-64 * 0.007 < 2^-57.
+2. The curve is divided by its sum at the multiples of w, times w.
+   By Poisson's summation formula, this is its sum over all whole numbers, up to that tail and exp(-2 pi^2 128^2).
+   The arithmetic here, with 160 bits, adds less than 2^-100. With 1: below 2^-60.
+3. The rectangles are exact. In the rest, a number's accepted height is off by less than 7 units: 1 from
+   its cap and 6 from `fall` in `noise.c`. There are at most 2,304 strips, and the caps have a probability below 0.007.
+   Rejection normalises the heights, which at most doubles their summed error, and the distance is half of that sum:
+   7 * 2,304 * 2^-64 * 0.007 < 2^-57.
 
 As in `discrete_gaussian`, the running time and the memory accesses depend on the numbers.
 """
@@ -51,10 +56,13 @@ PRECISION: Final = 160
 
 
 class SecretNoise:
-    """Whole numbers x with probability proportional to exp(-x^2 / (2 sigma^2)). One thread at a time may use an instance."""
+    """Whole numbers x with probability proportional to exp(-x^2 / (2 sigma^2)).
+    One thread at a time may use an instance.
+    """
 
     def __init__(self, sigma: float) -> None:
-        """Prepare the noise. NumPy draws it if this machine has no library, or if `sigma` is below 128, or 2^50 or more.
+        """Prepare the noise. NumPy draws it if this machine has no library, or if `sigma` is below 128,
+        or 2^50 or more.
 
         Raises:
             ValueError: `sigma` is not above 0 and at most 2^52.
@@ -67,7 +75,9 @@ class SecretNoise:
         self._unused = np.empty(0, np.int64)
 
     def fill(self, out: Int64, key: bytes | None = None, threads: int = 1) -> None:
-        """Overwrite `out` with new noise. Every call takes a new key from the operating system; `key` replaces it in tests.
+        """Overwrite `out` with new noise.
+
+        Every call takes a new key from the operating system; `key` replaces it in tests.
 
         The noise of a key does not depend on the number of `threads`.
 
@@ -126,7 +136,10 @@ def tables_of(sigma: float) -> Tables:
 
 
 def _curve(curvature: Fraction, count: int) -> list[int]:
-    """Return exp(-curvature k^2) for k below `count`, in units of 2^-PRECISION. Each ratio of neighbours follows from the last one."""
+    """Return exp(-curvature k^2) for k below `count`, in units of 2^-PRECISION.
+
+    Each ratio of neighbours follows from the last one.
+    """
     digits = Context(prec=60)
     first = digits.exp(digits.divide(Decimal(-curvature.numerator), Decimal(curvature.denominator)))
     value = 1 << PRECISION

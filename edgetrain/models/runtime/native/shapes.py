@@ -129,7 +129,10 @@ def _dense(_: PlanStep, sources: Sequence[Image], weights: Sequence[Dimensions])
 
 
 def _pointwise(_: PlanStep, sources: Sequence[Image], weights: Sequence[Dimensions]) -> Shapes:
-    """Lay out a dense layer for each pixel. Only the sizes of its weights count, because attention's have an axis for the heads."""
+    """Lay out a dense layer for each pixel.
+
+    Only the sizes of its weights count, because attention's have an axis for the heads.
+    """
     (source,) = sources
     units = max(1, prod(weights[0]) // source.channels)
     _expect([(prod(shape),) for shape in weights], (source.channels * units,), (units,))

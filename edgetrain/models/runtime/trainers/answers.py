@@ -1,4 +1,6 @@
-"""Check what a trainer's `predict` returns, and convert it into the logits and labels from which metrics are computed."""
+"""Check what a trainer's `predict` returns, and convert it into the logits and labels from which
+metrics are computed.
+"""
 
 from collections.abc import Iterable, Iterator
 from typing import Any, Final
@@ -26,7 +28,9 @@ MIN_PROBABILITY: Final = float(np.finfo(np.float64).eps)
 
 
 def pieces_of(spec: TaskSpec, returned: Any, labels: Array | None, *, for_loss: bool) -> Iterator[Rows]:
-    """Yield logits, or predicted numbers, [rows, labels] with their labels. Without `labels`, they are part of what was `returned`.
+    """Yield logits, or predicted numbers, [rows, labels] with their labels.
+
+    Without `labels`, they are part of what was `returned`.
 
     The pieces are copies. Answers that are not finite stay so. With `for_loss`, the loss will be computed from them.
 
@@ -57,7 +61,8 @@ def _pairs(returned: Any) -> Iterator[tuple[Any, Any]]:
     for batch in returned if is_list or isinstance(returned, Iterator) else [returned]:
         if not isinstance(batch, tuple | list) or len(batch) != 2:  # answers, labels
             raise Misused(
-                f"predict returns {type(batch).__name__}: expected (answers, labels), or `yield answers, labels` for each batch"
+                f"predict returns {type(batch).__name__}: expected (answers, labels), or `yield answers, "
+                "labels` for each batch"
             )
         count += 1
         yield batch[0], batch[1]
@@ -82,7 +87,8 @@ def _numbers(what: str, given: Any) -> Array:
         array = array_of(given)
     except (TypeError, ValueError) as error:
         raise Misused(
-            f"predict returns {what} that are not an array ({error}): expected one for each batch, or for each example if shapes differ"
+            f"predict returns {what} that are not an array ({error}): expected one for each batch, "
+            "or for each example if shapes differ"
         ) from error
     if array.dtype.kind not in "fiub":
         shown = "text" if array.dtype.kind in "US" else type(given).__name__
@@ -109,8 +115,8 @@ def _rows(spec: TaskSpec, given_answers: Any, given_labels: Any) -> Rows:
             is_moved = sorted(found) == sorted((*wanted, width))
             remedy = ": in PyTorch, answers.movedim(1, -1)" if is_moved else ""
             raise Misused(
-                f"{shapes}: expected a class number as each label, and answers {[*labels.shape, width]} with a score for each of the "
-                f"file's {width} `labels` on the last axis{remedy}"
+                f"{shapes}: expected a class number as each label, and answers {[*labels.shape, width]} with a score "
+                f"for each of the file's {width} `labels` on the last axis{remedy}"
             )
         if is_single and _are_one_hot(answers, labels):
             raise Misused(f"{shapes}, which have a column for each class: expected class numbers, labels.argmax(-1)")
@@ -190,8 +196,8 @@ def _of_choices(spec: TaskSpec, chosen: Array, *, for_loss: bool) -> Array:
     if needing:
         remedy = ", or the loss from `evaluate`" if needing[0] == "the loss" else ""
         raise Misused(
-            f"predict returns whole numbers, from which {needing[0]} does not follow: expected probabilities, such as those of "
-            f"predict_proba{remedy}"
+            f"predict returns whole numbers, from which {needing[0]} does not follow: "
+            f"expected probabilities, such as those of predict_proba{remedy}"
         )
     try:
         CHECKS[spec.kind]("one", chosen, len(spec.labels))

@@ -1,4 +1,6 @@
-"""Convert between a round's float32 tensors and the arrays of a user's framework, which is known only by its methods."""
+"""Convert between a round's float32 tensors and the arrays of a user's framework,
+which is known only by its methods.
+"""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -52,13 +54,15 @@ def named_arrays(what: str, returned: Any) -> dict[str, Array]:
             raise Misused(f"{what} returns {name} as {shown}: expected an array of real numbers")
         if array.dtype.kind in "iu" and array.size and max(int(array.max()), -int(array.min())) > MAX_WHOLE:
             raise Misused(
-                f"{what} returns {name} with a whole number beyond {MAX_WHOLE:,}, which float32 would round: leave it out"
+                f"{what} returns {name} with a whole number beyond {MAX_WHOLE:,}, "
+                "which float32 would round: leave it out"
             )
     return arrays
 
 
 def like(what: str, returned: Any, given: Mapping[str, Array]) -> dict[str, Float32]:
-    """Return float32 copies of the weights that the function `what` has returned, in the order of those that it was `given`.
+    """Return float32 copies of the weights that the function `what` has returned,
+    in the order of those that it was `given`.
 
     Raises:
         Misused: their names or shapes differ, or see `named_arrays`.

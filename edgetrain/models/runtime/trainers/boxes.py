@@ -1,4 +1,6 @@
-"""Give a trainer that is a detector its objects, and read the boxes that its `predict` returns (docs/own_trainer.md#detectors)."""
+"""Give a trainer that is a detector its objects,
+and read the boxes that its `predict` returns (docs/own_trainer.md#detectors).
+"""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -24,7 +26,10 @@ from edgetrain.models.runtime.trainers.calls import Misused
 
 
 def list_objects(padded: Array) -> Array:
-    """Return an array with an entry for each image: float32 [objects, 5] with class, xmin, ymin, xmax and ymax. Crowds are left out."""
+    """Return an array with an entry for each image: float32 [objects, 5] with class, xmin, ymin, xmax and ymax.
+
+    Crowds are left out.
+    """
     listed = np.empty(len(padded), object)
     for image, rows in enumerate(np.asarray(padded, np.float32)):
         listed[image] = rows[(rows[:, 0] >= 0) & (rows[:, -1] == 0), :-1]
@@ -47,7 +52,9 @@ def read_predictions(spec: TaskSpec, returned: Any) -> Iterator[Candidates]:
 
 
 def pad_detections(spec: TaskSpec, returned: Any, images: int) -> Array:
-    """Return [images, most, 6]: the best detections as `Detection.row` has them, then rows of -1. All are NaN if a number was not finite.
+    """Return [images, most, 6]: the best detections as `Detection.row` has them, then rows of -1.
+
+    All are NaN if a number was not finite.
 
     Raises:
         Misused: they are for another number of images, or see `read_predictions`.

@@ -22,7 +22,9 @@ ONLY_NAMED: Final = "clients get only those files beside the code that the train
 
 
 class Misused(Exception):
-    """A user's function returns, or passes on, something that cannot be used. `function` is the one at fault, if it is known."""
+    """A user's function returns, or passes on, something that cannot be used.
+    `function` is the one at fault, if it is known.
+    """
 
     def __init__(self, message: str, function: Callable[..., Any] | None = None) -> None:
         super().__init__(message)
@@ -33,7 +35,8 @@ class Misused(Exception):
 def blamed(
     what: str, function: Callable[..., Any] | None, files: Collection[str], kind: type[EdgetrainError]
 ) -> Iterator[None]:
-    """Convert whatever the block raises into a `kind` of error, with the last line of the user's `files` that it has passed.
+    """Convert whatever the block raises into a `kind` of error,
+    with the last line of the user's `files` that it has passed.
 
     The block's standard output goes to standard error, because commands print their results there.
     """
@@ -82,7 +85,9 @@ def seeded(seed: int) -> Iterator[None]:
 
 
 class _SeedingFinder(MetaPathFinder):
-    """Seeds PyTorch as soon as it is imported. Otherwise a process's first call would draw other numbers than the next ones."""
+    """Seeds PyTorch as soon as it is imported.
+    Otherwise a process's first call would draw other numbers than the next ones.
+    """
 
     def __init__(self, seed: int) -> None:
         self._seed = seed

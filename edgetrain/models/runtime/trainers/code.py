@@ -1,4 +1,6 @@
-"""A trainer's code: its Python files and the files that it names, the hash that owners allow, and its import from memory."""
+"""A trainer's code: its Python files and the files that it names, the hash that owners allow,
+and its import from memory.
+"""
 
 import json
 import linecache
@@ -47,7 +49,8 @@ class Code:
 
     @classmethod
     def of_file(cls, file: Path) -> Self:
-        """Read a file with the modules of its folder that it imports and the files that it names, without executing anything.
+        """Read a file with the modules of its folder that it imports and the files that it names,
+        without executing anything.
 
         Other files may be data, and stay.
 
@@ -68,7 +71,9 @@ class Code:
 
     @classmethod
     def of_program(cls, body: bytes, trainer: TrainerSpec, delivery: Delivery = NO_FILES) -> Self:
-        """Return the code of a program, from its archive and its entry in `task.json`. Nothing is executed, fetched or written.
+        """Return the code of a program, from its archive and its entry in `task.json`.
+
+        Nothing is executed, fetched or written.
 
         Raises:
             ProgramInvalid: they do not have the hash that the entry names.
@@ -118,7 +123,9 @@ class Code:
         return ", ".join([*sorted(self.files), *self.named])
 
     def folder(self) -> Path:
-        """Return the folder of the modules' `__file__`, with a copy of all files. Each call undoes what the code has changed there.
+        """Return the folder of the modules' `__file__`, with a copy of all files.
+
+        Each call undoes what the code has changed there.
 
         The folder exists as long as this object.
 
@@ -162,7 +169,10 @@ class Code:
 
     @contextmanager
     def importable_by_children(self) -> Iterator[None]:
-        """Let processes that the block starts without a fork import the code's modules. They inherit only `sys.path`."""
+        """Let processes that the block starts without a fork import the code's modules.
+
+        They inherit only `sys.path`.
+        """
         source = CHILDS_MAIN.format(file=str(self._own.path / self.main)).encode()
         self._for_children.fill([f"{self._module_name}.py"], lambda _: [source])
         folders = [str(self._own.path), str(self._for_children.path)]
@@ -174,7 +184,9 @@ class Code:
 
     @contextmanager
     def before_originals(self) -> Iterator[None]:
-        """Use this code's modules in the block even if Python finds others in the current folder, or in the one that it was read from."""
+        """Use this code's modules in the block even if Python finds others in the current folder,
+        or in the one that it was read from.
+        """
         finder = _BeforeOriginals(self)
         sys.meta_path.insert(sys.meta_path.index(PathFinder), finder)
         try:
@@ -184,7 +196,9 @@ class Code:
 
 
 class _BeforeOriginals(MetaPathFinder):
-    """A script, a notebook and `python -m` have such a folder on `sys.path`. Its modules would find files that no client gets."""
+    """A script, a notebook and `python -m` have such a folder on `sys.path`.
+    Its modules would find files that no client gets.
+    """
 
     def __init__(self, code: Code) -> None:
         self._code = code
@@ -216,7 +230,9 @@ class _Loader(SourceFileLoader):
 
 
 class _Finder(TaskFinder):
-    """Finds the modules of the latest trainer. As for a task's file, modules that Python finds elsewhere take precedence."""
+    """Finds the modules of the latest trainer.
+    As for a task's file, modules that Python finds elsewhere take precedence.
+    """
 
     def __init__(self) -> None:
         self.files: Mapping[str, bytes] = {}

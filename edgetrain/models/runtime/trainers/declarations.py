@@ -1,4 +1,7 @@
-"""Read what a trainer's file declares. A build and each client read its settings and figures, so the code's hash binds them."""
+"""Read what a trainer's file declares.
+
+A build and each client read its settings and figures, so the code's hash binds them.
+"""
 
 import json
 import math
@@ -36,7 +39,9 @@ def read_tunable(module: ModuleType) -> dict[str, Tunable]:
 
 
 def read_train_metrics(module: ModuleType) -> tuple[str, ...]:
-    """Return the names of the figures that `train` reports. A variable of that name that is not a list of names is something else.
+    """Return the names of the figures that `train` reports.
+
+    A variable of that name that is not a list of names is something else.
 
     Raises:
         Misused: a name is invalid.
@@ -49,7 +54,9 @@ def read_train_metrics(module: ModuleType) -> tuple[str, ...]:
 
 
 def read_image_input(module: ModuleType, example: tuple[int, ...] | None) -> ImageInput | None:
-    """Return the image that the file's exported graph takes. `example` is the shape of an example, unless the file has `read`.
+    """Return the image that the file's exported graph takes.
+
+    `example` is the shape of an example, unless the file has `read`.
 
     Raises:
         Misused: it is invalid, or does not fit the examples.
@@ -74,11 +81,13 @@ def read_image_input(module: ModuleType, example: tuple[int, ...] | None) -> Ima
     except ValidationError as error:
         first = error.errors()[0]
         raise Misused(
-            f'{IMAGE_INPUT}: {first["loc"][0]}: {first["msg"]}; expected a dict such as {{"size": 224, "mean": 0.5, "std": 0.5}}'
+            f'{IMAGE_INPUT}: {first["loc"][0]}: {first["msg"]}; expected a dict such as {{"size": 224, "mean": '
+            '0.5, "std": 0.5}'
         ) from error
     if (mean := max(image.mean)) > MAX_IMAGE_MEAN:
         raise Misused(
-            f"{IMAGE_INPUT} has the mean {mean:g}, but the graph gets (pixel / 255 - mean) / std: divide mean and std by 255"
+            f"{IMAGE_INPUT} has the mean {mean:g}, but the graph gets (pixel / 255 - mean) / std: "
+            "divide mean and std by 255"
         )
     if image.resize is not None and image.resize < max(image.size):
         raise Misused(
@@ -97,7 +106,8 @@ def _check_names(variable: str, names: list[Any]) -> None:
 
 def _read_values(name: str, values: Any) -> Tunable:
     error = Misused(
-        f"{TUNABLE} has {values!r} for {name}: expected bounds as a tuple, such as (0.0, 0.5), or a list of numbers, texts or bools"
+        f"{TUNABLE} has {values!r} for {name}: expected bounds as a tuple, such as (0.0, 0.5), or a list of numbers, "
+        "texts or bools"
     )
     if isinstance(values, list) and values:
         try:

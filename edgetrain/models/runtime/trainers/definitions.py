@@ -28,7 +28,8 @@ def may_read(main: str, files: Mapping[str, bytes]) -> bool:
 def model_change(trained: Mapping[str, bytes], now: Mapping[str, bytes]) -> str | None:
     """Return where the files `now` may define another model than the `trained` ones, or None if they cannot.
 
-    Comments, the names `BESIDE_THE_MODEL`, and further files, imports and names do not count. A file that only they use may be gone.
+    Comments, the names `BESIDE_THE_MODEL`, and further files, imports and names do not count.
+    A file that only they use may be gone.
     """
     for path, source in trained.items():
         if path not in now or now[path] == source:
@@ -46,7 +47,10 @@ def model_change(trained: Mapping[str, bytes], now: Mapping[str, bytes]) -> str 
 
 
 def _of_the_model(source: bytes) -> Iterator[ast.stmt]:
-    """Yield a file's statements without its docstring and the names `BESIDE_THE_MODEL`. Each imported name is one statement."""
+    """Yield a file's statements without its docstring and the names `BESIDE_THE_MODEL`.
+
+    Each imported name is one statement.
+    """
     for statement in tree_of(source).body:
         if isinstance(statement, ast.Import | ast.ImportFrom):
             parts: list[ast.stmt] = [
@@ -59,7 +63,10 @@ def _of_the_model(source: bytes) -> Iterator[ast.stmt]:
 
 
 def _names(statement: ast.stmt) -> set[str]:
-    """Return the names that a definition, an import or an assignment binds. Other statements, which may do anything, have none."""
+    """Return the names that a definition, an import or an assignment binds.
+
+    Other statements, which may do anything, have none.
+    """
     if isinstance(statement, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
         return {statement.name}
     if isinstance(statement, ast.Import | ast.ImportFrom):

@@ -1,7 +1,7 @@
 """A trainer's own DP-SGD: what a round allows it, its secret random numbers, and the check of what it declares.
 
-Ledgers charge what the round allows, before any data are read. So a failure has a known cost, and no charge depends on the data. Nothing
-here can see whether the code has clipped and added noise as it declares.
+Ledgers charge what the round allows, before any data are read. So a failure has a known cost,
+and no charge depends on the data. Nothing here can see whether the code has clipped and added noise as it declares.
 """
 
 import random
@@ -38,7 +38,8 @@ TORCH_WORDS = 24
 class DpSgd:
     """The parameter `dp_sgd`: the steps that a round allows. `clip_norm` is for each example's gradient.
 
-    `expected_batch_size` divides a step's noisy sum. It may come from a declared number of examples, so that the true one does not show.
+    `expected_batch_size` divides a step's noisy sum.
+    It may come from a declared number of examples, so that the true one does not show.
     """
 
     noise_multiplier: float
@@ -60,7 +61,8 @@ class DpSgd:
 def call_train(train: Callable[[], Any], settings: ClientSettings) -> tuple[Any, Declared]:
     """Call `train`, and return its result without the declaration, and the declared steps.
 
-    With `example_privacy` its random numbers are secret, and its loss is dropped: no noise covers that, and an empty batch has none.
+    With `example_privacy` its random numbers are secret, and its loss is dropped:
+    no noise covers that, and an empty batch has none.
 
     Raises:
         Misused: the declaration is malformed, or has numbers for which there is no epsilon.
@@ -93,14 +95,16 @@ def _steps_of(triple: Any) -> tuple[ExamplePrivacy, int]:
                 kind = ExamplePrivacy.model_construct(clip_norm=1, noise_multiplier=counted, sampling_rate=float(rate))
                 return kind, int(steps)
             raise Misused(
-                f"train declares {steps} steps with the noise multiplier {noise} at the sampling rate {rate}: expected steps from 1, "
-                f"noise from {MIN_EXAMPLE_NOISE}, and a rate above 0 and at most 1"
+                f"train declares {steps} steps with the noise multiplier {noise} at the sampling rate {rate}: "
+                f"expected steps from 1, noise from {MIN_EXAMPLE_NOISE}, and a rate above 0 and at most 1"
             )
     raise Misused(f"train declares {DP_SGD} with {str(triple)[:80]}: {EXPECTED}")
 
 
 def check_declared(declared: Declared, settings: ClientSettings, takes: Collection[str]) -> tuple[str, ...]:
-    """Check that the declared steps reveal no more than those that the settings allow. Return a note if no epsilon counts them.
+    """Check that the declared steps reveal no more than those that the settings allow.
+
+    Return a note if no epsilon counts them.
 
     Raises:
         Misused: they reveal more, are missing, or were not announced by a parameter of `train`.
@@ -138,7 +142,8 @@ def _words(declared: Declared) -> str:
 def _secretly_seeded() -> Iterator[None]:
     """Fill the global generators of Python, NumPy and PyTorch from the operating system for the block.
 
-    A seed would not do: NumPy and PyTorch keep 32 bits of it, and one who sees an update could try them all to remove its noise.
+    A seed would not do: NumPy and PyTorch keep 32 bits of it,
+    and one who sees an update could try them all to remove its noise.
 
     Raises:
         Misused: the block has imported PyTorch only after its start, or has seeded it again.

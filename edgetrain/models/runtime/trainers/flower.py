@@ -1,4 +1,6 @@
-"""A trainer's functions for a `ClientApp` or a `NumPyClient` of Flower, which Edgetrain does not import (docs/own_trainer.md)."""
+"""A trainer's functions for a `ClientApp` or a `NumPyClient` of Flower,
+which Edgetrain does not import (docs/own_trainer.md).
+"""
 
 import inspect
 import re
@@ -39,18 +41,23 @@ def from_flower(
     overrides: Given = None,
     node_config: Values | None = None,
 ) -> tuple[Function, Function, Function]:
-    """Return `initial_weights, train, evaluate` for a task's file, which call an unchanged `ClientApp` or `NumPyClient` of Flower.
+    """Return `initial_weights, train, evaluate` for a task's file,
+    which call an unchanged `ClientApp` or `NumPyClient` of Flower.
 
     Args:
-        client: A `ClientApp`, which loads its own data. Or a function that returns the `NumPyClient` for the examples `x, y`, or for
-            the `data` of the file's `read`. Its further parameters, such as `epochs=1`, are those of a `train`.
+        client: A `ClientApp`, which loads its own data. Or
+            a function that returns the `NumPyClient` for the examples `x, y`, or for the `data` of the file's `read`.
+            Its further parameters, such as `epochs=1`, are those of a `train`.
         initial: Returns the first parameters: a list, or a dict or an `ArrayRecord`, whose names the weights then have.
-        config: What the server would send as the config; or a function that returns it. Its parameters are those of a `train`,
-            `server_round` and `run_config`.
-        metrics: The metrics to take from an evaluation; or their names here -> the client's. None for a `ClientApp` that has none.
+        config: What the server would send as the config; or a function that returns it.
+            Its parameters are those of a `train`, `server_round` and `run_config`.
+        metrics: The metrics to take from an evaluation; or their names here -> the client's.
+            None for a `ClientApp` that has none.
         evaluate_config: Replaces `config` in evaluations.
-        run_config: A `ClientApp`'s run configuration; or the path of its `pyproject.toml`, which has to be among the file's `files`.
-        overrides: Replaces entries of `run_config`, as Flower's `--run-config` does. It may be a function, as `config` may.
+        run_config: A `ClientApp`'s run configuration; or the path of its `pyproject.toml`,
+            which has to be among the file's `files`.
+        overrides: Replaces entries of `run_config`, as Flower's `--run-config` does.
+            It may be a function, as `config` may.
         node_config: Further entries of a `ClientApp`'s `node_config`, the same for all clients.
     """
     if isinstance(metrics, str):
@@ -68,7 +75,8 @@ def from_flower(
         )
     elif metrics is None or (run_config, overrides, node_config) != (None, None, None):
         raise Misused(
-            f"the client is a {type(client).__name__}: expected a ClientApp with run_config, overrides, node_config or metrics=None"
+            f"the client is a {type(client).__name__}: expected a ClientApp with run_config, overrides, "
+            "node_config or metrics=None"
         )
     else:
         train, evaluate = _of_numpy_client(client, of_train, of_evaluate, names)
@@ -171,7 +179,10 @@ def _report(metrics: Values) -> dict[str, Any]:
 
 
 def _chosen(metrics: Values, names: Mapping[str, str], function: Function | None = None) -> dict[str, Any]:
-    """Return metrics under our `names`. The loss and the accuracy are also found under a usual name, if there is only one."""
+    """Return metrics under our `names`.
+
+    The loss and the accuracy are also found under a usual name, if there is only one.
+    """
     chosen = {}
     for ours, theirs in names.items():
         found = (
@@ -181,7 +192,8 @@ def _chosen(metrics: Values, names: Mapping[str, str], function: Function | None
         )
         if len(found) != 1:
             raise Misused(
-                f"evaluate returns the metrics {list(metrics)}: expected {theirs}, or others in from_flower(metrics=...), such as "
+                f"evaluate returns the metrics {list(metrics)}: "
+                f"expected {theirs}, or others in from_flower(metrics=...), such as "
                 f'{{"{ours}": "ITS_NAME"}}',
                 function,
             )

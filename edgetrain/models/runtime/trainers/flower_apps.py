@@ -1,4 +1,7 @@
-"""Send messages to a `ClientApp` of Flower, and read its replies. Flower's classes come from the app's own import of it."""
+"""Send messages to a `ClientApp` of Flower, and read its replies.
+
+Flower's classes come from the app's own import of it.
+"""
 
 import sys
 import time
@@ -60,7 +63,8 @@ class App:
         """Send the message that Flower's FedAvg would send, of the type `kind`.
 
         Raises:
-            Misused: the app misses an entry of a configuration, keeps a state, or replies with an error or without its examples.
+            Misused: the app misses an entry of a configuration, keeps a state,
+                or replies with an error or without its examples.
         """
         flower = self._flower
         node_id = zlib.crc32(node.name.encode())
@@ -88,8 +92,9 @@ class App:
             raise
         if context.state:
             raise Misused(
-                f"the ClientApp's {kind} writes {next(iter(context.state))!r} into context.state, which Edgetrain does not keep between "
-                "messages: expected an app without a state. For layers that stay with each client, a run has local_layers"
+                f"the ClientApp's {kind} writes {next(iter(context.state))!r} into context.state, "
+                "which Edgetrain does not keep between messages: expected an app without a state. "
+                "For layers that stay with each client, a run has local_layers"
             )
         return self._parts(kind, reply)
 
@@ -107,7 +112,8 @@ class App:
             metrics = {**reported, EXAMPLES: metrics.pop("num_examples"), **metrics}
         if EXAMPLES not in metrics:
             raise Misused(
-                f"the ClientApp's {kind} replies with the metrics {list(metrics)}: expected {EXAMPLES}, by which it is weighted"
+                f"the ClientApp's {kind} replies with the metrics {list(metrics)}: "
+                f"expected {EXAMPLES}, by which it is weighted"
             )
         records = content.array_records.values() if kind == "train" else ()
         arrays = [{name: array.numpy() for name, array in record.items()} for record in records]

@@ -1,4 +1,6 @@
-"""The configurations that a client of Flower gets: from its server, of its run, and of its node (docs/own_trainer.md#flower-apps)."""
+"""The configurations that a client of Flower gets: from its server, of its run,
+and of its node (docs/own_trainer.md#flower-apps).
+"""
 
 import inspect
 from collections.abc import Callable, Mapping
@@ -21,7 +23,9 @@ Given = Values | Callable[..., Values] | None
 
 
 class Config:
-    """The argument `name` of `from_flower`: a dict, or a function of settings. `parameters` are those that `train` needs for it."""
+    """The argument `name` of `from_flower`: a dict, or a function of settings.
+    `parameters` are those that `train` needs for it.
+    """
 
     def __init__(self, name: str, given: Given) -> None:
         self.name = name
@@ -74,7 +78,10 @@ def overridden(run_config: Values, overrides: Values) -> dict[str, Any]:
 
 
 def node_config_of(folder: Path, number: int | None, count: int | None, shared: Values) -> dict[str, Any]:
-    """Return the configuration of the client with this folder. As in Flower, only a simulation knows its `number` among a `count`."""
+    """Return the configuration of the client with this folder.
+
+    As in Flower, only a simulation knows its `number` among a `count`.
+    """
     partition = {} if number is None else {"partition-id": number, "num-partitions": count}
     own = _toml(folder / NODE_FILE) if (folder / NODE_FILE).is_file() else {}
     return {"data-path": str(folder), **_flat("node_config", shared), **partition, **_flat(NODE_FILE, own)}

@@ -1,4 +1,7 @@
-"""A trainer's frozen weights. They are a file that is delivered with its code, and no part of a round's model or of an update."""
+"""A trainer's frozen weights.
+
+They are a file that is delivered with its code, and no part of a round's model or of an update.
+"""
 
 import hashlib
 from collections.abc import Collection, Mapping
@@ -19,7 +22,8 @@ from edgetrain.models.runtime.trainers.calls import Misused
 
 
 def frozen_names(returned: Mapping[str, Any], patterns: Collection[str]) -> set[str]:
-    """Return those weights of `initial_weights` that match a pattern, or are parameters of PyTorch without `requires_grad`.
+    """Return those weights of `initial_weights` that match a pattern,
+    or are parameters of PyTorch without `requires_grad`.
 
     Raises:
         Misused: a pattern matches none.
@@ -36,8 +40,8 @@ def frozen_names(returned: Mapping[str, Any], patterns: Collection[str]) -> set[
         if not matched:
             first = next((name for name in returned if name.startswith(pattern)), next(iter(returned)))
             raise Misused(
-                f"frozen has {pattern!r}, which matches no weight of initial_weights: expected a name such as {first!r}, in which * "
-                "matches any text"
+                f"frozen has {pattern!r}, which matches no weight of initial_weights: "
+                f"expected a name such as {first!r}, in which * matches any text"
             )
         names |= matched
     return names
@@ -93,7 +97,9 @@ class FrozenWeights:
         return dict(weights)
 
     def removed(self, returned: Any, given: Mapping[str, Array]) -> Any:
-        """Return the weights that `train` has returned without these, which it may leave out. `given` are the arrays that it got.
+        """Return the weights that `train` has returned without these, which it may leave out.
+
+        `given` are the arrays that it got.
 
         Raises:
             Misused: it has changed one.
@@ -106,7 +112,7 @@ class FrozenWeights:
                 np.array_equal(now, array) or (now.dtype.kind == "f" and np.array_equal(now, array, equal_nan=True))
             ):
                 raise Misused(
-                    f"train changes {name}, which is frozen: leave it as it is; or let it travel, by removing it from `frozen` "
-                    "and keeping its requires_grad in initial_weights"
+                    f"train changes {name}, which is frozen: leave it as it is; "
+                    "or let it travel, by removing it from `frozen` and keeping its requires_grad in initial_weights"
                 )
         return {name: value for name, value in weights.items() if name not in self.arrays}

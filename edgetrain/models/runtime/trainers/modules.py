@@ -27,7 +27,8 @@ _CALLS: Final = count(1)
 def anew(code: Code) -> Iterator[ModuleType]:
     """Execute the code with seeded generators, and yield its main module. Raises whatever the code raises.
 
-    Afterwards its modules are emptied, which frees a model that they hold. So none of its functions or objects may outlive the block.
+    Afterwards its modules are emptied, which frees a model that they hold.
+    So none of its functions or objects may outlive the block.
     """
     paths = {path.removesuffix(".py").removesuffix("/__init__").replace("/", "."): path for path in code.files}
     earlier = _take_modules(code, paths)
@@ -47,7 +48,8 @@ def anew(code: Code) -> Iterator[ModuleType]:
 def _take_modules(code: Code, paths: dict[str, str]) -> dict[str, ModuleType]:
     """Remove the code's modules from `sys.modules`, and return them.
 
-    Python also finds them itself if their folder is on `sys.path`, as that of a script is. Then they have the same source.
+    Python also finds them itself if their folder is on `sys.path`, as that of a script is.
+    Then they have the same source.
     """
     loaded = [name for name in paths if name in sys.modules and name != "__main__"]
     own = {
@@ -60,7 +62,10 @@ def _take_modules(code: Code, paths: dict[str, str]) -> dict[str, ModuleType]:
 
 
 def _has_source(module: ModuleType, source: bytes) -> bool:
-    """Return whether a module's file has this source. An empty one says nothing: many packages have an empty `__init__.py`."""
+    """Return whether a module's file has this source.
+
+    An empty one says nothing: many packages have an empty `__init__.py`.
+    """
     file = Path(getattr(module, "__file__", None) or "")
     return bool(source) and file.is_file() and file.read_bytes() == source
 

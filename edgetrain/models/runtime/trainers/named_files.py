@@ -39,7 +39,8 @@ def remarks_on_own_list(source: bytes) -> Iterator[str]:
     """Yield a sentence if a source has a variable `files` that does not list what clients get."""
     if (found := _assignments(tree_of(source))) and declared(source) is None:
         yield (
-            f"Clients get nothing of `files` (line {found[0].lineno}), which is taken for a variable of your own. To send them files, "
+            f"Clients get nothing of `files` (line {found[0].lineno}), which is taken for a variable of your own. "
+            "To send them files, "
             'write one literal list that the code does not use, such as files = ["config.json", "base"].'
         )
 
@@ -57,7 +58,8 @@ def named_files(file: Path, source: bytes) -> dict[str, Path]:
         name = PurePosixPath(entry).as_posix()
         if not is_inside(name):
             raise TaskInvalid(
-                f"{where}: expected a file or subfolder in the trainer's folder. For one elsewhere, put a symbolic link there"
+                f"{where}: expected a file or subfolder in the trainer's folder. "
+                "For one elsewhere, put a symbolic link there"
             )
         places = [name] if os.path.lexists(folder / name) else sorted(glob.glob(name, root_dir=folder, recursive=True))  # noqa: PTH207
         count = 0
@@ -66,8 +68,8 @@ def named_files(file: Path, source: bytes) -> dict[str, Path]:
             count = count + 1
             if len(found) > limits.MAX_TRAINER_FILES:
                 raise TaskInvalid(
-                    f"{where}, which makes more than {limits.MAX_TRAINER_FILES} files: name only what clients need, or pack small files "
-                    "into a .zip"
+                    f"{where}, which makes more than {limits.MAX_TRAINER_FILES} files: name only what clients need, "
+                    "or pack small files into a .zip"
                 )
         if not count:
             raise TaskInvalid(f"{where}, but {folder.absolute()} has no such files: add them, or remove the entry")
@@ -80,15 +82,21 @@ def remarks_on_files(folder: Path, sources: Mapping[str, bytes], main: str, name
     """Yield a sentence if the code may read other files on clients than it does here, without failing."""
     if names := _left_out(folder, sources, main, [*sources, *named]):
         yield (
-            f"The code names {', '.join(names)} in its folder, which clients do not get. If they need that, and it is not data, list it: "
-            f"files = {json.dumps(names)}."
+            f"The code names {', '.join(names)} in its folder, which clients do not get. "
+            f"If they need that, and it is not data, list it: files = {json.dumps(names)}."
         )
     if named and not any(word in source for source in sources.values() for word in (b"__file__", b"run_config=")):
-        yield "Clients have the listed files in Path(__file__).parent, which the code does not use. They are not in the current folder."
+        yield (
+            "Clients have the listed files in Path(__file__).parent, which the code does not use. "
+            "They are not in the current folder."
+        )
 
 
 def _left_out(folder: Path, sources: Mapping[str, bytes], main: str, sent: Collection[str]) -> list[str]:
-    """Return what the sources' strings name in their folder, but clients do not get. `load` and the code's own `files` may name data."""
+    """Return what the sources' strings name in their folder, but clients do not get.
+
+    `load` and the code's own `files` may name data.
+    """
     found = set()
     possible = find_possible_paths(sources, main)
     for path, source in sources.items():
@@ -113,7 +121,10 @@ def _assignments(tree: ast.Module) -> list[ast.stmt]:
 
 
 def _files_at(place: Path, where: str) -> Iterator[Path]:
-    """Yield a file, or the visible files below a folder. A link to nothing is refused: it may be an unfinished download."""
+    """Yield a file, or the visible files below a folder.
+
+    A link to nothing is refused: it may be an unfinished download.
+    """
     try:
         below = list(files_below(place)) if place.is_dir() else [place]
     except DataFileInvalid as error:

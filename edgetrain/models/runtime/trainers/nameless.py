@@ -1,4 +1,6 @@
-"""Recognise BatchNorm's moving means and variances among weights without names, such as Flower's lists, by their order and values."""
+"""Recognise BatchNorm's moving means and variances among weights without names, such as Flower's lists,
+by their order and values.
+"""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -7,7 +9,8 @@ from typing import Final
 
 from edgetrain.common.array_types import Array
 
-#: The end of a row of vectors of one length, in the letters of `_letter`. `[` is a matrix before the row, and `]` a counter after it.
+#: The end of a row of vectors of one length, in the letters of `_letter`.
+#: `[` is a matrix before the row, and `]` a counter after it.
 #: The first pattern that matches is a layer, and its group has the statistics.
 LAYERS: Final = tuple(
     re.compile(pattern)

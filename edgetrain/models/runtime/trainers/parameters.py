@@ -22,7 +22,9 @@ Parameter = inspect.Parameter
 def parameters_of(
     what: str, function: Callable[..., Any], first: tuple[str, ...] = FIRST, offered: Collection[str] = PARAMETERS
 ) -> dict[str, Parameter]:
-    """Return those of a function's parameters after the `first` that are `offered`. Others need a default, which they keep.
+    """Return those of a function's parameters after the `first` that are `offered`.
+
+    Others need a default, which they keep.
 
     Raises:
         Misused: it cannot be called with these.
@@ -59,7 +61,9 @@ def plain_values(settings: ClientSettings) -> dict[str, Any]:
 
 
 class Batches:
-    """The parameter `batches`: the row numbers of each batch of the whole round. It ends early when `is_late` says so."""
+    """The parameter `batches`: the row numbers of each batch of the whole round.
+    It ends early when `is_late` says so.
+    """
 
     def __init__(
         self, examples: int, settings: ClientSettings, rng: np.random.Generator, is_late: Callable[[], bool]
@@ -83,7 +87,9 @@ class Batches:
 
 
 class Correct:
-    """The parameter `correct`: adds `constant + mu (w - anchor)` to the gradients of a step, for strategies that need it."""
+    """The parameter `correct`: adds `constant + mu (w - anchor)` to the gradients of a step,
+    for strategies that need it.
+    """
 
     def __init__(
         self, base: Mapping[str, Float32], mu: float, correction: Correction | None, frozen: Collection[str] = ()
@@ -99,7 +105,9 @@ class Correct:
     def __call__(
         self, weights: Mapping[str, Any] | Iterable[tuple[str, Any]], gradients: MutableMapping[str, Any] | None = None
     ) -> None:
-        """Take PyTorch's `named_parameters()` and change their `grad`; or weights and gradients by name, and replace the gradients."""
+        """Take PyTorch's `named_parameters()` and change their `grad`; or weights and gradients by name,
+        and replace the gradients.
+        """
         self.calls += 1
         named = self._named(weights)
         if gradients is not None:

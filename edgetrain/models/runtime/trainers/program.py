@@ -44,7 +44,9 @@ REPORTED: Final = ("loss", "steps")
 
 
 def load_program(body: bytes, spec: TaskSpec, delivery: Delivery = NO_FILES) -> Program:
-    """Return a task's program of either kind. This executes a trainer's code: the caller checks that `spec.trainer.code` is allowed.
+    """Return a task's program of either kind.
+
+    This executes a trainer's code: the caller checks that `spec.trainer.code` is allowed.
 
     Raises:
         ProgramInvalid: the program does not match `spec`, or its code cannot be imported here.
@@ -85,7 +87,9 @@ class TrainerProgram:
             return describe(module.read, readings)
 
     def read_pairs(self, data: OwnData) -> Generator[tuple[Array, Array], None, None]:
-        """Yield copies of each item's input and label. Only the measuring of an export looks into items. The caller closes the generator.
+        """Yield copies of each item's input and label.
+
+        Only the measuring of an export looks into items. The caller closes the generator.
 
         Raises:
             TaskInvalid: the code raises, or an item is not a pair of arrays or numbers.
@@ -114,7 +118,8 @@ class TrainerProgram:
         """Call the user's `train`. `steps` of the result is 0 if they are unknown.
 
         Raises:
-            DataInvalid: the examples or `base` do not match `spec`, or the settings need what only a built program does.
+            DataInvalid: the examples or `base` do not match `spec`,
+                or the settings need what only a built program does.
             TrainingFailed: the code raises, returns something else than weights, or leaves out what the round needs.
         """
         if optimizer is not None:
@@ -173,12 +178,14 @@ class TrainerProgram:
                 notes.append(f"train returns {name} as {value}, so that figure is left out")
             elif name not in REPORTED and not self._is_of_flower:  # whose apps report what their own servers want
                 notes.append(
-                    f'train returns {name}, which is not sent: to record it, add {TRAIN_METRICS} = ["{name}"] to the file'
+                    f"train returns {name}, which is not sent: "
+                    f'to record it, add {TRAIN_METRICS} = ["{name}"] to the file'
                 )
         return figures, tuple(notes)
 
     def evaluate(self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]) -> dict[str, float]:
-        """Call the user's `evaluate`, if it has one, and return its metrics, which may be NaN; and `EXAMPLES`, if it counts them.
+        """Call the user's `evaluate`, if it has one, and return its metrics, which may be NaN;
+        and `EXAMPLES`, if it counts them.
 
         Raises:
             DataInvalid: the examples or the weights do not match `spec`.
@@ -195,7 +202,8 @@ class TrainerProgram:
     def predict(
         self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array], *, for_loss: bool
     ) -> Generator[tuple[Array, Array], None, None]:
-        """Call the user's `predict`, and yield its answers with their labels (`edgetrain.models.runtime.trainers.answers`).
+        """Call the user's `predict`, and yield its answers with their labels
+        (`edgetrain.models.runtime.trainers.answers`).
 
         Raises:
             DataInvalid: the examples or the weights do not match `spec`.
@@ -221,7 +229,9 @@ class TrainerProgram:
     def _calling(
         self, name: str, arguments: tuple[Any, ...], kind: type[EdgetrainError], seed: int = 0
     ) -> Iterator[Callable[..., Any]]:
-        """Yield the user's function of this name, bound to the result of `_arguments`. Whatever the block raises becomes a `kind`.
+        """Yield the user's function of this name, bound to the result of `_arguments`.
+
+        Whatever the block raises becomes a `kind`.
 
         Nothing that the function returns may outlive the block, unless it is copied.
         """
@@ -237,7 +247,9 @@ class TrainerProgram:
                 given.clear()
 
     def _arguments(self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]) -> tuple[Any, ...]:
-        """Return copies of the weights, the inputs and the labels, which the code may change; with `read`, the weights and the data."""
+        """Return copies of the weights, the inputs and the labels, which the code may change;
+        with `read`, the weights and the data.
+        """
         spec = self.spec
         if {name: array.shape for name, array in weights.items()} != {one.name: one.shape for one in spec.weights}:
             raise DataInvalid(f"the weights are {sorted(weights)[:20]}: expected the names and shapes of task.json")
@@ -283,15 +295,16 @@ def _metrics_in(returned: Any, spec: TaskSpec) -> list[str]:
         raise Misused(f"evaluate returns {type(returned).__name__}: expected a dict with {', '.join(names)}{remedy}")
     if computed := [name for name in returned if name in spec.metrics and name not in names]:
         raise Misused(
-            f"evaluate returns {computed[0]}, which is computed from the answers of predict: remove it, or give yours a name that "
-            "ends in _score or _error"
+            f"evaluate returns {computed[0]}, which is computed from the answers of predict: "
+            "remove it, or give yours a name that ends in _score or _error"
         )
     if returned.keys() | ({"loss"} if spec.predicts else set()) != set(names):
         which = "`metrics` that do not follow from predict" if spec.predicts else "`metrics`"
         unlisted = [name for name in returned if name not in names]
         remedy = f". To have {unlisted[0]} measured, add it to that list" if unlisted else ""
         raise Misused(
-            f"evaluate returns {list(returned)}: expected a dict with {', '.join(names)}, which is the loss and the file's {which}{remedy}"
+            f"evaluate returns {list(returned)}: expected a dict with {', '.join(names)}, "
+            f"which is the loss and the file's {which}{remedy}"
         )
     return [name for name in names if name in returned]
 
@@ -315,6 +328,6 @@ def _check_used(
         )
     if (mu or (correction is not None and correction.constant is not None)) and not correct.calls:
         raise Misused(
-            "the strategy changes each gradient, but train has not called correct: expected the parameter `correct`, and "
-            "correct(net.named_parameters()) before each step"
+            "the strategy changes each gradient, but train has not called correct: expected the parameter `correct`, "
+            "and correct(net.named_parameters()) before each step"
         )

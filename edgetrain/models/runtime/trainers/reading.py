@@ -48,8 +48,8 @@ def read_again(read: Callable[..., Any], data: OwnData) -> Any:
     whole = call_read(read, data.reading)
     if len(whole) != data.count:
         raise Misused(
-            f"read returns {len(whole):,} examples for {data.reading.folder}, and has returned {data.count:,} before: expected the "
-            "same ones each time, and files that do not change meanwhile"
+            f"read returns {len(whole):,} examples for {data.reading.folder}, and has returned {data.count:,} before: "
+            "expected the same ones each time, and files that do not change meanwhile"
         )
     return data.given(whole)
 
@@ -70,14 +70,18 @@ def call_read(read: Callable[..., Any], reading: Reading) -> Sized:
         raise Misused(f"read returns a {kind}, which has no len: expected a list, a Dataset, or a class with __len__")
     if _has_columns(returned):
         raise Misused(
-            f"read returns a {kind} of {len(returned)} collections, so len does not count the examples: expected an item for each, "
-            "such as list(zip(x, y)) or a Dataset. For your own test set, give read the parameter `split`"
+            f"read returns a {kind} of {len(returned)} collections, so len does not count the examples: "
+            "expected an item for each, such as list(zip(x, y)) or a Dataset. "
+            "For your own test set, give read the parameter `split`"
         )
     return returned
 
 
 def _has_columns(returned: Sized) -> bool:
-    """Return whether an object is like `(x, y)`. A short list may have examples, unless its members differ in what they hold."""
+    """Return whether an object is like `(x, y)`.
+
+    A short list may have examples, unless its members differ in what they hold.
+    """
     if not isinstance(returned, list | tuple | Mapping) or not returned:
         return False
     members = returned.values() if isinstance(returned, Mapping) else returned
@@ -94,7 +98,10 @@ def _has_columns(returned: Sized) -> bool:
 
 
 def _are_unlike_columns(members: list[Any]) -> bool:
-    """Return whether each list or array has items of one kind, and not all have the same. Examples would be like each other."""
+    """Return whether each list or array has items of one kind, and not all have the same.
+
+    Examples would be like each other.
+    """
     if not all(isinstance(member, list | tuple) or hasattr(member, "shape") for member in members):
         return False
     kinds = [{*map(_kind_of, islice(member, LOOKED_AT))} for member in members]

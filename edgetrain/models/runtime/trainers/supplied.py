@@ -15,7 +15,9 @@ SUPPLIED: Final = "supplied"
 
 
 class Supplied(NamedTuple):
-    """The `metrics` that `evaluate` returns. For a `ClientApp` also the file's `read`, and the `file` of its run configuration."""
+    """The `metrics` that `evaluate` returns.
+    For a `ClientApp` also the file's `read`, and the `file` of its run configuration.
+    """
 
     metrics: tuple[str, ...] = ()
     read: Callable[..., Any] | None = None
@@ -27,7 +29,8 @@ class Supplied(NamedTuple):
         """Check a completed module against it. `named` are the files in its `folder` that clients get.
 
         Raises:
-            Misused: the module has functions that do not fit a `ClientApp`, or clients would lack the run's configuration.
+            Misused: the module has functions that do not fit a `ClientApp`,
+                or clients would lack the run's configuration.
         """
         if self.read is None:
             return
@@ -36,12 +39,14 @@ class Supplied(NamedTuple):
         own["evaluate"] = getattr(defined.get("evaluate"), SUPPLIED, None) is not self
         if names := [name for name, is_own in own.items() if is_own]:
             raise Misused(
-                f"the file has its own {names[0]}, but a ClientApp loads its data and evaluates by itself: remove or rename it. The app "
+                f"the file has its own {names[0]}, but a ClientApp loads its data and evaluates by itself: "
+                "remove or rename it. The app "
                 'finds its folder in context.node_config["data-path"]'
             )
         if self.file is not None and (path := Path(os.path.relpath(self.file, folder)).as_posix()) not in named:
             raise Misused(
-                f"run_config is read from {path}, which clients do not get: expected a file in the trainer's folder, named there as "
+                f"run_config is read from {path}, which clients do not get: expected a file in the trainer's folder, "
+                "named there as "
                 f'files = ["{self.file.name if path.startswith("..") else path}"]'
             )
 
@@ -68,6 +73,7 @@ def examples_in(what: str, report: dict[str, Any], *, least: int) -> int:
     count = report.pop(EXAMPLES)
     if not isinstance(count, int | float) or not least <= count <= limits.DEFAULT_MAX_EXAMPLES or count % 1:
         raise Misused(
-            f"{what} returns {count!r} as {EXAMPLES}: expected a whole number from {least} to {limits.DEFAULT_MAX_EXAMPLES:,}"
+            f"{what} returns {count!r} as {EXAMPLES}: "
+            f"expected a whole number from {least} to {limits.DEFAULT_MAX_EXAMPLES:,}"
         )
     return int(count)

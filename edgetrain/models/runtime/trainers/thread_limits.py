@@ -26,7 +26,8 @@ VARIABLES: Final = (
 
 @contextmanager
 def libraries_limited_to(cores: int | None) -> Iterator[None]:
-    """Do as `limited_to`, and lower the threads of numerical libraries to the usable cores, if these are fewer than they see.
+    """Do as `limited_to`, and lower the threads of numerical libraries to the usable cores,
+    if these are fewer than they see.
 
     A library that has fewer threads keeps them. One that the block loads keeps the limit afterwards.
     """
@@ -46,7 +47,10 @@ def loaded_libraries_limited_to(threads: int) -> Iterator[None]:
 
 
 def thread_variables(default: int) -> dict[str, str]:
-    """Return the variables for a trainer: the user's own, or else the user's for OpenMP, or `default`. None exceeds a limit on cores."""
+    """Return the variables for a trainer: the user's own, or else the user's for OpenMP, or `default`.
+
+    None exceeds a limit on cores.
+    """
     most = usable_cores() if usable_cores() < visible_cores() else sys.maxsize
     return {name: str(min(most, _given(name) or _given(OPENMP) or default)) for name in VARIABLES}
 

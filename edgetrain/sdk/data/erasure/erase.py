@@ -1,4 +1,6 @@
-"""Erases one client from a task: checks that this is possible, deletes its examples and updates, and reports what was learned from them."""
+"""Erases one client from a task: checks that this is possible, deletes its examples and updates,
+and reports what was learned from them.
+"""
 
 import time
 from collections.abc import Callable, Iterable, Iterator
@@ -33,7 +35,8 @@ def erase_client(
 ) -> ErasedDocument:
     """Delete a client's examples, updates, states and counts. A call that was interrupted is completed by the next one.
 
-    `confirm` is called before the first change, and may raise. `get_publisher` is called if a signed version has to change.
+    `confirm` is called before the first change, and may raise.
+    `get_publisher` is called if a signed version has to change.
 
     Raises:
         DataNotFound: the task has never had this client.
@@ -98,8 +101,8 @@ def _check_known(federation: Federation, task: str, client: str) -> None:
         # The name is not taken for its id: in data of earlier versions that id may be another client's.
         hint = "" if is_id(client) else f" (an import gives this name the id {client_id(client)})"
         raise DataNotFound(
-            f"task {task!r} has no client {client!r}{hint}: expected a name that `edgetrain data import` listed, or the id of a device or "
-            "browser from the column `client` of `edgetrain devices clients`"
+            f"task {task!r} has no client {client!r}{hint}: expected a name that `edgetrain data import` listed, "
+            "or the id of a device or browser from the column `client` of `edgetrain devices clients`"
         )
 
 
@@ -119,8 +122,8 @@ def _check_idle(federation: Federation, task: str) -> None:
     for row in _list_runs(federation, task):
         if row.status == "RUNNING" and is_running(row.execution_arn):
             raise UsageError(
-                f"run {row.run_id!r} of task {task!r} is in progress: wait for its end, or stop it with `edgetrain runs stop "
-                f"{row.run_id}`, and erase then"
+                f"run {row.run_id!r} of task {task!r} is in progress: "
+                f"wait for its end, or stop it with `edgetrain runs stop {row.run_id}`, and erase then"
             )
     for training in _list_trainings(federation, task):
         outcome = find_record(
@@ -145,7 +148,10 @@ def _list_trainings(federation: Federation, task: str) -> Iterator[TrainingRecor
 def _erase_results(
     federation: Federation, task: str, runs: Iterable[RunRow], get_publisher: GetPublisher | None
 ) -> tuple[int, list[int]]:
-    """Erase the single examples in all results whose data set is retired or gone. Returns the deleted objects' number, and the versions."""
+    """Erase the single examples in all results whose data set is retired or gone.
+
+    Returns the deleted objects' number, and the versions.
+    """
     indexes = read_indexes(federation.data, task)
     spared = {AT_SITES, *(index.dataset_id for index in indexes if not index.erased)}
     for row in runs:

@@ -1,4 +1,7 @@
-"""Erases a client's examples from all data sets of a task. Each step can be repeated, and a new run can start after any of them."""
+"""Erases a client's examples from all data sets of a task.
+
+Each step can be repeated, and a new run can start after any of them.
+"""
 
 import json
 import re
@@ -27,9 +30,11 @@ def own_keys(data: ObjectStore, task: str, client: str) -> list[str]:
 
 
 def retire_datasets(federation: Federation, indexes: Sequence[DataIndex], client: str) -> list[str]:
-    """Replace each of these data sets that has the client by its successor, and return the ids of all from which it is erased.
+    """Replace each of these data sets that has the client by its successor,
+    and return the ids of all from which it is erased.
 
-    The replaced index stays for the reports of earlier runs. It loses its counts of labels, whose difference would be the client's.
+    The replaced index stays for the reports of earlier runs.
+    It loses its counts of labels, whose difference would be the client's.
     """
     data = federation.data
     retired = []
@@ -51,7 +56,10 @@ def retire_datasets(federation: Federation, indexes: Sequence[DataIndex], client
 
 
 def delete_notes(data: ObjectStore, task: str, client: str) -> None:
-    """Remove an import's notes, which quote cells and file names, if it had the client or they name it. Earlier versions of indexes go."""
+    """Remove an import's notes, which quote cells and file names, if it had the client or they name it.
+
+    Earlier versions of indexes go.
+    """
     for index in read_indexes(data, task):
         named = {*index.erased, *index.source.get("erased", ()), *re.findall(r"[\w-]+", " ".join(index.notes))}
         has_unmarked_gaps = any(UNMARKED_GAPS in note for note in index.notes)
@@ -62,7 +70,10 @@ def delete_notes(data: ObjectStore, task: str, client: str) -> None:
 
 
 def delete_examples(data: ObjectStore, task: str, client: str) -> int:
-    """Delete the client's objects, and the common files and images that only retired data sets have. Returns the number of objects."""
+    """Delete the client's objects, and the common files and images that only retired data sets have.
+
+    Returns the number of objects.
+    """
     indexes = read_indexes(data, task)
     stored = list(data.versions(keys.datasets_prefix(task)))
     used = {key for index in indexes if not index.is_retired for key in index.file_keys}

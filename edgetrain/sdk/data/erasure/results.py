@@ -1,4 +1,7 @@
-"""Erases the single examples in the results of runs and central trainings. These do not record whose an example is, so all go."""
+"""Erases the single examples in the results of runs and central trainings.
+
+These do not record whose an example is, so all go.
+"""
 
 from collections.abc import Callable
 from typing import TypeVar
@@ -16,7 +19,10 @@ Record = TypeVar("Record", bound=Contract)
 
 
 def erase_run_results(runs: ObjectStore, run_id: str) -> None:
-    """Remove the single examples from each `quality.json` and `reference.json` of a run. One that was extended has several."""
+    """Remove the single examples from each `quality.json` and `reference.json` of a run.
+
+    One that was extended has several.
+    """
     found = map(keys.ROUND_RESULT.match, runs.keys(keys.rounds_prefix(run_id)))
     for key in sorted({match[0] for match in found if match}):
         if key.endswith(keys.REFERENCE_FILE):
@@ -26,7 +32,10 @@ def erase_run_results(runs: ObjectStore, run_id: str) -> None:
 
 
 def erase_training_results(federation: Federation, training_id: str) -> int:
-    """Remove the single examples from `scored.json`, and delete the stored report and the job's output. Returns the number deleted."""
+    """Remove the single examples from `scored.json`, and delete the stored report and the job's output.
+
+    Returns the number deleted.
+    """
     _rewrite_record(federation.runs, keys.training_file(training_id, keys.SCORED_FILE), ScoredModel, drop_examples)
     reports = delete_prefix(federation.runs, keys.training_file(training_id, keys.TRAINING_REPORT_FILE))
     return reports + delete_prefix(federation.models, f"{keys.job_output(training_id)}/")
@@ -40,7 +49,10 @@ def delete_prefix(store: ObjectStore, prefix: str) -> int:
 
 
 def _rewrite_record(runs: ObjectStore, key: str, kind: type[Record], clean: Callable[[Record], Record]) -> None:
-    """Replace a write-once record by one without single examples. It has to be deleted first, so a copy outlasts an interruption."""
+    """Replace a write-once record by one without single examples.
+
+    It has to be deleted first, so a copy outlasts an interruption.
+    """
     copy = keys.replacement(key)
     cleaned = find_record(runs, copy, kind)
     if cleaned is None:

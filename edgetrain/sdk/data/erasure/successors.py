@@ -73,7 +73,10 @@ def store_successor(federation: Federation, index: DataIndex, client: str) -> Da
 
 
 def _other_test_rows(data: ObjectStore, index: DataIndex, client: str, test: Tensors) -> npt.NDArray[np.bool_]:
-    """Return which rows of the common test set are not among the client's test examples. `data hold-out` adds none to it."""
+    """Return which rows of the common test set are not among the client's test examples.
+
+    `data hold-out` adds none to it.
+    """
     own = next((member for member in index.client_tests if member.client == client), None)
     kept = np.ones(index.test_examples, np.bool_)
     if own is None or has_public_test(index) or "held_out" in index.source:
@@ -94,7 +97,10 @@ def _other_test_rows(data: ObjectStore, index: DataIndex, client: str, test: Ten
 
 
 def _other_validation_rows(data: ObjectStore, index: DataIndex, client: str) -> npt.NDArray[np.bool_]:
-    """Return which rows of the validation sample are not the client's. The sample is drawn again, with owners in place of images."""
+    """Return which rows of the validation sample are not the client's.
+
+    The sample is drawn again, with owners in place of images.
+    """
     sample = HeldOutSample(index.validation_examples, index.source["seed"])
     for owner, count in _owners(_coco(data, index, VALIDATION)).items():
         is_other = np.full(count, owner != client)

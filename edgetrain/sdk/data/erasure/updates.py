@@ -7,7 +7,10 @@ from edgetrain.storage.base import ObjectStore, StoredVersion, find_record
 
 
 def _find_updates(runs: ObjectStore, run_id: str, client: str) -> dict[int, RoundContent]:
-    """Return what is left of the client in each round. A partial sum minus the other updates would be the client's update."""
+    """Return what is left of the client in each round.
+
+    A partial sum minus the other updates would be the client's update.
+    """
     found = {}
     begun = list_erased_rounds(runs, run_id, client)
     for number, content in content_of(runs, run_id).items():

@@ -1,7 +1,7 @@
 """Erases the test examples that earlier releases have put into versions.
 
-A centrally trained detector had a test image, any other archive the labels of its worst examples, and a reference each column's
-extremes. The model's own files do not change.
+A centrally trained detector had a test image, any other archive the labels of its worst examples,
+and a reference each column's extremes. The model's own files do not change.
 """
 
 from collections.abc import Collection
@@ -21,7 +21,9 @@ from edgetrain.storage.base import ObjectStore, find_record, read_record
 def erase_in_versions(
     models: ObjectStore, task: str, spared: Collection[str], get_publisher: GetPublisher | None
 ) -> list[int]:
-    """Remove the test examples from a task's versions, except for those of the `spared` data sets. Returns the changed versions.
+    """Remove the test examples from a task's versions, except for those of the `spared` data sets.
+
+    Returns the changed versions.
 
     Raises:
         DataInvalid: a version does not match its manifest or its signature. All others have been changed by then.
@@ -50,13 +52,17 @@ def erase_in_versions(
             models.delete([stored for stored in models.versions(key("")) if not stored.is_latest])
     if damaged:
         raise DataInvalid(
-            f"{'; '.join(damaged)}. The client is erased everywhere else: restore or delete such a version, and erase again"
+            f"{'; '.join(damaged)}. The client is erased everywhere else: restore or delete such a version, "
+            "and erase again"
         )
     return changed
 
 
 def _remove_examples(models: ObjectStore, task: str, version: int, get_publisher: GetPublisher | None) -> bool:
-    """Return whether the version had examples. Its archive shows that, and is replaced last, so the next call completes this one."""
+    """Return whether the version had examples.
+
+    Its archive shows that, and is replaced last, so the next call completes this one.
+    """
     key = partial(keys.model_file, task, version)
     manifest = read_record(models, key(keys.MANIFEST_FILE), Manifest)
     if models.find(key(keys.DELETED_FILE)) and not models.find(key(keys.ARCHIVE_FILE)):  # no signature is used again

@@ -24,7 +24,9 @@ EXAMPLE_READING: Final = 100
 
 @dataclass(frozen=True)
 class ModelFiles:
-    """The `names` in a model's folder, the `output` that all its models have with its `parts`, and whether its ONNX takes columns."""
+    """The `names` in a model's folder, the `output` that all its models have with its `parts`,
+    and whether its ONNX takes columns.
+    """
 
     names: Collection[str]
     output: str

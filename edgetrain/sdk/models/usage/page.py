@@ -1,4 +1,6 @@
-"""Write `USAGE.md`, which says how to use a model's files without Edgetrain, and the `usage.json` that its code reads."""
+"""Write `USAGE.md`, which says how to use a model's files without Edgetrain,
+and the `usage.json` that its code reads.
+"""
 
 import json
 from collections.abc import Iterator, Mapping, Sequence
@@ -181,6 +183,8 @@ def _list(texts: Sequence[Any]) -> str:
 
 
 def _quote(text: str) -> str:
-    """Return a user's text as a string of JSON in backticks, with escapes for what would end these or a table's cell."""
+    """Return a user's text as a string of JSON in backticks,
+    with escapes for what would end these or a table's cell.
+    """
     escaped = json.dumps(text, ensure_ascii=False).replace("`", "\\u0060").replace("|", "\\u007c")
     return f"`{escaped}`"

@@ -6,29 +6,38 @@ from edgetrain import keys
 from edgetrain.models.inference.answer_parts import CLASSES, PROBABILITIES, VALUES
 
 INTRODUCTION: Final = f"""
-This page says how to get the answers of `edgetrain.predict` without Edgetrain. `{keys.USAGE_FACTS_FILE}` has the same facts for
+This page says how to get the answers of `edgetrain.predict` without Edgetrain. \
+`{keys.USAGE_FACTS_FILE}` has the same facts for
 programs. Names are written as strings of JSON, and positions count from 0.
 """
 
 #: The kinds of columns -> what an ONNX graph with an input for each column takes for them.
 GRAPH_INPUTS: Final = {
     ("number",): """
-**A number** is given as it is, and a gap as NaN or as one of `gap_numbers`. The graph reads no text here: remove units and marks
-between thousands, and give 1 for yes and 0 for no. It cannot refuse a row, as `predict` does if a number is beyond float32, or is
+**A number** is given as it is, and a gap as NaN or as one of `gap_numbers`. The graph reads no text here: \
+remove units and marks
+between thousands, and give 1 for yes and 0 for no. \
+It cannot refuse a row, as `predict` does if a number is beyond float32, or is
 missing where no gap may be. Such a row gets NaN and an empty class.
 """,
     ("category",): """
-**A category** is given as text, in any letter case and with any spaces around and between its words. One that is a number may have
-a decimal point or comma and further zeros, and yes and no may be `true`, `N` or `1`. An unknown category is allowed. A gap is an empty
-text, `nan`, `NA`, or any other of the texts below. **Replace Python's `None` by an empty text**, because ONNX Runtime would pass on
+**A category** is given as text, in any letter case and with any spaces around and between its words. \
+One that is a number may have
+a decimal point or comma and further zeros, and yes and no may be `true`, `N` or `1`. An unknown category is allowed. \
+A gap is an empty
+text, `nan`, `NA`, or any other of the texts below. \
+**Replace Python's `None` by an empty text**, because ONNX Runtime would pass on
 the word `None`.
 
-Some spellings that `predict` accepts count as unknown in the graph: with invisible or full-width characters, with other ligatures or
-superscripts than the category has, and numbers with marks between thousands, an unusual exponent, brackets or a trailing minus sign.
+Some spellings that `predict` accepts count as unknown in the graph: with invisible or full-width characters, \
+with other ligatures or
+superscripts than the category has, and numbers with marks between thousands, an unusual exponent, \
+brackets or a trailing minus sign.
 If two categories are the same number, such as `007` and `7`, a third spelling is unknown, and `predict` refuses it.
 """,
     ("date", "text"): """
-**Dates and free text** cannot be read by a graph. Such a column's input is its numbers from [the table below](#the-input), which
+**Dates and free text** cannot be read by a graph. \
+Such a column's input is its numbers from [the table below](#the-input), which
 [the code](#code) computes. With Edgetrain, `edgetrain.encode_columns(FOLDER, frame)` returns all inputs.
 """,
 }
@@ -39,42 +48,56 @@ GRAPH_OUTPUTS: Final = {
 }
 
 EXAMPLES: Final = """
-Unless a model takes your columns, it takes float32 of the shape [examples, {shape}]; `model.tflite` takes one example in a call. Do
+Unless a model takes your columns, it takes float32 of the shape [examples, {shape}]; \
+`model.tflite` takes one example in a call. Do
 not scale the numbers: the model does that. With Edgetrain, `edgetrain.encode(FOLDER, rows)` returns this array.
 """
 
 #: A column's kind -> how its numbers are computed.
 FORMULAS: Final = {
     "category": """
-**Categories.** The number of the cell's category is 1, and the others are 0. All are 0 for a gap or an unknown text. Texts are
-compared after `plain` in the code: in Unicode's NFKC and `casefold`, with single spaces. `word_codes` and then `number_codes` give a
+**Categories.** The number of the cell's category is 1, and the others are 0. \
+All are 0 for a gap or an unknown text. Texts are
+compared after `plain` in the code: in Unicode's NFKC and `casefold`, with single spaces. \
+`word_codes` and then `number_codes` give a
 cell's code, which is 1 for the first category, and the number of categories + 1 for a gap.
 """,
     "date": """
-**Dates.** Let s be the seconds since 2000-01-01 00:00 on the date's own clock. If the table names a zone, a time that has another is
-first converted to it. A time without a date is on 2000-01-01. Sine and cosine are those of 2 * pi * s / p, in float64, and both are 0
-for a gap. The period p is 86400 for the hour, 7 * 86400 for the weekday, and 365.2425 * 86400 for the season. The years are s divided
-by the season's period. The code reads dates that begin with the year, with any separator. Convert other notations first.
+**Dates.** Let s be the seconds since 2000-01-01 00:00 on the date's own clock. \
+If the table names a zone, a time that has another is
+first converted to it. A time without a date is on 2000-01-01. \
+Sine and cosine are those of 2 * pi * s / p, in float64, and both are 0
+for a gap. The period p is 86400 for the hour, 7 * 86400 for the weekday, and 365.2425 * 86400 for the season. \
+The years are s divided
+by the season's period. The code reads dates that begin with the year, with any separator. \
+Convert other notations first.
 """,
     "text": """
-**Free text** is brought to lower case, and split into tokens: each word, the first four letters of a word with at least four followed
-by `-`, each other symbol, and in scripts without spaces each letter and each pair of letters (`split_words` in the code has the
-details). A token's bucket is the CRC-32 of its UTF-8, modulo the number of buckets. If the text has n different buckets, these are
+**Free text** is brought to lower case, and split into tokens: \
+each word, the first four letters of a word with at least four followed
+by `-`, each other symbol, and in scripts without spaces each letter and each pair of letters (`split_words` in \
+the code has the
+details). A token's bucket is the CRC-32 of its UTF-8, modulo the number of buckets. \
+If the text has n different buckets, these are
 1 / sqrt(n), and the others 0. All are 0 for a gap.
 """,
 }
 GAPS: Final = """
-**A gap** is a cell that is empty, NaN or one of `gap_numbers`, or that in lower case is one of `gap_texts` or matches `gap_pattern`:
-`?`, `.`, `-`, `--`, `nan`, `nat`, `na`, `n/a`, `n.a.`, `<na>`, `null`, `\\n`, or a spreadsheet's error such as `#n/a`. `none` and `nil`
+**A gap** is a cell that is empty, NaN or one of `gap_numbers`, \
+or that in lower case is one of `gap_texts` or matches `gap_pattern`:
+`?`, `.`, `-`, `--`, `nan`, `nat`, `na`, `n/a`, `n.a.`, `<na>`, `null`, `\\n`, \
+or a spreadsheet's error such as `#n/a`. `none` and `nil`
 are gaps, too, except among categories that are words. A known category wins over `gap_pattern`.
 """
 
 WINDOWS: Final = """
 An example is a window of a log: {length} consecutive readings, oldest first, one every {step}. A reading has these
-channels, in the log's own units: {channels}. The first window begins with the first reading, and each further one {hop} later.
+channels, in the log's own units: {channels}. \
+The first window begins with the first reading, and each further one {hop} later.
 """
 CALENDAR: Final = """
-A further, last channel has the hours since Monday 00:00 on the clock of the reading's time, from 0 to below 168. For a Unix time, that
+A further, last channel has the hours since Monday 00:00 on the clock of the reading's time, from 0 to below 168. \
+For a Unix time, that
 clock is UTC.
 """
 SERIES: Final = """
@@ -89,13 +112,16 @@ CALENDAR_LOGS: Final = (
     "The code reads the dates as the training logs have them, and fills a step without a row as `predict` does."
 )
 IRREGULAR_LOGS: Final = """
-`predict` and `edgetrain.encode` also sort and resample other logs, fill empty cells, and skip wrong times and the dips of a running
+`predict` and `edgetrain.encode` also sort and resample other logs, fill empty cells, \
+and skip wrong times and the dips of a running
 total. Without them, do that first.
 """
 
 #: A kind of input -> what an example is.
 OTHER_INPUTS: Final = {
-    "images": "An example is an upright image, stretched to [height, width, channels], with grey or RGB pixels from 0 to 255.",
+    "images": (
+        "An example is an upright image, stretched to [height, width, channels], with grey or RGB pixels from 0 to 255."
+    ),
     "audio": "An example is a window of sound in one channel, with 16,000 samples a second, each from -1 to 1.",
 }
 ARRAYS: Final = "An example is an array like those of the training data."
@@ -121,7 +147,8 @@ OUTPUTS: Final = {
 }
 WITHOUT_THRESHOLDS: Final = "The predicted class is the most likely one, and in a tie the first."
 THRESHOLDS: Final = """
-Their thresholds are {}. **The predicted class is the one with the largest probability / threshold**, which need not be the most likely
+Their thresholds are {}. **The predicted class is the one with the largest probability / threshold**, \
+which need not be the most likely
 one. In a tie the smaller threshold wins, and then the first class.
 """
 

@@ -36,7 +36,10 @@ FORMAT_COMMAND: Final[ContextVar[Callable[[Changes], str]]] = ContextVar("format
 def list_advice(
     found: Baselines, run: RunRecord, spec: TaskSpec, given: Collection[str], *, can_regenerate: bool
 ) -> Iterator[tuple[str, Changes]]:
-    """Yield sentences with their changes to the `given` options. `can_regenerate`: a new task from these data would have `fedsgd`."""
+    """Yield sentences with their changes to the `given` options.
+
+    `can_regenerate`: a new task from these data would have `fedsgd`.
+    """
     if found.is_personal:
         return
     if found.pooled.outcome == "better" and spec.learner is None:
@@ -55,8 +58,8 @@ def list_advice(
             yield text, {"local_layers": layers[-1]}
     if found.new_client.outcome == "worse" and not found.new_client.is_due_to_size:
         text = (
-            "The model partly recognises its clients. If it is meant for others, leave out inputs that identify a client, and judge "
-            "each change by a test on whole clients:"
+            "The model partly recognises its clients. If it is meant for others, "
+            "leave out inputs that identify a client, and judge each change by a test on whole clients:"
         )
         yield text, {"test_clients": 0.3}
 
@@ -74,7 +77,10 @@ def name_trees_task(task: Task, spec: TaskSpec) -> str | None:
 
 
 def advise_trees(trees: Baseline, spec: TaskSpec, task: str, options: Mapping[str, object]) -> Iterator[Advice]:
-    """Yield the simulation with trees if they are clearly better. Of the run's `options`, it keeps only `seed` and `personal`."""
+    """Yield the simulation with trees if they are clearly better.
+
+    Of the run's `options`, it keeps only `seed` and `personal`.
+    """
     if trees.outcome == "better":
         metric = spec.score
         own, run = (format_metric(metric, one[metric]) for one in (trees.metrics, trees.federated))

@@ -22,7 +22,10 @@ MIN_EXAMPLES: Final = 30
 
 
 def compare_tallies(spec: TaskSpec, pairs: Sequence[Pair]) -> Baseline:
-    """Return both models' metrics over all groups. The margin of their difference comes from leaving out one group at a time."""
+    """Return both models' metrics over all groups.
+
+    The margin of their difference comes from leaving out one group at a time.
+    """
     name = spec.score
     tallies = np.array(pairs)
     metric = metric_of(name)
@@ -62,10 +65,14 @@ def keep_run(found: Mapping[str, list[Pair]], *, except_for: Collection[str]) ->
 
 
 def compare_personal(spec: TaskSpec, found: Mapping[str, list[Pair]], switched: Collection[str]) -> Baseline:
-    """Return the row for the clients' cross-fitted tallies. Only the `switched` clients have left the run's model in the end.
+    """Return the row for the clients' cross-fitted tallies.
 
-    The figure has all clients, because their test examples have decided who switches: leaving out the others' losses would flatter it.
-    But a client that keeps the run's model neither gains nor loses, and a difference is named only if it remains without these.
+    Only the `switched` clients have left the run's model in the end.
+
+    The figure has all clients, because their test examples have decided who switches:
+    leaving out the others' losses would flatter it.
+    But a client that keeps the run's model neither gains nor loses,
+    and a difference is named only if it remains without these.
     """
     row, delivered = (
         compare_tallies(spec, [pair for pairs in tallies.values() for pair in pairs])
@@ -87,7 +94,9 @@ def _weigh_rarest_example(spec: TaskSpec, tally: Tally) -> float:
 
 
 def mark_loss_from_size(spec: TaskSpec, new: Baseline, known: Sequence[Pair]) -> Baseline:
-    """Return the row of new clients, marked if its models also lose on `known` clients: they have had fewer examples than the run."""
+    """Return the row of new clients, marked if its models also lose on `known` clients:
+    they have had fewer examples than the run.
+    """
     name = spec.score
     control = compare_tallies(spec, known)
     if new.outcome != "worse" or control.reason is not None:
@@ -97,7 +106,10 @@ def mark_loss_from_size(spec: TaskSpec, new: Baseline, known: Sequence[Pair]) ->
 
 
 def count_gains(spec: TaskSpec, clients: Sequence[Sequence[Pair]]) -> dict[str, int]:
-    """Return for how many clients the run's model is the better one, and the worse one. Ties and undefined metrics are neither."""
+    """Return for how many clients the run's model is the better one, and the worse one.
+
+    Ties and undefined metrics are neither.
+    """
     name = spec.score
     losses = []
     for pairs in clients:

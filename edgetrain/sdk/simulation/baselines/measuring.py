@@ -28,7 +28,8 @@ from edgetrain.server.state.run_context import StoredContext
 from edgetrain.server.validation.run import check_run
 from edgetrain.tasks.base import Task
 
-#: Larger training data get baselines only on request, because they are pooled in memory: examples, and their inputs together.
+#: Larger training data get baselines only on request, because they are pooled in memory:
+#: examples, and their inputs together.
 MAX_EXAMPLES: Final = 100_000
 MAX_INPUTS: Final = 25_000_000
 MORE_CLIENTS: Final = "For a larger test, in which more clients train alone, give --baselines."
@@ -39,7 +40,9 @@ NOT_COVERED: Final = (
 
 @dataclass(frozen=True)
 class FinishedRun:
-    """A simulated run with the `weights` that it has published after `rounds` rounds, and the run `options` that its user gave."""
+    """A simulated run with the `weights` that it has published after `rounds` rounds,
+    and the run `options` that its user gave.
+    """
 
     stores: RoundStores
     task: Task
@@ -94,7 +97,8 @@ def is_default(run: FinishedRun, reporter: Reporter) -> bool:
     examples = sum(member.num_examples for member in run.facts.data.clients)
     if examples > MAX_EXAMPLES or examples * run.facts.spec.seen.size > MAX_INPUTS:
         reporter.note(
-            f"With {examples:,} examples, the run is compared with pooled data and clients alone only if you give --baselines."
+            f"With {examples:,} examples, the run is compared with pooled data and clients alone only if you "
+            "give --baselines."
         )
         return False
     return True
@@ -117,7 +121,10 @@ def measure_baselines(run: FinishedRun, reporter: Reporter, *, is_asked: bool | 
 
 
 def _build_table(run: FinishedRun, reporter: Reporter, *, has_all_rows: bool) -> Baselines:
-    """Return the table with its conclusion. A row that fails has the error as its reason, and Ctrl-C leaves out the remaining ones."""
+    """Return the table with its conclusion.
+
+    A row that fails has the error as its reason, and Ctrl-C leaves out the remaining ones.
+    """
     record = run.facts.record
     personal = ["personal"] if record.input.personal else []
     found = dict.fromkeys(("federated", *personal, "pooled", "alone", "new_client"), INTERRUPTED)
@@ -208,7 +215,10 @@ def _list_caveats(run: FinishedRun) -> Iterator[str]:
     if record.divides_test_set or record.input.target is not None:
         yield "Some of these test examples have chosen the run's round, which favours the run."
     if (metric := run.facts.spec.score) in run.facts.spec.evaluated:
-        yield f"On the test sets of several clients, {metric} is the mean of what the trainer's `evaluate` returns for their parts."
+        yield (
+            f"On the test sets of several clients, {metric} is the mean of what the trainer's `evaluate` returns "
+            "for their parts."
+        )
 
 
 def _advise(run: FinishedRun, table: Baselines) -> Iterator[Advice]:

@@ -8,14 +8,18 @@ from edgetrain.contracts import DataIndex, RunInput, RunRecord, Schedule, TaskSp
 from edgetrain.sdk.simulation.baselines.training import Recipe
 from edgetrain.server.validation.client_settings import merged_settings
 
-#: Pooled tables train for ROUNDS rounds of one epoch, or of up to MAX_EPOCHS epochs with about ROUND_EXAMPLES examples together.
+#: Pooled tables train for ROUNDS rounds of one epoch, or of up to MAX_EPOCHS epochs with about ROUND_EXAMPLES
+#: examples together.
 ROUNDS: Final = 30
 MAX_EPOCHS: Final = 4
 ROUND_EXAMPLES: Final = 40_000
 
 
 def choose_alone(run: RunRecord, spec: TaskSpec, rounds: int) -> Recipe:
-    """Return how one client trains. For tables it does not depend on the run's options, so poor ones do not lower the baseline."""
+    """Return how one client trains.
+
+    For tables it does not depend on the run's options, so poor ones do not lower the baseline.
+    """
     own = _follow_run(run, spec, rounds)
     if spec.has_table_defaults:
         own = Recipe(own.input, spec.client, ROUNDS, is_local=True)

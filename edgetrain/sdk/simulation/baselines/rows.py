@@ -46,7 +46,8 @@ MAX_ALONE_TABLES: Final = 50
 MAX_ALONE: Final = 10
 MAX_TESTED: Final = 500
 #: By default, networks for tables train alone at as many clients as have about this many test examples.
-#: Learners begin with fewer, and go on to this number only if their result is unclear, at up to MAX_ALONE_LEARNERS clients.
+#: Learners begin with fewer, and go on to this number only if their result is unclear,
+#: at up to MAX_ALONE_LEARNERS clients.
 ALONE_TEST_EXAMPLES: Final = 300
 MAX_ALONE_LEARNERS: Final = 100
 #: An enlarged sample with this share of the clients gets the others, too.
@@ -59,7 +60,8 @@ MAX_FOLDS = 5
 GROUPS: Final = 30
 #: One in this many pooled training examples chooses among recipes.
 VALIDATION: Final = 5
-#: With more pooled examples, a training in epochs is as good as single steps or better, so by default no trial chooses between them.
+#: With more pooled examples, a training in epochs is as good as single steps or better,
+#: so by default no trial chooses between them.
 MAX_TRIED_EXAMPLES: Final = 10_000
 #: A step of `fedsgd` needs no more examples than these, if a few parts take turns: the server's momentum averages them.
 MIN_STEP_EXAMPLES: Final = 5000
@@ -71,9 +73,11 @@ ONE_CLIENT: Final = "there is only one client"
 
 
 class Rows:
-    """The baselines of a run whose published `weights` are those after `rounds` rounds. Without `has_owners`, clients are artificial.
+    """The baselines of a run whose published `weights` are those after `rounds` rounds.
+    Without `has_owners`, clients are artificial.
 
-    If the run `is_pooled`, the division of the examples among clients does not matter. With `is_thorough`, more networks train alone.
+    If the run `is_pooled`, the division of the examples among clients does not matter.
+    With `is_thorough`, more networks train alone.
     If it `has_folds`, its verdict has the result for new clients.
     """
 
@@ -166,7 +170,10 @@ class Rows:
         return row.model_copy(update={**exact, "reason": None, "examples": self._federation_row.examples})
 
     def measure_trees(self) -> Baseline:
-        """Train default trees in place of the network, on all clients' rows or a sample. Federating would give the same ones."""
+        """Train default trees in place of the network, on all clients' rows or a sample.
+
+        Federating would give the same ones.
+        """
         weights, thresholds = replace_class_weights(self._spec.class_weight, self._spec.thresholds)
         as_generated = self._spec.model_copy(update={"class_weight": weights, "thresholds": thresholds})
         try:
@@ -188,7 +195,9 @@ class Rows:
         return self._compare_on_test_set(program, model)
 
     def measure_alone(self) -> Baseline:
-        """Train a model for each client of a sample, and measure it on that client's test examples, or on the test clients."""
+        """Train a model for each client of a sample, and measure it on that client's test examples,
+        or on the test clients.
+        """
         if self._index.test_row_clients and len(self._members) > 1:
             return self._measure_alone_on_test_clients()
         if (reason := self._explain_missing_tests()) is not None:
@@ -213,7 +222,9 @@ class Rows:
         return row.model_copy(update={"for_others": metrics.get(self._spec.score)})
 
     def _sample_alone(self, tests: Sequence[ClientData]) -> tuple[Sequence[ClientData], int]:
-        """Return the test sets of the clients that get a model of their own, and in how many groups each is measured."""
+        """Return the test sets of the clients that get a model of their own,
+        and in how many groups each is measured.
+        """
         sample = self._sample(tests, self._count_clients_alone(tests))
         # The clients of a sample stand for the others, so each is one group.
         return sample, ceil(GROUPS / len(sample)) if len(sample) == len(tests) else 1
@@ -357,7 +368,9 @@ class Rows:
         return None if self._run.input.cohorts is None else "`cohorts` names the clients of each round"
 
     def _challenge_run(self, examples: Examples) -> Tensors:
-        """Return the network of the longest training in epochs, or with few examples the run's own if that recipe validates better."""
+        """Return the network of the longest training in epochs,
+        or with few examples the run's own if that recipe validates better.
+        """
         recipe = list_pooled(self._run, self._spec, self._rounds, len(examples[0]))[-1]
         own = Recipe(self._run.input, self._run.client, self._rounds)
         if recipe.client == own.client:
@@ -383,7 +396,9 @@ class Rows:
         return min(recipes, key=lambda recipe: self._rank(validation, self._side.train(recipe, "pooled", kept)))
 
     def _mark_validation(self) -> Array:
-        """Hold out pooled training examples as the test set was: whole clients, each client's last ones, or random ones."""
+        """Hold out pooled training examples as the test set was: whole clients, each client's last ones,
+        or random ones.
+        """
         sizes = [member.num_examples for member in self._index.clients]
         rng = np.random.default_rng(self._run.input.seed)
         if self._index.test_row_clients:

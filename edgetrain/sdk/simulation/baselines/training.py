@@ -52,7 +52,9 @@ class Recipe:
 
 
 class SideRuns:
-    """Reads a run's examples, and trains on any of them. If frozen layers make examples smaller, they are applied only once."""
+    """Reads a run's examples, and trains on any of them.
+    If frozen layers make examples smaller, they are applied only once.
+    """
 
     def __init__(self, stores: RoundStores, run: RunRecord, program: Program) -> None:
         self._stores = stores

@@ -1,4 +1,6 @@
-"""Record who calls a route that changes something. The routes' declarations say which these are, and which values are kept."""
+"""Record who calls a route that changes something.
+The routes' declarations say which these are, and which values are kept.
+"""
 
 import json
 from codecs import BOM_UTF8
@@ -20,7 +22,9 @@ CHARACTERS: Final = 200
 
 @dataclass(frozen=True)
 class Recorder:
-    """Records the calls of these `routes`, by their names. `failed` is called while it handles an error that the caller does not get."""
+    """Records the calls of these `routes`, by their names.
+    `failed` is called while it handles an error that the caller does not get.
+    """
 
     store: ChangeStore
     routes: Mapping[str, ApiRoute]
@@ -30,7 +34,8 @@ class Recorder:
     def call(self, route: Callable[[Request], Response], request: Request) -> Response:
         """Call a route. Its record is written first, so that nothing changes without one, and is completed afterwards.
 
-        Anybody can call a route without a token, so of that only successes are recorded. Its callers repeat a request that fails.
+        Anybody can call a route without a token, so of that only successes are recorded.
+        Its callers repeat a request that fails.
 
         Raises:
             TransientError: the record cannot be written.
@@ -65,7 +70,9 @@ class Recorder:
         return response
 
     def _complete(self, change: Change) -> None:
-        """Store the result. If that fails, the record stays `unknown`: an error would make the caller repeat what is done."""
+        """Store the result. If that fails, the record stays `unknown`:
+        an error would make the caller repeat what is done.
+        """
         try:
             self.store.put(change)
         except Exception:

@@ -1,4 +1,6 @@
-"""`POST /device/feedback`: store an image from a device with the objects that it detected, for correction and training."""
+"""`POST /device/feedback`: store an image from a device with the objects that it detected,
+for correction and training.
+"""
 
 from collections.abc import Callable
 from datetime import datetime
@@ -14,7 +16,10 @@ from edgetrain.server.api.models.catalogue import Catalogue
 from edgetrain.server.state.central.feedback import FeedbackStore
 from edgetrain.server.state.fleet.devices import DeviceStore
 
-EXPECTED: Final = '{"file": "<data URL or base64>", "task": "objects", "version": "1", "objects": [[class, xmin, ymin, xmax, ymax], ...]}'
+EXPECTED: Final = (
+    '{"file": "<data URL or base64>", "task": "objects", "version": "1", "objects": '
+    "[[class, xmin, ymin, xmax, ymax], ...]}"
+)
 
 
 def add_device_feedback(
@@ -25,7 +30,8 @@ def add_device_feedback(
     Devices may not read what others sent, so a device sends the image itself and not an image id.
 
     Raises:
-        RequestRefused: the body is wrong, names something that does not exist, the token was used before, or the device is suspended.
+        RequestRefused: the body is wrong, names something that does not exist, the token was used before,
+            or the device is suspended.
         PictureInvalid: the bytes are not an accepted image.
     """
     parameters(request)

@@ -18,10 +18,12 @@ from edgetrain.server.state.fleet.devices import DeviceStore
 def add_device_report(
     devices: DeviceStore, measures: Measures, now: Callable[[], datetime], request: Request
 ) -> Response:
-    """Store the report, and its counts apart. A failure of the version that is being rolled out counts once for each device.
+    """Store the report, and its counts apart.
+    A failure of the version that is being rolled out counts once for each device.
 
     Raises:
-        RequestRefused: the body is not a report, its token was used before, or the device has to be upgraded (the report is stored).
+        RequestRefused: the body is not a report, its token was used before,
+            or the device has to be upgraded (the report is stored).
     """
     parameters(request)
     report = read_body(request, DeviceReport, limits.MESSAGE_BYTES + limits.MAX_COUNTS_BYTES)

@@ -1,4 +1,6 @@
-"""`POST /device/site/answers`: count a site's update, record the result of its work, and end the wait when it is the last."""
+"""`POST /device/site/answers`: count a site's update, record the result of its work,
+and end the wait when it is the last.
+"""
 
 import base64
 import binascii
@@ -23,8 +25,9 @@ def add_site_answer(rounds: Rounds, sites: SiteStore, devices: DeviceStore, requ
     """Store the first answer for a ticket, unless its update has yet to be uploaded. A repeated answer changes nothing.
 
     Raises:
-        RequestRefused: the caller is not a site, or the ticket is not that of its latest work in the run. Or its update is late; or it is
-            refused as a device's would be, and then the answer is stored, so that the round does not wait for it.
+        RequestRefused: the caller is not a site, or the ticket is not that of its latest work in the run.
+            Or its update is late; or it is refused as a device's would be, and then the answer is stored,
+            so that the round does not wait for it.
     """
     parameters(request)
     check_not_suspended(request)
@@ -63,7 +66,9 @@ def _inline(answer: SiteAnswer) -> bytes | None:
 
 
 def _round_of(job: SiteJob, now: float) -> OpenRound:
-    """Return the round that waits for the job's update. A late site stays without an answer, so that a resumed run wakes it."""
+    """Return the round that waits for the job's update.
+    A late site stays without an answer, so that a resumed run wakes it.
+    """
     if job.terms.work != "train" or job.training is None:
         raise RequestRefused(f"the work {job.terms.work} has no update: expected no offer", code="body_invalid")
     if now >= job.deadline and job.outcome.result is None:

@@ -1,7 +1,7 @@
 """Authorise calls to `/device/...` by a token that the device signed with its key; the state table has the public key.
 
-API Gateway caches the answer for `limits.DEVICE_AUTHORISED_SECONDS`, so a revoked device may continue for that long. The cache does not
-affect changes: each of them needs an unused token (`edgetrain.server.api.callers`).
+API Gateway caches the answer for `limits.DEVICE_AUTHORISED_SECONDS`, so a revoked device may continue for that long.
+The cache does not affect changes: each of them needs an unused token (`edgetrain.server.api.callers`).
 """
 
 from collections.abc import Callable, Mapping
@@ -21,7 +21,8 @@ AFTER_ITS_END: Final = limits.DEVICE_CLOCK_SECONDS + limits.DEVICE_AUTHORISED_SE
 def authorise_device(devices: DeviceStore, audience: str, now: Callable[[], float], header: str) -> Mapping[str, str]:
     """Return the caller of a request by its `Authorization` header.
 
-    The result has `device`, `token` and `until`, the time (in seconds since 1970) until which a used token must be remembered.
+    The result has `device`, `token` and `until`, the time (in seconds since 1970) until which a used token must
+    be remembered.
     For a site it has its name as `site`, and for a suspended caller `suspended_at`.
 
     Raises:

@@ -18,8 +18,8 @@ from edgetrain.server.state.fleet.sites import SiteStore, Wake, region_of
 #: Hexadecimal digits of a device's id.
 ID_DIGITS: Final = 32
 NOT_ADMITTED: Final = (
-    "the operator's account is denied lambda:InvokeFunction on its function SiteWake; check that function's policy, and the service "
-    "control policies of the operator's organisation"
+    "the operator's account is denied lambda:InvokeFunction on its function SiteWake; check that function's policy, "
+    "and the service control policies of the operator's organisation"
 )
 
 

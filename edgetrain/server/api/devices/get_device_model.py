@@ -32,11 +32,13 @@ def get_device_model(
 ) -> Response:
     """Return the version with its signed manifest and the URLs of its files; 304 if the caller has this answer already.
 
-    The ETag depends on the roll-out's order and the version, so it changes only if something changes for this device. A caller that
-    names its interval in `X-Poll-Seconds` gets `Retry-After` if the fleet is too large for that interval, or if it may sleep.
+    The ETag depends on the roll-out's order and the version, so it changes only if something changes for this device.
+    A caller that names its interval in `X-Poll-Seconds` gets `Retry-After` if the fleet is too large for that interval,
+    or if it may sleep.
 
     Raises:
-        RequestRefused: no version of the task that it can run was rolled out to this device, or the interval is invalid.
+        RequestRefused: no version of the task that it can run was rolled out to this device,
+            or the interval is invalid.
     """
     parameters(request)
     task = checked_task(request.path["task"])
@@ -73,7 +75,9 @@ def get_device_model(
 def _choose_pace(
     pace: Pace, request: Request, rollout: Rollout | None, now: float
 ) -> tuple[int | None, dict[str, str]]:
-    """Count the poll. Return the device's pause in seconds, or None if its own is long enough, and the headers about its reports."""
+    """Count the poll. Return the device's pause in seconds, or None if its own is long enough,
+    and the headers about its reports.
+    """
     task = request.path["task"]
     every = read_poll_seconds(request)
     reporting = {}
@@ -101,7 +105,8 @@ def _choose_pace(
 
 
 def _signed_manifest(catalogue: Catalogue, store: VersionStore, task: str, version: int) -> Signed:
-    """Return the manifest without the names of sites and with its attached files, and the signature that the roll-out stored next to it.
+    """Return the manifest without the names of sites and with its attached files,
+    and the signature that the roll-out stored next to it.
 
     Raises:
         RequestRefused: an earlier version has rolled it out, and has signed it only with the names.
@@ -114,7 +119,8 @@ def _signed_manifest(catalogue: Catalogue, store: VersionStore, task: str, versi
         if public == stored:
             raise
         raise RequestRefused(
-            f"version {version} of task {task} has to be signed again after an upgrade: its operator does that with `edgetrain setup`",
+            f"version {version} of task {task} has to be signed again after an upgrade: "
+            "its operator does that with `edgetrain setup`",
             code="not_rolled_out",
         ) from error
     return Signed(body=public.decode(), signature=base64.b64encode(signature).decode())

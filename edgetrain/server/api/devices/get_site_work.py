@@ -23,7 +23,8 @@ FRESH_SECONDS: Final = 2
 
 
 def get_site_work(rounds: Rounds, sites: SiteStore, request: Request) -> Response:
-    """Return the site's work in the run `run`, or else its oldest. Work that it has answered, or that nobody waits for, is over.
+    """Return the site's work in the run `run`, or else its oldest.
+    Work that it has answered, or that nobody waits for, is over.
 
     A suspended site gets none.
 

@@ -44,10 +44,17 @@ def _of_devices(route: ApiRoute, **changes: Any) -> ApiRoute:
 
 ANY_MODEL: Final = {
     "X-Models": "`any` if the device runs every kind of model; without it, it gets only detectors",
-    "X-Learners": "`any` if the device accepts `learner` in a task.json; without it, it gets no learner's model, such as trees",
-    "X-Boxes": "`averaged` if the device applies `average_iou` in a detector.json; without it, it gets no detector that has one",
+    "X-Learners": (
+        "`any` if the device accepts `learner` in a task.json; without it, it gets no learner's model, such as trees"
+    ),
+    "X-Boxes": (
+        "`averaged` if the device applies `average_iou` in a detector.json; "
+        "without it, it gets no detector that has one"
+    ),
     "X-Columns": "`text` if the device hashes columns of free text; without it, it gets no model that has one",
-    "X-Inputs": "the kinds of input that the device reads, such as `logs,audio`; without it, only tables, arrays and images",
+    "X-Inputs": (
+        "the kinds of input that the device reads, such as `logs,audio`; without it, only tables, arrays and images"
+    ),
     "X-Runtimes": "`onnx` if the device has ONNX Runtime; without it, it gets no trainer's model",
 }
 LABELS: Final = (patterns.MANIFESTS, patterns.DETECTORS, patterns.VERSION_SPECS)
@@ -111,7 +118,9 @@ ROUTES: Final[dict[str, ApiRoute]] = {
                 "X-Report-Seconds": "Seconds between two reports without news, if not the usual 600",
                 "X-Staged": "`yes` while a roll-out in stages is running",
                 "X-Share-Seconds": "During stages: the shortest time between two parts of counts",
-                "X-Compared-Version": "During stages: the version whose answers for the same input should be counted, too",
+                "X-Compared-Version": (
+                    "During stages: the version whose answers for the same input should be counted, too"
+                ),
             },
         ),
         ("not_rolled_out", *OF_TASK),

@@ -2,7 +2,8 @@
 
 Each returns the device or site as it is then, or the progress through a fleet.
 
-Each raises `RequestRefused` if the caller is not an operator, or if there is no such device or site. Repeating a request changes nothing.
+Each raises `RequestRefused` if the caller is not an operator, or if there is no such device or site.
+Repeating a request changes nothing.
 """
 
 from edgetrain.contracts import DeviceRow, SiteRow

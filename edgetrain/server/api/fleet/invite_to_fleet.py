@@ -1,4 +1,6 @@
-"""`POST /devices` and `POST /sites`: create the code with which a device enrols, or the invitation with which a site joins."""
+"""`POST /devices` and `POST /sites`: create the code with which a device enrols,
+or the invitation with which a site joins.
+"""
 
 from collections.abc import Callable
 from datetime import datetime

@@ -44,7 +44,9 @@ def list_sites(fleet: Fleet, request: Request) -> Response:
 
 
 def _search(fleet: Fleet, query: DevicesQuery) -> tuple[list[DeviceRow], str | None] | None:
-    """Return one device, or a page of the unhealthy ones, of a fleet's or of a task's, by id. Return None if the query asks for all."""
+    """Return one device, or a page of the unhealthy ones, of a fleet's or of a task's, by id.
+    Return None if the query asks for all.
+    """
     given = [name for name in ("health", "fleet", "task", "id") if getattr(query, name) is not None]
     if len(given) > 1:
         raise RequestRefused(f"{' and '.join(given)} are given: expected only one of them", code="parameter_invalid")

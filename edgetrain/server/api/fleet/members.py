@@ -97,7 +97,8 @@ class Fleet:
     def find_unhealthy(
         self, limit: int, after: str | None, *, with_missing: bool
     ) -> tuple[list[DeviceRow], str | None]:
-        """Return at most `limit` unhealthy devices whose ids follow `after`, and the id after which to continue, if any.
+        """Return at most `limit` unhealthy devices whose ids follow `after`,
+        and the id after which to continue, if any.
 
         `with_missing` adds those that are silent or absent.
         """

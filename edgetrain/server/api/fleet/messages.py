@@ -76,7 +76,9 @@ class DeviceList(Contract):
     devices: tuple[DeviceEntry, ...]
     next: str | None
     is_complete: bool = Field(
-        description="False while devices that an earlier version enrolled may be missing. Each request adds some of them."
+        description=(
+            "False while devices that an earlier version enrolled may be missing. Each request adds some of them."
+        )
     )
 
 

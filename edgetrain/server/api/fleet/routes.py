@@ -23,7 +23,8 @@ from edgetrain.server.api.routes.base import (
     Reply,
 )
 
-#: A person's token has the scope `detect`: the functions check whether the person is an operator (edgetrain/server/api/callers.py).
+#: A person's token has the scope `detect`:
+#: the functions check whether the person is an operator (edgetrain/server/api/callers.py).
 OPERATORS: Final = ("detect", "fleet", "admin")
 FOR_OPERATORS: Final = "For people of the group `operators`, and machine users with the scope `fleet` or `admin`."
 DEVICE: Final = Reply("The device", fleet_messages.DeviceEntry)

@@ -20,8 +20,8 @@ IMAGE_ID: Final = "X-Picture-Id"
 def detect_objects(images: ImageStore | None, endpoints: Endpoints, measures: Measures, request: Request) -> Response:
     """Detect the objects in the image, best first. `images` is None if images are not stored.
 
-    The request is checked and the image decoded before anything is stored. The image is stored unchanged before the endpoint is called,
-    or, on the shared endpoint, after its answer has shown that the task is a detector.
+    The request is checked and the image decoded before anything is stored. The image is stored unchanged before the
+    endpoint is called, or, on the shared endpoint, after its answer has shown that the task is a detector.
     The endpoint receives it upright and at most 1024 pixels wide or high.
 
     Raises:

@@ -22,7 +22,8 @@ STATUSES: Final[dict[str, FeedbackStatus | None]] = {
 def list_feedback(store: FeedbackStore, request: Request) -> Response:
     """Return one page, ordered by id.
 
-    `status` selects the feedback (default: pending), `limit` is the page's length, `next` is the value from the previous page.
+    `status` selects the feedback (default: pending), `limit` is the page's length,
+    `next` is the value from the previous page.
 
     Raises:
         RequestRefused: the caller is not a reviewer, or a parameter is wrong.

@@ -19,10 +19,12 @@ DECISIONS: Final[dict[str, Decision]] = {"accept": "ACCEPTED", "reject": "REJECT
 
 
 def review_feedback(store: FeedbackStore, now: Callable[[], datetime], request: Request) -> Response:
-    """Accept or reject feedback; `objects` in the body replace those that were sent. Repeating the same decision changes nothing.
+    """Accept or reject feedback; `objects` in the body replace those that were sent.
+    Repeating the same decision changes nothing.
 
     Raises:
-        RequestRefused: the caller is not a reviewer, the body is wrong, there is no such feedback, or another decision was stored before.
+        RequestRefused: the caller is not a reviewer, the body is wrong, there is no such feedback,
+            or another decision was stored before.
     """
     check_reviewer(request)
     parameters(request)

@@ -28,7 +28,8 @@ from edgetrain.server.api.routes.base import (
     Reply,
 )
 
-#: A person's token has the scope `contribute`: the functions check whether the person is a reviewer (edgetrain/server/api/callers.py).
+#: A person's token has the scope `contribute`:
+#: the functions check whether the person is a reviewer (edgetrain/server/api/callers.py).
 REVIEWERS: Final = ("contribute", "review", "admin")
 FOR_REVIEWERS: Final = (
     "For reviewers: people of the group `reviewers`, and machine users with the scope `review` or `admin`."
@@ -61,9 +62,9 @@ ROUTES: Final[dict[str, ApiRoute]] = {
             *OF_ENDPOINT,
             *OF_TASK,
         ),
-        f"JPEG or PNG by content, at most {limits.IMAGE_BYTES} bytes and {limits.IMAGE_SIDE} pixels a side. EXIF's orientation is "
-        "respected: coordinates are those of the upright image. The image is stored for a day under the id in "
-        "`X-Picture-Id`, unless the deployment does not store images.",
+        f"JPEG or PNG by content, at most {limits.IMAGE_BYTES} bytes and {limits.IMAGE_SIDE} pixels a side. "
+        "EXIF's orientation is respected: coordinates are those of the upright image. "
+        "The image is stored for a day under the id in `X-Picture-Id`, unless the deployment does not store images.",
         query=queries.DetectionQuery,
         body=messages.DetectionRequest,
         example={"name": "sample.jpg", "file": f"data:image/jpeg;base64,{samples.IMAGE}"},
@@ -84,8 +85,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "Send an image with corrected boxes",
         {200: Reply("The feedback is stored", messages.FeedbackReceipt)},
         ("sent_picture_not_found", *FEEDBACK),
-        "Refer to the image by the `X-Picture-Id` of a response, or send it as `file`. It is stored until the operator deletes it, "
-        "and used for training after a reviewer has accepted it.",
+        "Refer to the image by the `X-Picture-Id` of a response, or send it as `file`. "
+        "It is stored until the operator deletes it, and used for training after a reviewer has accepted it.",
         CONTRIBUTORS,
         body=messages.FeedbackRequest,
         example=samples.CORRECTION,

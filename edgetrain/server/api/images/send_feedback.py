@@ -22,8 +22,8 @@ from edgetrain.server.api.models.catalogue import Catalogue, checked_task, check
 from edgetrain.server.state.central.feedback import EXTENSIONS, FeedbackStore
 
 EXPECTED: Final = (
-    '{"picture": "<X-Picture-Id>", "task": "objects", "version": "1", "objects": [[class, xmin, ymin, xmax, ymax], ...]}, '
-    'or "file" instead of "picture" if the image is not stored'
+    '{"picture": "<X-Picture-Id>", "task": "objects", "version": "1", "objects": [[class, xmin, ymin, xmax, ymax], '
+    '...]}, or "file" instead of "picture" if the image is not stored'
 )
 FIELDS: Final = ("picture", "file", "task", "version", "objects")
 PERSON: Final = "person"
@@ -60,7 +60,8 @@ def send_feedback(
 
 
 def correction_of(body: dict[str, Any], expected: str = EXPECTED) -> Correction:
-    """Parse the fields of a JSON body. `objects` are checked later, against the version's labels. Errors quote `expected`.
+    """Parse the fields of a JSON body. `objects` are checked later, against the version's labels.
+    Errors quote `expected`.
 
     Raises:
         RequestRefused: a field is missing, unknown, or of a wrong type.
@@ -137,6 +138,7 @@ def _incoming(store: FeedbackStore, image_id: str) -> bytes:
     except ObjectNotFound:
         pass
     raise RequestRefused(
-        f"image {shown(image_id)} does not exist or has expired: expected an X-Picture-Id of the last day, or the image as file",
+        f"image {shown(image_id)} does not exist or has expired: expected an X-Picture-Id of the last day, "
+        "or the image as file",
         code="sent_picture_not_found",
     )

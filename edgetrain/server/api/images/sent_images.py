@@ -80,7 +80,9 @@ def body_invalid(what: str, expected: str = EXPECTED) -> RequestRefused:
 
 
 def metadata_name(name: str) -> str:
-    """Encode a sender's file name for S3 metadata: percent-encoded ASCII of at most `NAME_BYTES`, cut between characters."""
+    """Encode a sender's file name for S3 metadata: percent-encoded ASCII of at most `NAME_BYTES`,
+    cut between characters.
+    """
     encoded: list[str] = []
     room = NAME_BYTES
     for character in name:

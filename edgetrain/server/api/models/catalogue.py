@@ -44,7 +44,8 @@ class Catalogue:
         return self._cached(key)
 
     def versions(self, task: str) -> list[int]:
-        """Return the published versions of a task, newest first. A version is published when it has a manifest, until it is deleted.
+        """Return the published versions of a task, newest first.
+        A version is published when it has a manifest, until it is deleted.
 
         Raises:
             RequestRefused: the task has no published version, or its name is invalid.
@@ -109,7 +110,9 @@ class Catalogue:
         return add_attached_onnx(self.manifest(task, version), self._stored)
 
     def read_onnx_caveats(self, manifest: Manifest) -> tuple[str, ...]:
-        """Return the caveats of a result of `with_attached`. They are not remembered, because a later measurement changes them."""
+        """Return the caveats of a result of `with_attached`.
+        They are not remembered, because a later measurement changes them.
+        """
         return read_onnx_caveats(manifest, self._store.get)
 
     def interface(self, task: str, version: int) -> ModelInterface:
@@ -146,9 +149,11 @@ class Catalogue:
             return None
 
     def labelled(self, task: str, first_versions: Mapping[str, int | None]) -> int | None:
-        """Return the version whose classes the task's endpoint returns; for a task without an endpoint, the newest version.
+        """Return the version whose classes the task's endpoint returns; for a task without an endpoint,
+        the newest version.
 
-        `first_versions` maps each task with an endpoint to the version served before any promotion, or to None if there is no such version.
+        `first_versions` maps each task with an endpoint to the version served before any promotion,
+        or to None if there is no such version.
 
         Raises:
             RequestRefused: the task has neither an endpoint nor a published version.

@@ -22,7 +22,8 @@ def download_model(
     now: Callable[[], datetime],
     request: Request,
 ) -> Response:
-    """Return the URL and SHA-256 of each file, or only of the file that the parameter `file` names. `get_run` reads RunsBucket.
+    """Return the URL and SHA-256 of each file, or only of the file that the parameter `file` names.
+    `get_run` reads RunsBucket.
 
     Raises:
         RequestRefused: there is no such task, version or file, or the version is closed and the caller is no operator.
@@ -34,8 +35,8 @@ def download_model(
     catalogue.refuse_deleted(task, version)
     if not belongs(request, [OPERATORS], "release") and not is_open(manifest, store.get, get_run):
         raise RequestRefused(
-            f"only operators may download version {version} of task {task}, because it can reveal the data of sites or devices: an "
-            f"operator opens it with `edgetrain models access {task} {version} --open`",
+            f"only operators may download version {version} of task {task}, because it can reveal the data of sites or "
+            f"devices: an operator opens it with `edgetrain models access {task} {version} --open`",
             code="version_closed",
         )
     files = manifest.files

@@ -15,10 +15,11 @@ def get_labels(
     *,
     first_labels: Sequence[Labels] = (),
 ) -> Response:
-    """Return the labels of the version that the endpoint serves; no labels and no version while it waits for its first one.
+    """Return the labels of the version that the endpoint serves;
+    no labels and no version while it waits for its first one.
 
-    The parameter `version` chooses another version. `first_versions`: see `Catalogue.labelled`. `first_labels` describe the models that
-    come with the endpoints, which answer before they are registered.
+    The parameter `version` chooses another version. `first_versions`: see `Catalogue.labelled`.
+    `first_labels` describe the models that come with the endpoints, which answer before they are registered.
 
     Raises:
         RequestRefused: there is no such task, or the version does not exist or has no labels.

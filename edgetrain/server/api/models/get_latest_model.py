@@ -9,7 +9,8 @@ from edgetrain.server.api.models.catalogue import Catalogue
 
 
 def get_latest_model(catalogue: Catalogue, request: Request) -> Response:
-    """Return the manifest as stored, or 304 if the caller has it. Callers without a role get it without the names of sites.
+    """Return the manifest as stored, or 304 if the caller has it.
+    Callers without a role get it without the names of sites.
 
     Raises:
         RequestRefused: no version of the task was published.
@@ -30,6 +31,8 @@ def unless_unchanged(request: Request, body: bytes) -> Response:
 
 
 def names(if_none_match: str, etag: str) -> bool:
-    """Return whether `If-None-Match` names `etag`: it is `*`, or a list in which weak validators also count (RFC 9110, 13.1.2)."""
+    """Return whether `If-None-Match` names `etag`:
+    it is `*`, or a list in which weak validators also count (RFC 9110, 13.1.2).
+    """
     listed = [tag.strip() for tag in if_none_match.split(",")]
     return listed == ["*"] or etag in {tag.removeprefix("W/") for tag in listed}

@@ -40,7 +40,9 @@ def list_model_versions(catalogue: Catalogue, request: Request) -> Response:
 
 
 def _version(catalogue: Catalogue, manifest: Manifest, beside: Manifest | None, names_sites: bool) -> Version:
-    """Return the public part of a manifest: everything except where the files are stored, and perhaps the names of sites."""
+    """Return the public part of a manifest: everything except where the files are stored,
+    and perhaps the names of sites.
+    """
     audience = describe_api_audience(manifest)
     means = manifest.client_means
     conditions = list_version_conditions(manifest)

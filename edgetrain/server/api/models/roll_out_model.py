@@ -1,6 +1,7 @@
 """`POST /models/{task}/rollout` and `POST /models/{task}/rollback`: choose the version that devices run.
 
-Only their function and RunSchedules may sign with the publisher's key. `rollouts` is None if the deployment forbids that, too.
+Only their function and RunSchedules may sign with the publisher's key.
+`rollouts` is None if the deployment forbids that, too.
 """
 
 from edgetrain.errors import DataInvalid, ModelNotFound, RequestRefused, RolloutChanged, UsageError
@@ -15,7 +16,8 @@ def roll_out_model(rollouts: Rollouts | None, catalogue: Catalogue, request: Req
     """Roll a version out, as `edgetrain models rollout` does.
 
     Raises:
-        RequestRefused: the caller is not an operator, the API may not sign, or the version is missing, unfit or damaged.
+        RequestRefused: the caller is not an operator, the API may not sign, or the version is missing,
+            unfit or damaged.
     """
     allowed = _allowed(rollouts, request)
     wanted = read_body(request, RolloutRequest)
@@ -33,7 +35,8 @@ def roll_back_model(rollouts: Rollouts | None, request: Request) -> Response:
     """Return all devices to the previous version, as `edgetrain models rollback` does.
 
     Raises:
-        RequestRefused: the caller is not an operator, the API may not sign, or the roll-out is another one or has no previous version.
+        RequestRefused: the caller is not an operator, the API may not sign,
+            or the roll-out is another one or has no previous version.
     """
     allowed = _allowed(rollouts, request)
     wanted = read_body(request, RollbackRequest)
@@ -50,7 +53,8 @@ def _allowed(rollouts: Rollouts | None, request: Request) -> Rollouts:
     parameters(request)
     if rollouts is None:
         raise RequestRefused(
-            "this deployment does not let the API sign roll-outs (api_rollouts=no): use `edgetrain models rollout` and `rollback`",
+            "this deployment does not let the API sign roll-outs (api_rollouts=no): "
+            "use `edgetrain models rollout` and `rollback`",
             code="signing_disabled",
         )
     return rollouts

@@ -24,7 +24,8 @@ from edgetrain.server.api.routes.base import (
 )
 from edgetrain.server.api.runs.routes import PLAN_RUN, WATCHERS
 
-#: A person's token has the scope `detect`: the functions check whether the person is an operator (edgetrain/server/api/callers.py).
+#: A person's token has the scope `detect`:
+#: the functions check whether the person is an operator (edgetrain/server/api/callers.py).
 RELEASERS: Final = ("detect", "release", "admin")
 FOR_RELEASERS: Final = "For people of the group `operators`, and machine users with the scope `release` or `admin`."
 OF_DETECTOR: Final = ("not_an_operator", "version_not_found", "not_a_detector", *OF_TASK)
@@ -53,7 +54,8 @@ START_PROMOTION: Final = Function(
     rate=limits.OPERATOR_RATE,
     burst=limits.OPERATOR_BURST,
 )
-# The only route that signs. It cannot write a version's files, so it cannot give devices anything but published versions.
+# The only route that signs.
+# It cannot write a version's files, so it cannot give devices anything but published versions.
 ROLL_OUT_MODEL: Final = Function(
     name="RollOutModel",
     access=Access(
@@ -119,7 +121,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         {200: Reply("A URL for each file", messages.Download)},
         (*OF_TASK, "version_invalid", "version_not_found", "version_closed", "file_not_found"),
         f"The URLs are valid for {limits.DOWNLOAD_SECONDS // 60} minutes. Check the SHA-256 of each downloaded file. "
-        "A version that sites or devices have trained without noise is only for operators, unless one has opened it or rolled it out.",
+        "A version that sites or devices have trained without noise is only for operators, "
+        "unless one has opened it or rolled it out.",
         scopes=RELEASERS,
         query=queries.DownloadQuery,
         records=Records(is_wanted=True),
@@ -151,7 +154,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "Take the next step of comparing two versions on the same examples (administrators)",
         {200: Reply("The run to start next, or the result", release_messages.ComparisonStep)},
         ("not_an_admin", "version_not_found", *OF_TASK),
-        "While the response has a `run`, send that to `POST /runs`, wait until it has succeeded, and repeat this request. "
+        "While the response has a `run`, send that to `POST /runs`, wait until it has succeeded, "
+        "and repeat this request. "
         "The result is stored for later promotions and roll-outs.",
         WATCHERS,
         body=release_messages.ComparisonRequest,

@@ -1,4 +1,5 @@
-"""`POST /models/{task}/promotions` and `GET /models/{task}/promotions/{id}`: deploy a version to its endpoint, and follow that.
+"""`POST /models/{task}/promotions` and `GET /models/{task}/promotions/{id}`: deploy a version to its endpoint,
+and follow that.
 
 A cold endpoint may need longer than a request lasts, so an execution of the state machine `Promotion` does the work
 (`edgetrain.server.central.serve_version`).
@@ -92,4 +93,7 @@ def _running(name: str, promotion: VersionPromotion) -> PromotionEntry:
 def _why(execution: Execution) -> str:
     if execution.error == PromotionFailed.__name__:
         return str(json.loads(execution.cause or "")["errorMessage"])
-    return f"the promotion did not finish ({execution.error or execution.status}): check the endpoint's log, and promote again"
+    return (
+        f"the promotion did not finish ({execution.error or execution.status}): check the endpoint's log, "
+        "and promote again"
+    )

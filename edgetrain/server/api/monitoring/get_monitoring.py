@@ -21,7 +21,9 @@ def get_monitoring(
 
 
 def get_version_monitoring(monitoring: MonitoringStore, catalogue: Catalogue, request: Request) -> Response:
-    """Return a version's judgements and evaluations. Raises `RequestRefused` for others than operators, or an unknown version."""
+    """Return a version's judgements and evaluations. Raises `RequestRefused` for others than operators,
+    or an unknown version.
+    """
     check_operator(request, "fleet")
     parameters(request)
     manifest = catalogue.manifest(request.path["task"], checked_version(request.path["version"]))

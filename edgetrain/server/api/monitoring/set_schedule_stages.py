@@ -1,4 +1,6 @@
-"""`POST /schedules/{task}/stages`: let a schedule roll its versions out. Only the function that signs roll-outs may allow that."""
+"""`POST /schedules/{task}/stages`: let a schedule roll its versions out.
+Only the function that signs roll-outs may allow that.
+"""
 
 from edgetrain.contracts.schedules import TaskSchedule
 from edgetrain.errors import RequestRefused

@@ -81,7 +81,9 @@ def _media_type(request: Request) -> str:
 
 
 def _find_known_type(sent: str) -> str | None:
-    """Return the content type under which a kind of input takes a file. Sound has many, and its decoder finds or names the format."""
+    """Return the content type under which a kind of input takes a file.
+    Sound has many, and its decoder finds or names the format.
+    """
     known = list_media_types()
     if sent in known:
         return sent

@@ -46,7 +46,8 @@ class PredictionRequest(Contract):
 
     instances: list[dict[str, Any] | list[Any]] = Field(
         min_length=1,
-        description='Rows by column name (null is a gap), nested or flat lists of numbers, or files {"data": "<base64>"}. '
+        description="Rows by column name (null is a gap), nested or flat lists of numbers, "
+        'or files {"data": "<base64>"}. '
         "For a model of logs, the rows are one log.",
     )
 

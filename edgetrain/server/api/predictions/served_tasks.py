@@ -39,8 +39,8 @@ def get_served_task(catalogue: Catalogue, first_versions: Mapping[str, int | Non
     """Return the input and the answers of a task's live version, or 304 if the caller has them.
 
     Raises:
-        RequestRefused: the task has no live version, or its first one has not been registered; or the caller is an earlier page of
-            the web app, which would show other classes than the version's.
+        RequestRefused: the task has no live version, or its first one has not been registered;
+            or the caller is an earlier page of the web app, which would show other classes than the version's.
     """
     features = (read_query(request, ServedTaskQuery).features or "").split(",")
     task = checked_task(request.path["task"])

@@ -64,7 +64,9 @@ class Rounds:
 
 @dataclass(frozen=True)
 class Sender:
-    """A device, or a person with any number of browsers. A client's id begins with its sender's name, which a ticket shows."""
+    """A device, or a person with any number of browsers.
+    A client's id begins with its sender's name, which a ticket shows.
+    """
 
     kind: ClientKind
     name: str

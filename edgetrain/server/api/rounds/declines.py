@@ -44,7 +44,9 @@ def find_declines(
 def record_declines(
     rounds: Rounds, task: str, known: CheckIn, declines: Mapping[str, Decline], openings: Sequence[Opened], now: float
 ) -> None:
-    """Store a device's declines, and end the wait of those rounds if all clients have answered. A large fleet skips both."""
+    """Store a device's declines, and end the wait of those rounds if all clients have answered.
+    A large fleet skips both.
+    """
     if rounds.pace.count_clients(now) > limits.MAX_AWAITED_CLIENTS:
         declines = {}
     if known.declines != declines:

@@ -48,8 +48,8 @@ MAX_FILE_TIME: Final = 2**63
 def get_next_task(rounds: Rounds, request: Request) -> Response:
     """Return a ticket for an open round. A client that already has a ticket gets the same one again.
 
-    Without work the answer is 204 with `Retry-After`. `X-Waits-For` gives the reason if the client is not ready, lacks a feature, or if the
-    task has no program: its name may be wrong, or its data may not be imported yet.
+    Without work the answer is 204 with `Retry-After`. `X-Waits-For` gives the reason if the client is not ready,
+    lacks a feature, or if the task has no program: its name may be wrong, or its data may not be imported yet.
 
     Raises:
         RequestRefused: a parameter is wrong, the client is suspended, or its owner has added too many browsers today.
@@ -137,7 +137,9 @@ def _client(sender: Sender, browser: str | None) -> str:
 
 
 def _features(request: Request, query: dict[str, str]) -> frozenset[str]:
-    """Return the features that a client has. A web page that names none may be of the first version, which ignores unknown fields."""
+    """Return the features that a client has. A web page that names none may be of the first version,
+    which ignores unknown fields.
+    """
     if "features" in query:
         return frozenset(name.strip() for name in query["features"].split(","))
     return frozenset() if "origin" in request.headers else LEGACY_FEATURES
@@ -162,7 +164,9 @@ def _availability(query: dict[str, str]) -> Availability:
 
 
 def _check_in(rounds: Rounds, task: str, sender: Sender, seen: CheckIn) -> CheckIn:
-    """Return the client's row in the registry, and update it with what is `seen` now if it is out of date; most requests only read it."""
+    """Return the client's row in the registry, and update it with what is `seen` now if it is out of date;
+    most requests only read it.
+    """
     client = seen.client
     now = seen.seen_at
     row = rounds.tickets.checked_in(task, client)
@@ -175,8 +179,8 @@ def _check_in(rounds: Rounds, task: str, sender: Sender, seen: CheckIn) -> Check
             )
     if row is not None and row.set_aside_at is not None:
         raise RequestRefused(
-            f"client {client} is suspended after {row.refused} refused updates in a row ({row.reason}): the federation's operator "
-            "can lift the suspension",
+            f"client {client} is suspended after {row.refused} refused updates in a row ({row.reason}): "
+            "the federation's operator can lift the suspension",
             code="client_set_aside",
         )
     if (
@@ -198,7 +202,9 @@ def _updated(seen: CheckIn, row: CheckIn | None) -> CheckIn:
 
 
 def _ticket(rounds: Rounds, opened: Opened, known: CheckIn, now: float) -> TicketRow | None:
-    """Return the client's ticket for this round, or None if the client gets none. A private round charges it for the ticket."""
+    """Return the client's ticket for this round, or None if the client gets none.
+    A private round charges it for the ticket.
+    """
     row = opened.round
     client = known.client
     if not known.may_join(row.run_id, row.round, row.device_rounds):
@@ -281,7 +287,8 @@ def file_of(store: VersionStore, stored: StoredFile) -> TaskFile:
 def _pause(
     rounds: Rounds, group: str, seen: CheckIn, openings: tuple[Opened, ...], every: float | None, *, done: bool = False
 ) -> int:
-    """Count the client, and return its pause in seconds. In a large fleet it doubles once the client has done its part of a round.
+    """Count the client, and return its pause in seconds.
+    In a large fleet it doubles once the client has done its part of a round.
 
     `every` is the interval between runs, if the device's owner has chosen one.
     """

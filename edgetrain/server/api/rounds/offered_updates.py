@@ -31,7 +31,9 @@ def stored_update(
 
 
 def store_tally(rounds: Rounds, opened: OpenRound, client: str, tally: Tally) -> StoredObject:
-    """Store a device's tally, unless it has one for this work. It is checked when it is summed, so that a bad one costs no update."""
+    """Store a device's tally, unless it has one for this work.
+    It is checked when it is summed, so that a bad one costs no update.
+    """
     key = keys.tally(opened.run_id, opened.round, "evaluate" if opened.is_evaluation else "train", client)
     return rounds.runs.put_once(key, tally.model_dump_json().encode()).stored
 
@@ -100,8 +102,8 @@ def _check_offer(opened: OpenRound, offer: UpdateOffer) -> None:
     most = get_update_format(opened).max_size(opened.weights.size)
     if offer.size > most:
         raise RequestRefused(
-            f"the update has {offer.size} bytes: expected at most {most} for this model; no option raises that, so send only the "
-            "model's tensors, in the ticket's update_format",
+            f"the update has {offer.size} bytes: expected at most {most} for this model; "
+            "no option raises that, so send only the model's tensors, in the ticket's update_format",
             code="update_too_large",
         )
     if offer.num_examples > opened.max_examples:

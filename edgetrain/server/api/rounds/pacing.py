@@ -1,4 +1,6 @@
-"""Count the clients that poll a function, and return their pauses. Most requests use only the function's copy of the sample."""
+"""Count the clients that poll a function, and return their pauses.
+Most requests use only the function's copy of the sample.
+"""
 
 import math
 from typing import Final
@@ -11,10 +13,12 @@ from edgetrain.federated.fleet.sleep import compute_idle_pause, shorten_for_appo
 from edgetrain.server.api.http import Request, read_number
 from edgetrain.server.state.fleet.pollers import Pollers
 
-#: The copy is read again after this time. A large sample is kept longer, so that a function reads this many rows a second on average.
+#: The copy is read again after this time.
+#: A large sample is kept longer, so that a function reads this many rows a second on average.
 FRESH_SECONDS = 5
 ROWS_A_SECOND = 20
-#: It is also read again after the function has added this fraction of its rows, and at least this number: the fleet may be growing.
+#: It is also read again after the function has added this fraction of its rows, and at least this number:
+#: the fleet may be growing.
 GROWTH: Final = 0.1
 MIN_GROWTH: Final = 10
 #: The appointments of schedules are read again after this time.
@@ -60,7 +64,9 @@ class Pace:
     def count(
         self, group: str, client: str, now: float, *, pause: float, every: float, sleep: int | None = None
     ) -> None:
-        """Count a client that will ask again after `pause` seconds, and would ask after `every` seconds in a small fleet."""
+        """Count a client that will ask again after `pause` seconds,
+        and would ask after `every` seconds in a small fleet.
+        """
         due = now + pause * (1 + limits.DEVICE_JITTER)
         self._store(self._current(now).row_for(group, client, every, due, sleep))
 

@@ -51,14 +51,18 @@ ROUTES: Final[dict[str, ApiRoute]] = {
                 "There is no work at the moment",
                 headers={
                     "Retry-After": "Seconds until the next request",
-                    "X-Waits-For": "The reason for no work: `power`, `network` or `idle`; `upgrade` if the client lacks a feature; "
-                    "`code` if it has not allowed the round's code; `trainer` for a browser, if the task has its own Python code; "
-                    "`learner` for a browser, if the task has a learner; `program` if the task has no training program",
+                    "X-Waits-For": (
+                        "The reason for no work: `power`, `network` or `idle`; "
+                        "`upgrade` if the client lacks a feature; `code` if it has not allowed the round's code; "
+                        "`trainer` for a browser, if the task has its own Python code; `learner` for a browser, "
+                        "if the task has a learner; `program` if the task has no training program"
+                    ),
                 },
             ),
         },
         ("client_set_aside", "too_many_browsers", *OF_TASK),
-        "A client keeps the same ticket until it has used it. If there is no work, the response says when to ask again.",
+        "A client keeps the same ticket until it has used it. "
+        "If there is no work, the response says when to ask again.",
         CONTRIBUTORS,
         query=queries.BrowserWorkQuery,
         # Its role must be allowed to read the objects of the URLs that it signs.
@@ -87,7 +91,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "Report that a client is still training",
         {200: Reply("The round is waiting for the update", contracts.HeartbeatReply)},
         TICKET,
-        f"Expected every {limits.HEARTBEAT_SECONDS} seconds while it trains. Soon after one stays out, another client gets its seat.",
+        f"Expected every {limits.HEARTBEAT_SECONDS} seconds while it trains. "
+        "Soon after one stays out, another client gets its seat.",
         CONTRIBUTORS,
         body=contracts.Heartbeat,
         records=CLIENTS_WORK,

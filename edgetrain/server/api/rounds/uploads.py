@@ -15,7 +15,8 @@ from edgetrain.storage.parts import StoredParts, delete_parts, part_key
 def continue_upload(
     rounds: Rounds, opened: OpenRound, client: str, offer: UpdateOffer, request: Request
 ) -> StoredObject | Upload:
-    """Return the URLs for what is missing of an update that is not stored yet; or if all its parts are there, the joined update.
+    """Return the URLs for what is missing of an update that is not stored yet; or if all its parts are there,
+    the joined update.
 
     URLs are valid until the round's deadline, but not longer than other presigned URLs.
     """
@@ -43,7 +44,9 @@ def continue_upload(
 
 
 def _join(rounds: Rounds, key: str, prefix: str, parts: StoredParts, offer: UpdateOffer) -> StoredObject | None:
-    """Store the parts as the update, and delete them. None: they had other content, such as that of an earlier training."""
+    """Store the parts as the update, and delete them. None:
+    they had other content, such as that of an earlier training.
+    """
     try:
         stored = rounds.runs.put_hashed_once(key, parts, bytes.fromhex(offer.sha256)).stored
     except DataInvalid:
@@ -55,7 +58,9 @@ def _join(rounds: Rounds, key: str, prefix: str, parts: StoredParts, offer: Upda
 
 
 def _part_bytes(request: Request) -> int | None:
-    """Return the size of the parts that the client asks for, as a multiple of the smallest. That bounds what it can store."""
+    """Return the size of the parts that the client asks for, as a multiple of the smallest.
+    That bounds what it can store.
+    """
     text = request.headers.get("x-part-bytes")
     if text is None:
         return None

@@ -24,9 +24,11 @@ MACHINE: Final = "STATE_MACHINE_ARN"
 
 #: Functions that accept changes record the token: `edgetrain.server.api.callers`.
 SPENDS: Final = Rows(actions=("PutItem",), partitions=(row_keys.dynamo_spent("*"),))
-#: Functions that create, use or cancel codes: `edgetrain.server.state.fleet.codes`. These rows do not let anybody enrol.
+#: Functions that create, use or cancel codes: `edgetrain.server.state.fleet.codes`.
+#: These rows do not let anybody enrol.
 CHOOSES_CODES: Final = Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_NEWEST_CODES,))
-#: The stack gives this grant and `CHANGES_TABLE` to each function with a recorded route. `serve_route` then records its calls.
+#: The stack gives this grant and `CHANGES_TABLE` to each function with a recorded route.
+#: `serve_route` then records its calls.
 RECORDS_CHANGES: Final = Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_CHANGES,))
 #: Functions that clients poll count them: `edgetrain.server.api.rounds.pacing`.
 PACES: Final = (
@@ -34,12 +36,16 @@ PACES: Final = (
     Rows(actions=("Query",), partitions=(row_keys.DYNAMO_APPOINTMENTS,)),
 )
 PART_BYTES: Final = {
-    "X-Part-Bytes": f"Upload a larger update in parts of this size, from {limits.MIN_PART_BYTES} to {limits.TRANSFER_PART_BYTES}"
+    "X-Part-Bytes": (
+        f"Upload a larger update in parts of this size, from {limits.MIN_PART_BYTES} to {limits.TRANSFER_PART_BYTES}"
+    )
 }
 
 
 def receives_updates(*also: str) -> Objects:
-    """Return the grants in RunsBucket of a function that receives updates, whole or in parts, and `also` these objects."""
+    """Return the grants in RunsBucket of a function that receives updates, whole or in parts,
+    and `also` these objects.
+    """
     parts = (key_patterns.UPDATE_PARTS,)
     sent = (key_patterns.UPDATES, *parts, *also)
     return Objects(
@@ -92,9 +98,11 @@ class Reply:
 
 @dataclass(frozen=True, kw_only=True)
 class Records:
-    """The fields that are recorded for each call of a route. The caller, the time and the path parameters are always recorded.
+    """The fields that are recorded for each call of a route.
+    The caller, the time and the path parameters are always recorded.
 
-    They belong to the route's `body` and `reply`; never name one with a secret. A route with a reason `why_not` is not recorded.
+    They belong to the route's `body` and `reply`; never name one with a secret.
+    A route with a reason `why_not` is not recorded.
     """
 
     body: tuple[str, ...] = ()
@@ -114,8 +122,8 @@ NAMELESS: Final = Records(why_not="feedback is stored without its sender's name,
 class ApiRoute:
     """A route. `key` is its method and path, and `errors` are its codes in `edgetrain.server.api.refusals`.
 
-    A person's token needs one of the `scopes`. Without any, the route is only for devices (`for_devices`), or public. `files` are the
-    media types that it accepts in addition to a JSON `body`.
+    A person's token needs one of the `scopes`. Without any, the route is only for devices (`for_devices`), or public.
+    `files` are the media types that it accepts in addition to a JSON `body`.
     """
 
     key: str
@@ -137,7 +145,9 @@ class ApiRoute:
 
     @property
     def is_recorded(self) -> bool:
-        """Return whether its calls go into the record of changes. All but `GET` do, unless they have a reason not to."""
+        """Return whether its calls go into the record of changes.
+        All but `GET` do, unless they have a reason not to.
+        """
         return self.records.is_wanted or (not self.key.startswith("GET ") and self.records.why_not is None)
 
 

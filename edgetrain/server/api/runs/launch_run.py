@@ -23,11 +23,12 @@ class Launched(RunAccess, Protocol):
 
 
 def launch_run(access: Launched, request: Request) -> Response:
-    """Start the run that the body describes, in the state machine's own format. A body with only a `run_id` resumes that run.
+    """Start the run that the body describes, in the state machine's own format.
+    A body with only a `run_id` resumes that run.
 
     Raises:
-        RequestRefused: the caller is not an administrator, the input is wrong, its task has no training program, its `run_id` belongs to a
-            run with another input, or it is the only field and no such run exists.
+        RequestRefused: the caller is not an administrator, the input is wrong, its task has no training program,
+            its `run_id` belongs to a run with another input, or it is the only field and no such run exists.
     """
     check_admin(request)
     parameters(request)

@@ -84,7 +84,9 @@ def _read_page(runs: Runs, query: RunsQuery) -> _Page:
 
 
 def _search_rows(runs: Runs, rounds: WatchedRounds, query: RunsQuery) -> _Page:
-    """Search and sort the rows here, because the state table has them by id. A thousand are half a megabyte, one request."""
+    """Search and sort the rows here, because the state table has them by id.
+    A thousand are half a megabyte, one request.
+    """
     rows = [row for row in _read_rows(runs, query) if query.task in (None, row.task)]
     search = query.search
     if query.view == "nested":

@@ -1,4 +1,6 @@
-"""The API's responses about runs, as contracts. They name clients only to those who may read the report, which names them."""
+"""The API's responses about runs, as contracts. They name clients only to those who may read the report,
+which names them.
+"""
 
 from typing import Annotated, Any, Literal
 
@@ -26,7 +28,9 @@ class ShownMetric(Contract):
 
 
 class Epsilon(Contract):
-    """A model's privacy loss, for whole clients (docs/privacy.md) or for single examples (docs/privacy.md#privacy-for-single-examples)."""
+    """A model's privacy loss, for whole clients (docs/privacy.md) or for single examples
+    (docs/privacy.md#privacy-for-single-examples).
+    """
 
     unit: Literal["client", "example"]
     epsilon: float | None = Field(description="Null before the first round, or if the model has no epsilon.")
@@ -58,7 +62,8 @@ class RunEntry(Contract):
     task: Identifier
     number: int | None = Field(
         default=None,
-        description="Its number among the task's runs, which never changes. A comparison has that of the run that caused it. "
+        description="Its number among the task's runs, which never changes. "
+        "A comparison has that of the run that caused it. "
         "Null while the run is being started, or if it was refused.",
     )
     caused_by: Identifier | None = optional("For a comparison: the run whose version it compares with the live one.")
@@ -74,7 +79,10 @@ class RunEntry(Contract):
     has_diverged: bool = Field(
         default=False,
         exclude_if=lambda has_diverged: not has_diverged,
-        description="For administrators, in `GET /runs/{run}`: true if it failed because numbers grew too large. Otherwise left out.",
+        description=(
+            "For administrators, in `GET /runs/{run}`: true if it failed because numbers grew too large. "
+            "Otherwise left out."
+        ),
     )
     strategy: str | None = Field(default=None, description="Null while the run is being started, or if it was refused.")
     is_masked: bool = Field(default=False, description="True with secure aggregation.")
@@ -105,14 +113,19 @@ class RunList(Contract):
     total: int = Field(default=0, ge=0, description="Number of runs on all pages.")
     is_complete: bool = Field(
         default=True,
-        description="False if there was no time to look at all runs for `search` or `sort=result`. Ask again for the others.",
+        description=(
+            "False if there was no time to look at all runs for `search` or `sort=result`. Ask again for the others."
+        ),
     )
     comparisons: tuple[RunEntry, ...] = Field(
         default=(), description="With `view=nested`: the comparisons that these runs have caused, oldest first."
     )
     differences: tuple[Difference, ...] = Field(
         default=(),
-        description="With `ids`, except in the views `nested` and `brief`. Only administrators get the names of sites and clients.",
+        description=(
+            "With `ids`, except in the views `nested` and `brief`. "
+            "Only administrators get the names of sites and clients."
+        ),
     )
 
 
@@ -152,7 +165,10 @@ class WatchedRound(Contract):
     missing_devices: int | None = Field(
         default=None,
         exclude_if=lambda count: count is None,
-        description="How many fewer devices and browsers have answered than the round wanted. Left out if none, or in a private run.",
+        description=(
+            "How many fewer devices and browsers have answered than the round wanted. "
+            "Left out if none, or in a private run."
+        ),
     )
     missing_names: tuple[str, ...] = Field(
         default=(),
@@ -176,7 +192,9 @@ class WatchedRound(Contract):
     seconds: float = Field(description="Duration from the selection of clients to the evaluation.")
     is_private: bool = Field(
         default=False,
-        description="True in a private run: `updates` are the expected numbers, `refused` is empty, and `seconds` is 0.",
+        description=(
+            "True in a private run: `updates` are the expected numbers, `refused` is empty, and `seconds` is 0."
+        ),
     )
     epsilon: float | None = Field(default=None, description="In a private run: that of the round's model, per client.")
 
@@ -245,13 +263,18 @@ class RunDetails(Contract):
     task: Identifier
     title: str = Field(description="The task's title.")
     input: dict[str, Any] = Field(
-        description="The input with its defaults (docs/reference/run-input.md), without `cohorts`. `sites` is only for administrators."
+        description=(
+            "The input with its defaults (docs/reference/run-input.md), without `cohorts`. "
+            "`sites` is only for administrators."
+        )
     )
     client: ClientSettings
     trainer_settings: TrainerSettings = None
     site_count: int = Field(ge=0)
     cost: RunCost | None = Field(
-        description="That of a private run is only for administrators, and counts an update for each client that was drawn."
+        description=(
+            "That of a private run is only for administrators, and counts an update for each client that was drawn."
+        )
     )
     report: ReportLink | None = Field(description="Only for administrators, after the run has succeeded or failed.")
     verdict: Verdict | None = Field(

@@ -34,7 +34,9 @@ class TaskDefaults(Contract):
     clients_per_round: int | None = optional("Set if the task has its own default. Fewer if its data have fewer.")
     seed: int
     client: dict[str, float | None] = Field(
-        description="`learning_rate`, `epochs` and `batch_size`, if the task takes them. Null if another setting replaces it."
+        description=(
+            "`learning_rate`, `epochs` and `batch_size`, if the task takes them. Null if another setting replaces it."
+        )
     )
     dp_sgd: PrivateDefaults | None = optional("Set if the task has a `dp_sgd`, or the learner `Linear`.")
 
@@ -105,7 +107,9 @@ class TaskData(Contract):
     is_changed: bool = Field(description="True if an erasure, `data hold-out` or feedback has made it from an import.")
     is_private: bool = Field(description="True if a privacy budget or a private run withholds counts.")
     counts: DataCounts | None = Field(
-        description="Null with privacy for clients, or if only its trainer counts. With privacy for examples it has no classes."
+        description=(
+            "Null with privacy for clients, or if only its trainer counts. With privacy for examples it has no classes."
+        )
     )
 
 
@@ -143,7 +147,9 @@ class RunPlan(Contract):
     is_name_taken: bool = Field(
         default=False,
         exclude_if=lambda is_taken: not is_taken,
-        description="True, also with a refusal, if a run has this `run_id`, so that no new one would start. Otherwise left out.",
+        description=(
+            "True, also with a refusal, if a run has this `run_id`, so that no new one would start. Otherwise left out."
+        ),
     )
     rounds: int | None = None
     clients_per_round: int | None = None
@@ -154,7 +160,9 @@ class RunPlan(Contract):
     no_estimate: str | None = Field(default=None, description="Why there is no estimate.")
     too_few_devices: str | None = Field(
         default=None,
-        description="Why no round could count with the devices that are enrolled now. The run would start, and wait for more.",
+        description=(
+            "Why no round could count with the devices that are enrolled now. The run would start, and wait for more."
+        ),
     )
     privacy: PrivacyPlan | None = None
     example_privacy: ExamplePrivacyPlan | None = None
@@ -167,5 +175,7 @@ class RunPlan(Contract):
     carried: Carried = ()
     site_needs: tuple[str, ...] = Field(
         default=(),
-        description="Sentences about what the run gets because of its sites or its learner, and what it takes of their budgets.",
+        description=(
+            "Sentences about what the run gets because of its sites or its learner, and what it takes of their budgets."
+        ),
     )

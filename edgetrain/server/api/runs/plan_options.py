@@ -55,12 +55,14 @@ def get_plan_options(
     fleet: TaskDevices | None = None,
     clock: Callable[[], float] = time.time,
 ) -> Response:
-    """Return the tasks that can be trained, the built-in strategies, with `like` the settings of a run, and with `data` a data set.
+    """Return the tasks that can be trained, the built-in strategies, with `like` the settings of a run,
+    and with `data` a data set.
 
     The handler in an earlier copy of the application passes no `fleet`, and its tasks have no devices.
 
     Raises:
-        RequestRefused: the caller is not an administrator or for `data` an operator, a parameter is wrong, or there is no such run.
+        RequestRefused: the caller is not an administrator or for `data` an operator, a parameter is wrong,
+            or there is no such run.
     """
     check_admin(request)
     query = read_query(request, OptionsQuery)
@@ -140,7 +142,9 @@ def _defaults(spec: TaskSpec) -> TaskDefaults:
 
 
 def _input_like(stores: Stores, run_id: str, specs: dict[str, TaskSpec]) -> dict[str, Any]:
-    """Return an input with a run's settings. It also states those that came from the task, if the task has changed them since."""
+    """Return an input with a run's settings.
+    It also states those that came from the task, if the task has changed them since.
+    """
     run = find_record(stores.runs, keys.run_record(run_id), RunRecord)
     if run is None:
         raise RequestRefused(f"there is no run {shown(run_id)} that has started", code="run_not_found")

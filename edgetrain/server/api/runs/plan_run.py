@@ -24,7 +24,8 @@ def plan_run(
     find_change: Callable[[TaskSpec], InterfaceChange | None],
     request: Request,
 ) -> Response:
-    """Return the refusal that the run would meet, or the `estimate` of `edgetrain plan` and the fleet's `lack` of devices.
+    """Return the refusal that the run would meet, or the `estimate` of `edgetrain plan` and the fleet's
+    `lack` of devices.
 
     Raises:
         RequestRefused: the caller is not an administrator, or the body is not a JSON object.

@@ -24,7 +24,8 @@ from edgetrain.server.api.routes.base import (
 from edgetrain.server.api.runs import messages as run_messages
 from edgetrain.server.api.runs import plan_messages
 
-#: A person's token has the scope `detect`: the functions check whether the person is an administrator (edgetrain/server/api/callers.py).
+#: A person's token has the scope `detect`:
+#: the functions check whether the person is an administrator (edgetrain/server/api/callers.py).
 WATCHERS: Final = ("detect", "runs", "admin")
 
 #: The records of a round.
@@ -40,7 +41,8 @@ READS_NUMBERS: Final = (
 )
 
 # It reads what StartRun and ReservePrivacy check, the devices, and the records of recent rounds. It reads no example.
-# It writes only schedules, which need the same checks, and the results of comparisons. It can neither start a run nor allow a roll-out.
+# It writes only schedules, which need the same checks, and the results of comparisons.
+# It can neither start a run nor allow a roll-out.
 # It knows whether there is a mask keeper, but may not ask it: the records have the seeds of masks.
 PLAN_RUN: Final = Function(
     name="PlanRun",

@@ -21,8 +21,8 @@ from edgetrain.server.state.starting import RunExecution, find_latest_execution,
 from edgetrain.server.state.state_table import StateTable
 from edgetrain.storage.executions import Execution, Executions
 
-#: Step Functions is asked at most once in this many seconds about the same execution, during and after it: it answers about ten
-#: such requests a second in all.
+#: Step Functions is asked at most once in this many seconds about the same execution, during and after it:
+#: it answers about ten such requests a second in all.
 RUNNING_SECONDS: Final = 5
 ENDED_SECONDS: Final = 600
 #: After this time a search by status answers with the runs that it has looked at so far.
@@ -81,7 +81,9 @@ class Runs:
         return self._numbered.get(key)
 
     def list_recent_rows(self) -> list[RunRow]:
-        """Return a bounded number of rows, newest first. The table has them by id, so Step Functions names the newest ones."""
+        """Return a bounded number of rows, newest first.
+        The table has them by id, so Step Functions names the newest ones.
+        """
         rows = {row.run_id: row for row in self._state_table.runs(limits.OVERVIEW_RUNS)}
         for name in set(self._executions.list_newest(limits.RUNS_PAGE)) - rows.keys():
             with suppress(RunNotFound):  # it was refused, or continues a run of another name
@@ -93,7 +95,9 @@ class Runs:
         return settled(self._state_table, self._describe, row, self._clock)
 
     def statuses(self, rows: Sequence[RunRow]) -> dict[str, Status]:
-        """Return the status of many runs, without reading a row again. Runs for whose executions there is no time are left out."""
+        """Return the status of many runs, without reading a row again.
+        Runs for whose executions there is no time are left out.
+        """
         found = dict[str, Status]()
         began = self._clock()
         for row in rows:
@@ -105,7 +109,8 @@ class Runs:
         return found
 
     def state(self, run_id: str, *, cached: bool = True) -> RunState:
-        """Return the status of a run. For a run without a row, which is being started or was refused, look at its execution.
+        """Return the status of a run. For a run without a row, which is being started or was refused,
+        look at its execution.
 
         A cached status may be `RUNNING_SECONDS` old.
 
@@ -135,7 +140,9 @@ class Runs:
         return "ABORTED"
 
     def entry(self, state: RunState, place: RunPlace | None, *, admin: bool) -> RunEntry:
-        """Return the public view of a run. Only administrators get the names of clients, which its error and its promotion may have."""
+        """Return the public view of a run.
+        Only administrators get the names of clients, which its error and its promotion may have.
+        """
         row = state.row
         ended = state.status != "RUNNING"
         execution = self._describe(row.execution_arn) if ended else None
@@ -161,7 +168,9 @@ class Runs:
 
 
 def measured_rounds(row: RunRow) -> int:
-    """Return the number of a run's rounds that have their metrics. Sites and devices report those of a round in the next one."""
+    """Return the number of a run's rounds that have their metrics.
+    Sites and devices report those of a round in the next one.
+    """
     return row.rounds_done - (row.is_reported and row.rounds_done > 0 and row.status != "SUCCEEDED")
 
 

@@ -1,4 +1,6 @@
-"""`POST /runs/{run}/stop`: stop a run. Only administrators may. Its finished rounds stay, and `POST /runs` resumes it."""
+"""`POST /runs/{run}/stop`: stop a run. Only administrators may.
+Its finished rounds stay, and `POST /runs` resumes it.
+"""
 
 from edgetrain.server.api.callers import check_admin
 from edgetrain.server.api.http import NO_STORE, Request, Response, parameters

@@ -18,7 +18,8 @@ RECORDS_AT_ONCE: Final = 10
 
 
 def describe_task_data(stores: Stores, task: str, after: str | None) -> TaskData | None:
-    """Return the task's current data with the page of clients that follows the client `after`; None if it has no import.
+    """Return the task's current data with the page of clients that follows the client `after`;
+    None if it has no import.
 
     Raises:
         RequestRefused: the data have no such client.

@@ -8,7 +8,9 @@ from edgetrain.server.state.fleet.tickets import TicketStore
 
 
 def waiting_of(run: RunRecord, number: int, tickets: TicketStore, sites: SiteStore, now: float) -> Waiting | None:
-    """Return what a round that is not sealed waits for, or None. For a private run, nothing depends on who has answered."""
+    """Return what a round that is not sealed waits for, or None.
+    For a private run, nothing depends on who has answered.
+    """
     if run.input.sites:
         return _for_sites(run, number, sites, now)
     opened = tickets.opened(run.task, run.run_id) if run.input.devices else None

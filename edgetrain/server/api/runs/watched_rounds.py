@@ -1,4 +1,6 @@
-"""Read a run's rounds for the many callers that poll them. Finished rounds never change, so each is read once and cached."""
+"""Read a run's rounds for the many callers that poll them.
+Finished rounds never change, so each is read once and cached.
+"""
 
 import time
 from collections import Counter
@@ -83,7 +85,9 @@ class WatchedRounds:
         self._strategies: dict[str, str] = {}
 
     def described(self, entry: RunEntry, done: int, *, admin: bool) -> RunEntry:
-        """Add what a run's record and its round `done` say to its entry. A run that is being started has no record yet."""
+        """Add what a run's record and its round `done` say to its entry.
+        A run that is being started has no record yet.
+        """
         try:
             record = self._history.record(entry.run_id)
         except ObjectNotFound:
@@ -101,7 +105,9 @@ class WatchedRounds:
         )
 
     def results(self, rows: Sequence[RunRow]) -> dict[str, RowResult | None]:
-        """Return the results of runs. If a row lacks its result, the round is read once; runs for which there is no time are left out."""
+        """Return the results of runs. If a row lacks its result, the round is read once;
+        runs for which there is no time are left out.
+        """
         found = dict[str, RowResult | None]()
         lacking = list[tuple[str, int]]()
         for row in rows:
@@ -116,7 +122,9 @@ class WatchedRounds:
         return found | {run_id: result for (run_id, _), result in read.items()}
 
     def strategies(self, rows: Sequence[RunRow]) -> dict[str, str]:
-        """Return the strategies of runs. If a row lacks it, the record is read once; runs for which there is no time are left out."""
+        """Return the strategies of runs. If a row lacks it, the record is read once;
+        runs for which there is no time are left out.
+        """
         lacking = [row.run_id for row in rows if row.strategy is None]
         read = self._in_time(self._strategies, lacking, self._strategy)
         return {row.run_id: row.strategy for row in rows if row.strategy is not None} | read
@@ -127,7 +135,9 @@ class WatchedRounds:
         return tuple(Difference(setting=name, values=values) for name, values in found.items())
 
     def finished(self, run_id: str, numbers: range, *, admin: bool = False) -> list[WatchedRound | None]:
-        """Return finished rounds by their numbers, at least the first ones; None for a round whose record was deleted."""
+        """Return finished rounds by their numbers, at least the first ones;
+        None for a round whose record was deleted.
+        """
         began = self._clock()
         finished = list[WatchedRound | None]()
         with ThreadPoolExecutor(AT_ONCE) as pool:
@@ -150,7 +160,8 @@ class WatchedRounds:
         return live.model_copy(update={"waiting": live.waiting.model_copy(update={"sites": ()})})
 
     def has_diverged(self, state: RunState) -> bool:
-        """Return whether a run has failed because the numbers of its model, or of its functions' updates, grew too large.
+        """Return whether a run has failed because the numbers of its model, or of its functions' updates,
+        grew too large.
 
         Devices and sites can send any numbers, so their updates are no evidence. A private round shows no refusals.
         """
@@ -163,7 +174,9 @@ class WatchedRounds:
     def _in_time(
         self, known: dict[Key, Value], wanted: Sequence[Key], read: Callable[[Key], Value]
     ) -> dict[Key, Value]:
-        """Add as many of the `wanted` values to `known` as there is time to read, and return those of them that it has."""
+        """Add as many of the `wanted` values to `known` as there is time to read,
+        and return those of them that it has.
+        """
         unread = [key for key in wanted if key not in known]
         began = self._clock()
         with ThreadPoolExecutor(AT_ONCE) as pool:

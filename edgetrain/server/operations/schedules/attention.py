@@ -7,7 +7,10 @@ from edgetrain.server.state.schedule_attention import PROBLEMS
 
 
 def note_problem(schedule: TaskSchedule, ended: Attempt, now: datetime) -> TaskSchedule:
-    """Return a schedule with its `problem` after an attempt. A version keeps waiting for a person while nothing is new."""
+    """Return a schedule with its `problem` after an attempt.
+
+    A version keeps waiting for a person while nothing is new.
+    """
     before = schedule.problem
     if ended.outcome in PROBLEMS:
         since = format_time(now)

@@ -43,7 +43,10 @@ def estimate_overhead(run: RunInput) -> float:
 
 
 def estimate_evaluation(run: RunInput) -> float:
-    """Return the dollars of a run without rounds, which is counted like one with a single round. In the cloud, it has one client."""
+    """Return the dollars of a run without rounds, which is counted like one with a single round.
+
+    In the cloud, it has one client.
+    """
     run = run.fitted_to(1)
     return estimate_overhead(run) + estimate_round(run)
 
@@ -52,8 +55,8 @@ def price_job(instance_type: str, seconds: float) -> float:
     """Return the dollars of a training job. Raises `InvalidRunInput` if the instance's price is not known."""
     if instance_type not in prices.SAGEMAKER_HOUR:
         raise InvalidRunInput(
-            f"instance_type is {instance_type}, whose price is not known, so that no budget can be kept: expected one of "
-            f"{', '.join(prices.SAGEMAKER_HOUR)} in the schedule's --input"
+            f"instance_type is {instance_type}, whose price is not known, so that no budget can be kept: "
+            f"expected one of {', '.join(prices.SAGEMAKER_HOUR)} in the schedule's --input"
         )
     return prices.SAGEMAKER_HOUR[instance_type].of(seconds / 3600)
 
@@ -69,12 +72,12 @@ def explain_spent_budget(entry: ScheduleEntry, needed_dollars: float, epsilon: f
     monthly = entry.schedule.monthly_dollars
     if total is not None and entry.epsilon + epsilon > total + ROUNDING:
         return (
-            f"epsilon {entry.epsilon:g} of {total:g} is spent, and an attempt takes {epsilon:g}: this budget never renews, so "
-            "raise --total-epsilon, or remove the schedule"
+            f"epsilon {entry.epsilon:g} of {total:g} is spent, and an attempt takes {epsilon:g}: "
+            "this budget never renews, so raise --total-epsilon, or remove the schedule"
         )
     if monthly is not None and needed_dollars > compute_dollars_left(entry):
         return (
-            f"{dollars(entry.month_dollars)} of this month's {dollars(monthly)} are spent, and an attempt needs at least "
-            f"{dollars(needed_dollars)}: raise --monthly-dollars, or wait for the next month"
+            f"{dollars(entry.month_dollars)} of this month's {dollars(monthly)} are spent, and an attempt needs at "
+            f"least {dollars(needed_dollars)}: raise --monthly-dollars, or wait for the next month"
         )
     return None

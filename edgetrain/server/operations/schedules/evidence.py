@@ -8,7 +8,10 @@ from edgetrain.server.state.live_version import read_manifest
 
 
 def read_terms(stores: Stores, schedule: TaskSchedule, attempt: Attempt) -> ReleaseTerms:
-    """Return what an attempt's version has to reach. A live version that a person has chosen has no `earlier` yardstick."""
+    """Return what an attempt's version has to reach.
+
+    A live version that a person has chosen has no `earlier` yardstick.
+    """
     has_stages = schedule.rollout is not None
     if attempt.live_version is None:
         return ReleaseTerms(has_stages=has_stages)

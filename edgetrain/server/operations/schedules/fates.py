@@ -13,7 +13,10 @@ from edgetrain.server.state.rejections import warn_if_still_served
 def pause_after_rejection(
     stores: Stores, schedule: TaskSchedule, rollout: Rollout | None, now: datetime
 ) -> TaskSchedule:
-    """Return the schedule, paused once for each halt or rollback since it was set. The reason follows what the API serves."""
+    """Return the schedule, paused once for each halt or rollback since it was set.
+
+    The reason follows what the API serves.
+    """
     if rollout is None or rollout.rejected_version is None:
         return schedule
     if schedule.paused_by_rollout != rollout.number:

@@ -77,7 +77,9 @@ def plan_attempt(stores: Stores, schedule: TaskSchedule, attempt: Attempt, insta
 
 
 def _hash_data(stores: Stores, schedule: TaskSchedule, attempt: Attempt) -> str | None:
-    """Return a hash of all that the schedule would train with, or None if only owners or StartTraining know a part of it."""
+    """Return a hash of all that the schedule would train with,
+    or None if only owners or StartTraining know a part of it.
+    """
     if schedule.input.get("sites") or schedule.input.get("min_feedback"):
         return None
     changes = []
@@ -126,7 +128,8 @@ def _plan_run(stores: Stores, entry: ScheduleEntry, attempt: Attempt, alike: Seq
     needed = beside + a_round * (run.rounds if epsilon else 1)
     if (why := budgets.explain_spent_budget(entry, needed, epsilon)) is not None:
         return attempt.end("budget_spent", why)
-    # Sites' budgets are checked for all rounds only if a run cannot end early. Their training costs the operator nothing.
+    # Sites' budgets are checked for all rounds only if a run cannot end early.
+    # Their training costs the operator nothing.
     if not (run.sites and epsilon):
         given["budget_dollars"] = min(
             run.budget_dollars or limits.MAX_BUDGET_DOLLARS, budgets.compute_dollars_left(entry) - beside
@@ -158,8 +161,8 @@ def _plan_training(stores: Stores, entry: ScheduleEntry, attempt: Attempt, insta
     if _is_only_rolled_out(stores, attempt):
         return attempt.end(
             "needs_person",
-            f"devices run version {attempt.live_version}, but a central training compares only with a promoted version: run "
-            f"`edgetrain models promote {attempt.task} --version {attempt.live_version}`",
+            f"devices run version {attempt.live_version}, but a central training compares only with a promoted "
+            f"version: run `edgetrain models promote {attempt.task} --version {attempt.live_version}`",
         )
     given, remark = choose_base(stores.models, {"margin": 0, **entry.schedule.input}, attempt.live_version)
     training = parse_as(TrainingInput, given)

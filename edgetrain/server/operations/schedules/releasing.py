@@ -11,7 +11,10 @@ from edgetrain.server.state.schedules import is_rollout_allowed
 
 
 def promote_version(services: EdgeServices, attempt: Attempt, version: int) -> Attempt:
-    """Let the state machine `Promotion` test the version and make it live. Once that has ended, return the next phase."""
+    """Let the state machine `Promotion` test the version and make it live.
+
+    Once that has ended, return the next phase.
+    """
     stores = services.stores
     if (execution := services.promotions.named(attempt.id)) is not None:
         if execution.status == "SUCCEEDED":
@@ -59,7 +62,10 @@ def end_overtaken(attempt: Attempt, cause: str) -> Attempt:
 
 
 def roll_out_version(services: EdgeServices, plan: StagePlan, attempt: Attempt, new: Manifest) -> Attempt:
-    """Start a version's roll-out, and end the attempt. WatchFleet advances the stages, and `follow_release` waits for them."""
+    """Start a version's roll-out, and end the attempt.
+
+    WatchFleet advances the stages, and `follow_release` waits for them.
+    """
     stores = services.stores
     current = stores.devices.rollout(new.task)
     is_live = is_served(stores, attempt)

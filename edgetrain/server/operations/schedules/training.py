@@ -57,7 +57,10 @@ def follow_run(stores: Stores, attempt: Attempt) -> Attempt:
 
 
 def _charge_run(stores: Stores, attempt: Attempt, row: RunRow, execution: Execution) -> Attempt:
-    """Replace what an attempt has reserved by what its run has spent. A failed run is charged for its open round, too."""
+    """Replace what an attempt has reserved by what its run has spent.
+
+    A failed run is charged for its open round, too.
+    """
     run = read_run_record(stores.runs, attempt.id).input
     done = row.rounds_done
     cost = None
@@ -77,7 +80,10 @@ def _charge_run(stores: Stores, attempt: Attempt, row: RunRow, execution: Execut
 
 
 def follow_training(services: CentralServices, schedule: TaskSchedule, attempt: Attempt) -> Attempt:
-    """Start the attempt's central training, which decides by the schedule's terms. Once it has ended, return the next phase."""
+    """Start the attempt's central training, which decides by the schedule's terms.
+
+    Once it has ended, return the next phase.
+    """
     stores = services.stores
     runs = stores.runs
     if (execution := stores.executions.named(attempt.id)) is None:
@@ -113,7 +119,10 @@ def follow_training(services: CentralServices, schedule: TaskSchedule, attempt: 
 
 
 def _price_training(services: CentralServices, record: TrainingRecord, execution: Execution) -> float:
-    """Return the dollars of a training's job. Only `-c retrain`, which has no budget, may use an instance without a known price."""
+    """Return the dollars of a training's job.
+
+    Only `-c retrain`, which has no budget, may use an instance without a known price.
+    """
     job = services.jobs.usage(record.job_name)
     if job is None or job.instance_type not in prices.SAGEMAKER_HOUR:
         return 0

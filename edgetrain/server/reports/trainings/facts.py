@@ -37,7 +37,8 @@ class Stores(Protocol):
 class TrainingFacts:
     """A central training. Fields are None if the training has not reached them.
 
-    `images` are the inputs of those in `scored`, by their rows. `was_stopped`: the execution has ended without writing an outcome.
+    `images` are the inputs of those in `scored`, by their rows.
+    `was_stopped`: the execution has ended without writing an outcome.
     """
 
     record: TrainingRecord
@@ -72,7 +73,9 @@ class TrainingFacts:
 
     @property
     def kept_epoch(self) -> int | None:
-        """Return the epoch whose weights were kept: the first with the lowest validation loss, or without `patience` the last."""
+        """Return the epoch whose weights were kept: the first with the lowest validation loss,
+        or without `patience` the last.
+        """
         if self.scored and not self.record.input.patience:
             return len(self.scored.history) or None
         losses = [epoch.get("validation_loss") for epoch in self.scored.history] if self.scored else []

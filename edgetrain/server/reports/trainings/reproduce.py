@@ -21,7 +21,10 @@ ALWAYS: Final = frozenset({"task", "epochs"})
 
 
 def train_command(training_input: TrainingInput, defaults: TrainingDefaults | None = None) -> str:
-    """Return `edgetrain train` with this input, or a command of the AWS CLI if a setting has no option. `defaults` are the task's own."""
+    """Return `edgetrain train` with this input, or a command of the AWS CLI if a setting has no option.
+
+    `defaults` are the task's own.
+    """
     least = TrainingInput(task=training_input.task)
     usual = dict(least if defaults is None else defaults.fill(least))
     wanted = {

@@ -28,7 +28,9 @@ DECIDED: Final = {
 
 
 def decision(facts: TrainingFacts) -> Markup:
-    """Build the section about the decision and its reason, which compares the new model's metrics with the live version's."""
+    """Build the section about the decision and its reason,
+    which compares the new model's metrics with the live version's.
+    """
     scored = facts.scored
     outcome = facts.outcome
     by_scores, in_the_end = (None if record is None else record.why for record in (scored, outcome))
@@ -158,8 +160,9 @@ def money(facts: TrainingFacts, cost: Cost) -> Markup:
         folded("How it is calculated", cost_table(cost)) if cost.lines else None,
         element(
             "p",
-            f"The version's files ({numbers.size(cost.kept_bytes)}) cost {numbers.dollars(cost.dollars_a_month)} per month in S3 "
-            "Standard. Not included: the instance's disk, the functions (a few cents at most), logs, and the endpoint.",
+            "The version's files "
+            f"({numbers.size(cost.kept_bytes)}) cost {numbers.dollars(cost.dollars_a_month)} per month in S3 Standard. "
+            "Not included: the instance's disk, the functions (a few cents at most), logs, and the endpoint.",
             class_="note",
         ),
     )

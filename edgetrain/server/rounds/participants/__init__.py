@@ -1,4 +1,6 @@
-"""The kinds of clients in a round, as one object each: functions, devices with browsers, and sites. No module here imports NumPy.
+"""The kinds of clients in a round, as one object each: functions, devices with browsers, and sites.
+
+No module here imports NumPy.
 
 A step asks these objects, and does not branch on the kind.
 """
@@ -21,12 +23,17 @@ PARTICIPANTS_BY_KIND: Final[dict[ClientKind, type[Participants]]] = {
 
 
 def list_participants(run: RunRecord) -> tuple[Participants, ...]:
-    """Return a run's kinds of clients, in the order of their updates. Functions are always the first, though there may be none."""
+    """Return a run's kinds of clients, in the order of their updates.
+
+    Functions are always the first, though there may be none.
+    """
     if run.input.sites:
         return Functions(run), Sites(run)
     return (Functions(run), Devices(run)) if run.input.devices else (Functions(run),)
 
 
 def get_awaited_participants(run: RunRecord) -> Participants:
-    """Return the kind of client that a round waits for: the run's sites or devices if it has any, or else its Lambda functions."""
+    """Return the kind of client that a round waits for: the run's sites or devices if it has any,
+    or else its Lambda functions.
+    """
     return list_participants(run)[-1]

@@ -1,7 +1,7 @@
 """Wait only once for an absent device (ADR 19).
 
-A round that ends with too few updates marks the devices that have not come. Later rounds and evaluations of the task do not wait for
-them, but keep their seats. A device's next request for work removes its mark.
+A round that ends with too few updates marks the devices that have not come. Later rounds and evaluations of the task do
+not wait for them, but keep their seats. A device's next request for work removes its mark.
 """
 
 from collections.abc import Collection

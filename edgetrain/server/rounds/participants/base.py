@@ -39,7 +39,9 @@ REQUESTS_AT_ONCE: Final = 16
 
 @dataclass(frozen=True)
 class InvitationResult:
-    """The result of inviting clients: how many could join the round, and whether there is no client left to wait for."""
+    """The result of inviting clients: how many could join the round,
+    and whether there is no client left to wait for.
+    """
 
     available: int
     is_done: bool
@@ -47,7 +49,9 @@ class InvitationResult:
 
 @dataclass(frozen=True)
 class CollectedUpdates:
-    """A round's updates so far: a receipt or a refusal for each, the number of tickets issued, and the outcome of each site's work."""
+    """A round's updates so far: a receipt or a refusal for each, the number of tickets issued,
+    and the outcome of each site's work.
+    """
 
     verdicts: tuple[Receipt | Refusal, ...]
     tickets: int = 0
@@ -78,7 +82,8 @@ class CollectedUpdates:
 
 @dataclass(frozen=True)
 class MetricReports:
-    """The clients' evaluations of one model, by client: `tallies` (counts to be summed into metrics) and sites' `own` metrics.
+    """The clients' evaluations of one model, by client:
+    `tallies` (counts to be summed into metrics) and sites' `own` metrics.
 
     `terms` is the request that they answer, and `why_none` is the reason to show if no client has sent a tally.
     """
@@ -96,7 +101,8 @@ class MetricReports:
 class Participants(ABC):
     """The clients of one kind in a run."""
 
-    #: Whether each client's last accepted update, which identifies its state, is in the run's records rather than the device registry.
+    #: Whether each client's last accepted update, which identifies its state,
+    #: is in the run's records rather than the device registry.
     are_known_to_run: ClassVar[bool] = True
 
     def __init__(self, run: RunRecord) -> None:
@@ -116,22 +122,35 @@ class Participants(ABC):
     def close(
         self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest, first: CollectedUpdates
     ) -> CollectedUpdates:
-        """Stop accepting updates, and return the final receipts and refusals. `first` is the earlier result of `collect`."""
+        """Stop accepting updates, and return the final receipts and refusals.
+
+        `first` is the earlier result of `collect`.
+        """
 
     @abstractmethod
     def compute_total_weight(self, weight: int) -> int | None:
-        """Return the weight of all clients of the run, or None if it is unknown. `weight` is that of a round's updates."""
+        """Return the weight of all clients of the run, or None if it is unknown.
+
+        `weight` is that of a round's updates.
+        """
 
     def describe_absence(self, own: CollectedUpdates) -> str:
-        """Explain, for a quorum error, why clients are missing without a refusal, or return "". `own` is the result of `collect`."""
+        """Explain, for a quorum error, why clients are missing without a refusal, or return "".
+
+        `own` is the result of `collect`.
+        """
         return ""
 
     def record_missing(self, stores: RoundStores, own: CollectedUpdates, now: float) -> tuple[str, ...]:
-        """Spare later rounds the wait for clients that have not come, and return the names that the round may publish."""
+        """Spare later rounds the wait for clients that have not come,
+        and return the names that the round may publish.
+        """
         return ()
 
     def require_quorum(self, own: CollectedUpdates, number: int, missing: tuple[str, ...]) -> None:  # noqa: B027
-        """Raise `QuorumNotReached` if this kind has a separate quorum, and its `own` accepted updates in round `number` are too few."""
+        """Raise `QuorumNotReached` if this kind has a separate quorum,
+        and its `own` accepted updates in round `number` are too few.
+        """
 
     @property
     def silence_seconds(self) -> int:
@@ -139,11 +158,16 @@ class Participants(ABC):
         return -(-self.run.input.device_wait_seconds // 2)
 
     def plan_last_evaluation(self, rounds_done: int) -> LastEvaluation | None:
-        """Return the round and the time limit for the clients' evaluation of the final model, or None if they do not evaluate it."""
+        """Return the round and the time limit for the clients' evaluation of the final model,
+        or None if they do not evaluate it.
+        """
         return None
 
     def read_reports(self, stores: RoundStores, request: RoundRequest) -> MetricReports:
-        """Return the evaluations that the clients sent in a sealed round. With `request.is_last`, end and read the final evaluation."""
+        """Return the evaluations that the clients sent in a sealed round.
+
+        With `request.is_last`, end and read the final evaluation.
+        """
         raise NotImplementedError(f"{type(self).__name__} report no metrics")
 
 
@@ -152,7 +176,8 @@ def judge_receipt(
 ) -> Receipt | Refusal:
     """Return the receipt if it matches the stored update, or else a refusal.
 
-    `member` is the client's entry in the cohort, or None for a remote client. A receipt that is in `checked` is not checked again.
+    `member` is the client's entry in the cohort, or None for a remote client.
+    A receipt that is in `checked` is not checked again.
     """
     try:
         if receipt != checked.get(receipt.client):
@@ -170,7 +195,8 @@ def choose_concurrency(stores: RoundStores) -> int:
 def _check_receipt(stores: RoundStores, cohort: Cohort, member: ClientData | None, receipt: Receipt) -> None:
     """Check a receipt without reading the update. S3 has already checked the SHA-256 during the upload.
 
-    `member` is None for a remote client. Only that client knows its number of examples, which was bounded when it was reported.
+    `member` is None for a remote client.
+    Only that client knows its number of examples, which was bounded when it was reported.
     """
     client = receipt.client
     if receipt.key != keys.update(cohort.run_id, cohort.round, client):

@@ -60,7 +60,10 @@ class Devices(Participants):
     def invite(
         self, stores: RoundStores, request: InviteDevicesRequest, now: float, wake: Wake | None
     ) -> InvitationResult:
-        """Open the round unless it is sealed. With `request.is_last`, open the final evaluation if enough devices can take part."""
+        """Open the round unless it is sealed.
+
+        With `request.is_last`, open the final evaluation if enough devices can take part.
+        """
         run = self.run
         number = request.round
         census = Census(stores.tickets.pollers.current(now))
@@ -89,7 +92,9 @@ class Devices(Participants):
         return InvitationResult(available, is_done=opened.closed or opened.is_complete)
 
     def _count_expected_tallies(self, stores: RoundStores, number: int) -> int:
-        """Return how many devices the final evaluation waits for: 0 if it is done, or if they are too few for secure aggregation."""
+        """Return how many devices the final evaluation waits for:
+        0 if it is done, or if they are too few for secure aggregation.
+        """
         if stores.runs.find(keys.reported_round(self.run.run_id, number)) is not None:
             return 0
         if self.run.input.is_evaluation:
@@ -112,7 +117,10 @@ class Devices(Participants):
         return replace(own, declines=tuple(one.cause for one in declines if one and one.round == cohort.round))
 
     def record_missing(self, stores: RoundStores, own: CollectedUpdates, now: float) -> tuple[str, ...]:
-        """Mark the devices that a round with too few updates has lacked. A private run does not publish who has taken part."""
+        """Mark the devices that a round with too few updates has lacked.
+
+        A private run does not publish who has taken part.
+        """
         given = self.run.input
         if len(own.accepted) >= given.devices_wanted:
             return ()
@@ -127,7 +135,9 @@ class Devices(Participants):
         return mark_absent(stores, opened.round, now, opened.round.only_devices or among)
 
     def describe_absence(self, own: CollectedUpdates) -> str:
-        """Explain, for a quorum error, that too few devices came or sent an update in time; return "" if neither is the case."""
+        """Explain, for a quorum error, that too few devices came or sent an update in time;
+        return "" if neither is the case.
+        """
         if own.declines:
             return self._describe_declines(own)
         given = self.run.input
@@ -141,8 +151,8 @@ class Devices(Participants):
         else:
             return ""
         return (
-            f"{turnout} in time (device_wait_seconds is {given.device_wait_seconds}): see what `edgetrain device train --task "
-            f"{self.run.task}` prints on the devices, and resume the run when they are ready"
+            f"{turnout} in time (device_wait_seconds is {given.device_wait_seconds}): see what `edgetrain device train "
+            f"--task {self.run.task}` prints on the devices, and resume the run when they are ready"
         )
 
     def _describe_declines(self, own: CollectedUpdates) -> str:
@@ -151,19 +161,22 @@ class Devices(Participants):
             for cause, count in Counter(own.declines).most_common()
         )
         return (
-            f"{causes}: see what `edgetrain device train --task {self.run.task}` prints on the devices. Then resume the run, or start "
-            "one that they accept"
+            f"{causes}: see what `edgetrain device train --task {self.run.task}` prints on the devices. "
+            "Then resume the run, or start one that they accept"
         )
 
     def require_quorum(self, own: CollectedUpdates, number: int, missing: tuple[str, ...]) -> None:
-        """Raise `QuorumNotReached` if fewer than `min_devices` updates of devices and browsers were accepted in round `number`."""
+        """Raise `QuorumNotReached` if fewer than `min_devices` updates of devices and browsers were accepted in
+        round `number`.
+        """
         accepted = len(own.accepted)
         wanted = self.run.input.min_devices or 0
         if accepted < wanted:
             remedy = self._describe_declines(own) if own.declines else "resume the run when more of them are online"
             absence = f"; {describe_missing(missing)}" if missing else ""
             raise QuorumNotReached(
-                f"round {number}: {accepted} updates of devices and browsers were accepted, min_devices is {wanted}{absence}: {remedy}"
+                f"round {number}: {accepted} updates of devices and browsers were accepted, "
+                f"min_devices is {wanted}{absence}: {remedy}"
             )
 
     def close(
@@ -171,7 +184,8 @@ class Devices(Participants):
     ) -> CollectedUpdates:
         """Stop accepting updates from devices and browsers, and return the round's final receipts and refusals.
 
-        `first` is the earlier result of `collect`. Its receipts are not checked again, and those that arrived since then still count.
+        `first` is the earlier result of `collect`.
+        Its receipts are not checked again, and those that arrived since then still count.
         """
         received = stores.tickets.close(self.run.task, cohort.run_id, cohort.round)
         return collect_tickets(stores, cohort, {receipt.client: receipt for receipt in first.accepted}, received)
@@ -181,11 +195,16 @@ class Devices(Participants):
         return None
 
     def plan_last_evaluation(self, rounds_done: int) -> LastEvaluation | None:
-        """Return the final evaluation, if devices report metrics. Its time limit is the heartbeat timeout of a round."""
+        """Return the final evaluation, if devices report metrics.
+
+        Its time limit is the heartbeat timeout of a round.
+        """
         return LastEvaluation(round=rounds_done, seconds=self.silence_seconds) if self.run.devices_report else None
 
     def read_reports(self, stores: RoundStores, request: RoundRequest) -> MetricReports:
-        """Read the evaluation tallies of only the devices that have a receipt, so that the set is final, as the mask keeper requires."""
+        """Read the evaluation tallies of only the devices that have a receipt, so that the set is final,
+        as the mask keeper requires.
+        """
         run = self.run
         number = request.round
         receipts = able = [] if run.input.is_evaluation else self._read_measuring_receipts(stores, number)
@@ -218,7 +237,10 @@ class Devices(Participants):
         )
 
     def _list_too_old(self, stores: RoundStores) -> tuple[str, ...]:
-        """Name the devices that lack a feature for the run's evaluation. A private run does not publish who has taken part."""
+        """Name the devices that lack a feature for the run's evaluation.
+
+        A private run does not publish who has taken part.
+        """
         opened = stores.tickets.opened(self.run.task, self.run.run_id)
         if opened is None or self.run.input.privacy is not None:
             return ()
@@ -230,16 +252,19 @@ class Devices(Participants):
 
 
 def _explain_missing_tallies(run: RunRecord, able: int) -> str:
-    """Explain why no device has sent an evaluation tally. `able` is the number of the round's devices that have test examples."""
+    """Explain why no device has sent an evaluation tally.
+
+    `able` is the number of the round's devices that have test examples.
+    """
     if run.input.is_evaluation:
         return (
-            f"no device has measured it within --device-wait: `edgetrain device train --task {run.task}` has to run on devices with "
-            "enough examples to hold some out, whose owners share metrics"
+            f"no device has measured it within --device-wait: `edgetrain device train --task {run.task}` has to run on "
+            "devices with enough examples to hold some out, whose owners share metrics"
         )
     if not able:
         return (
-            "no device has measured the model: a device needs enough examples to hold some out, an owner who shares metrics, "
-            "and a version of Edgetrain that can measure"
+            "no device has measured the model: a device needs enough examples to hold some out, "
+            "an owner who shares metrics, and a version of Edgetrain that can measure"
         )
     if run.masks is not None and able < run.masks.fewest:
         return too_few_masked(able, run.masks.fewest)
@@ -247,7 +272,9 @@ def _explain_missing_tallies(run: RunRecord, able: int) -> str:
 
 
 def _estimate_available_devices(stores: RoundStores, run: RunRecord, number: int, group: Group) -> int:
-    """Estimate how many of the polling devices could join round `number`, from the registry rows of a sample of them."""
+    """Estimate how many of the polling devices could join round `number`,
+    from the registry rows of a sample of them.
+    """
     ready = sum(
         client.set_aside_at is None
         and invitations.find_reason_to_wait(client.availability) is None

@@ -27,8 +27,8 @@ from edgetrain.server.rounds.shared import RoundStores
 from edgetrain.server.state.fleet.sites import Wake
 
 THROTTLED_MESSAGE: Final = (
-    "Lambda throttled its function until it was too late for the round's deadline: raise the account's quota of concurrent executions "
-    "(`edgetrain doctor --target aws` shows it), or lower max_concurrency"
+    "Lambda throttled its function until it was too late for the round's deadline: raise the account's quota of "
+    "concurrent executions (`edgetrain doctor --target aws` shows it), or lower max_concurrency"
 )
 
 
@@ -42,13 +42,19 @@ class Functions(Participants):
         return InvitationResult(available=0, is_done=True)
 
     def collect(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest) -> CollectedUpdates:
-        """Return a receipt or a refusal for each client of the cohort, also for those that sent nothing. The round stays open."""
+        """Return a receipt or a refusal for each client of the cohort, also for those that sent nothing.
+
+        The round stays open.
+        """
         return self._judge_cohort(stores, cohort, request, {})
 
     def close(
         self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest, first: CollectedUpdates
     ) -> CollectedUpdates:
-        """Seal the round in the state table, which blocks the missing receipts. Receipts that arrived since `collect` still count."""
+        """Seal the round in the state table, which blocks the missing receipts.
+
+        Receipts that arrived since `collect` still count.
+        """
         checked = {receipt.client: receipt for receipt in first.accepted}
         stores.state_table.seal(
             cohort.run_id, cohort.round, sorted({one.client for one in cohort.clients} - checked.keys())
@@ -56,19 +62,25 @@ class Functions(Participants):
         return self._judge_cohort(stores, cohort, request, checked)
 
     def compute_total_weight(self, weight: int) -> int | None:
-        """Return the number of all clients with uniform weighting, or else that of their examples, which is None if it was not recorded."""
+        """Return the number of all clients with uniform weighting, or else that of their examples,
+        which is None if it was not recorded.
+        """
         return self.run.clients if self.run.input.strategy.weighting == "uniform" else self.run.examples
 
     def _judge_cohort(
         self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest, checked: dict[str, Receipt]
     ) -> CollectedUpdates:
-        """Return a receipt or a refusal for each client, in the cohort's order. Missing or late throttled clients get `ClientThrottled`."""
+        """Return a receipt or a refusal for each client, in the cohort's order.
+
+        Missing or late throttled clients get `ClientThrottled`.
+        """
         names = [member.client for member in cohort.clients]
         throttled = self._find_throttled_clients(cohort, request)
         receipts = {
             receipt.client: receipt for receipt in stores.state_table.receipts(cohort.run_id, cohort.round, names)
         }
-        # A receipt takes precedence over a refusal. Refusals are read only for clients without a receipt, so in most rounds for none.
+        # A receipt takes precedence over a refusal. Refusals are read only for clients without a receipt,
+        # so in most rounds for none.
         without_receipt = [name for name in names if name not in receipts]
         refusals = {
             refusal.client: refusal

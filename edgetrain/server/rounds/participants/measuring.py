@@ -1,4 +1,6 @@
-"""What a run asks of the sites and devices that evaluate its models, and which devices take part. It does not import NumPy.
+"""What a run asks of the sites and devices that evaluate its models, and which devices take part.
+
+It does not import NumPy.
 
 A client answers with a tally: counts that are summed over all clients, and then turned into metrics.
 """
@@ -29,14 +31,19 @@ def derive_tally_masks(run: RunRecord, work: str) -> Masks | PeerMasks | None:
 
 
 def wants_metrics(run: RunRecord, number: int, work: str) -> bool:
-    """Return whether clients evaluate the model that they get for `work` in round `number`. The initial model is not evaluated."""
+    """Return whether clients evaluate the model that they get for `work` in round `number`.
+
+    The initial model is not evaluated.
+    """
     return run.is_reported and (work == "evaluate" or number > 1)
 
 
 def build_measuring_request(
     run: RunRecord, number: int, work: Literal["train", "evaluate"], *, is_last_round: bool = False
 ) -> Measuring:
-    """Return the request that tells devices whether and how to evaluate the model that they get for `work` in round `number`."""
+    """Return the request that tells devices whether and how to evaluate the model that they get for `work` in
+    round `number`.
+    """
     masks = derive_tally_masks(run, work)
     assert not isinstance(masks, PeerMasks), "only sites have peers"  # noqa: S101
     return Measuring(
@@ -51,6 +58,9 @@ def build_measuring_request(
 
 
 def select_measuring_receipts(receipts: Iterable[Receipt]) -> list[Receipt]:
-    """Return the receipts of the devices whose tallies are summed, sorted by client. If too many can evaluate, checksums pick a sample."""
+    """Return the receipts of the devices whose tallies are summed, sorted by client.
+
+    If too many can evaluate, checksums pick a sample.
+    """
     able = sorted((receipt for receipt in receipts if receipt.can_measure), key=lambda receipt: receipt.sha256)
     return sorted(able[: limits.MAX_TALLIES], key=lambda receipt: receipt.client)

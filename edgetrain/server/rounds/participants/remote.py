@@ -35,7 +35,8 @@ def read_tickets(stores: RoundStores, request: RoundRequest, counted: int) -> li
     """Return the tickets of a round or of the last evaluation, of which `counted` are known to have a receipt.
 
     Raises:
-        TransientError: a receipt is missing. A query may run between the two writes of the transaction that counts an update.
+        TransientError: a receipt is missing.
+            A query may run between the two writes of the transaction that counts an update.
     """
     rows = stores.tickets.tickets(request.run_id, request.round)
     tickets = [row for row in rows if row.is_evaluation == request.is_last]
@@ -74,7 +75,8 @@ def build_open_round(
 ) -> OpenRound:
     """Return the round as remote clients get it: its terms, its files and its deadline. Nothing is stored.
 
-    `available` is the estimated number of clients that could join. For the final evaluation, the weights are the round's result.
+    `available` is the estimated number of clients that could join.
+    For the final evaluation, the weights are the round's result.
     """
     cohort = _read_cohort(stores, run, request.round, now)
     model = cohort.base
@@ -135,7 +137,10 @@ def get_max_device_rounds(run: RunRecord) -> int | None:
 
 
 def describe_stored_file(store: ObjectStore, key: str, sha256: str = "") -> StoredFile:
-    """Return an object's key, size and SHA-256. The checksum is computed if it is neither given nor known to S3 (multipart uploads)."""
+    """Return an object's key, size and SHA-256.
+
+    The checksum is computed if it is neither given nor known to S3 (multipart uploads).
+    """
     found = store.find(key)
     if found is None:
         raise ObjectNotFound(f"{key} does not exist")

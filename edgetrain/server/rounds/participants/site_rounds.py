@@ -1,4 +1,7 @@
-"""The parts of a round that concern sites: their terms, their work, and the reasons why an update is missing. It does not import NumPy."""
+"""The parts of a round that concern sites: their terms, their work, and the reasons why an update is missing.
+
+It does not import NumPy.
+"""
 
 import secrets
 from collections.abc import Collection, Iterable, Mapping
@@ -26,7 +29,9 @@ from edgetrain.server.validation.personal import choose_personal_settings
 
 
 def build_site_terms(run: RunRecord, number: int, work: SiteWork) -> SiteTerms:
-    """Return the terms that all sites get for `work` in round `number`: training, or the evaluation of the round's model."""
+    """Return the terms that all sites get for `work` in round `number`:
+    training, or the evaluation of the round's model.
+    """
     return SiteTerms(
         work=work,
         task=run.task,
@@ -39,7 +44,9 @@ def build_site_terms(run: RunRecord, number: int, work: SiteWork) -> SiteTerms:
 
 
 def plan_local_work(stores: RoundStores, run: RunRecord, rounds: int) -> Alone | None:
-    """Return what each site does for itself after the run: train alone for a comparison, and make its personal model."""
+    """Return what each site does for itself after the run: train alone for a comparison,
+    and make its personal model.
+    """
     alone = choose_local_baseline(stores, run, rounds)
     if not run.input.personal:
         return alone
@@ -49,7 +56,9 @@ def plan_local_work(stores: RoundStores, run: RunRecord, rounds: int) -> Alone |
 
 
 def choose_local_baseline(stores: RoundStores, run: RunRecord, rounds: int) -> Alone | None:
-    """Return how each site trains alone after the run, or None if no known settings would make that a fair comparison."""
+    """Return how each site trains alone after the run,
+    or None if no known settings would make that a fair comparison.
+    """
     if not run.input.strategy.has_server_optimizer and run.client.scaling is None:
         return Alone(rounds=rounds, settings=run.client)
     spec = read_spec(stores, run.task, run.program_id)
@@ -109,8 +118,10 @@ def require_same_column_order(task: str, outcomes: Iterable[SiteOutcome]) -> Non
     if len(orders) > 1:
         first, *others = (", ".join(sites) for sites in orders.values())
         raise ColumnsDiffer(
-            f"the columns at {first} have other names or another order than at {' and at '.join(others)}, and task {task} does not "
-            'name them: add `columns = Columns(Number("age"), ...)` to its file (docs/data.md#tables), and start a new run'
+            f"the columns at {first} have other names or another order than at {' and at '.join(others)}, "
+            f"and task {task} does not "
+            'name them: add `columns = Columns(Number("age"), ...)` to its file (docs/data.md#tables), '
+            "and start a new run"
         )
 
 

@@ -93,7 +93,9 @@ class Sites(Participants):
 
     @property
     def silence_seconds(self) -> int:
-        """Return the whole wait, so that the state machine expects no heartbeat: sites cannot send one while they train."""
+        """Return the whole wait, so that the state machine expects no heartbeat:
+        sites cannot send one while they train.
+        """
         return self.run.input.device_wait_seconds
 
     def plan_last_evaluation(self, rounds_done: int) -> LastEvaluation | None:
@@ -101,7 +103,9 @@ class Sites(Participants):
         return LastEvaluation(round=rounds_done, seconds=self.run.input.device_wait_seconds)
 
     def read_reports(self, stores: RoundStores, request: RoundRequest) -> MetricReports:
-        """Return the sites' tallies and own metrics from a sealed round, or from the final evaluation if `request.is_last`."""
+        """Return the sites' tallies and own metrics from a sealed round,
+        or from the final evaluation if `request.is_last`.
+        """
         terms = build_site_terms(self.run, request.round, request.work)
         if request.is_last:
             outcomes = outcomes_of(site_store(stores), terms)

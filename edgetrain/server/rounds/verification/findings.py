@@ -5,8 +5,10 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Literal
 
-#: missing: the object does not exist. unreadable: it is not a valid record. altered: its checksum differs from the recorded one.
-#: chain: a record does not name the previous record. differs: its content does not follow from the objects from which it was made.
+#: missing: the object does not exist. unreadable: it is not a valid record.
+#: altered: its checksum differs from the recorded one.
+#: chain: a record does not name the previous record.
+#: differs: its content does not follow from the objects from which it was made.
 FindingCode = Literal["missing", "unreadable", "altered", "chain", "differs"]
 
 
@@ -25,10 +27,11 @@ class Finding:
 
 @dataclass(frozen=True, kw_only=True)
 class RoundVerdict:
-    """The result of verifying one round. `recomputed`: model and state were recomputed, and equal the stored and the recorded ones.
+    """The result of verifying one round.
+    `recomputed`: model and state were recomputed, and equal the stored and the recorded ones.
 
-    In a private round without access to the secret of its noise, only the sums were recomputed (`is_summed`). `deleted` says why updates
-    of the round were deleted on purpose, so that it can no longer be recomputed.
+    In a private round without access to the secret of its noise, only the sums were recomputed (`is_summed`).
+    `deleted` says why updates of the round were deleted on purpose, so that it can no longer be recomputed.
     """
 
     round: int
@@ -53,7 +56,9 @@ class RunVerdict:
 
     @property
     def verified(self) -> bool:
-        """Return True if there are no findings and every round was recomputed, except for noise whose secret was not read."""
+        """Return True if there are no findings and every round was recomputed,
+        except for noise whose secret was not read.
+        """
         return not self.findings and all(verdict.recomputed or verdict.is_summed for verdict in self.rounds)
 
     @property

@@ -1,4 +1,6 @@
-"""Recompute a round from its updates with the original functions, and compare the result with the stored objects byte by byte."""
+"""Recompute a round from its updates with the original functions,
+and compare the result with the stored objects byte by byte.
+"""
 
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, closing
@@ -74,7 +76,9 @@ class RecomputedRound:
 
 @dataclass(frozen=True)
 class RecomputedTile:
-    """The outcome of a recomputed tile: its accepted clients, its refusals, and how many updates were within the clip norm."""
+    """The outcome of a recomputed tile: its accepted clients, its refusals,
+    and how many updates were within the clip norm.
+    """
 
     accepted: tuple[str, ...]
     refused: tuple[Refusal, ...]
@@ -101,7 +105,9 @@ class Recomputation:
     def check_updates(
         self, sealed: SealedRound, closed: ClosedRound, deletions: Sequence[Deletion]
     ) -> tuple[bool, str | None]:
-        """Check that each update's sealed version exists with the recorded bytes. One that was refused as missing may be missing.
+        """Check that each update's sealed version exists with the recorded bytes.
+
+        One that was refused as missing may be missing.
 
         Returns whether all are intact, and why any were deleted on purpose. Such deletions are not findings.
         """
@@ -130,7 +136,10 @@ class Recomputation:
         return len(self._findings.found) == before and not causes, " and ".join(sorted(causes)) or None
 
     def open_checked(self, pointer: Pointer, *, report: bool = True) -> ByteSource | None:
-        """Open the object that `pointer` names, or return None if it is missing or its SHA-256 differs. `report` makes that a finding."""
+        """Open the object that `pointer` names, or return None if it is missing or its SHA-256 differs.
+
+        `report` makes that a finding.
+        """
         found = self._store.find(pointer.key)
         if found is None:
             if report:
@@ -153,9 +162,12 @@ class Recomputation:
         masks: ModelPointer | None = None,
         secret: bytes = b"",
     ) -> RecomputedRound | None:
-        """Recompute the round from its verified updates. If none of them can be added, there is a finding, and the result is None.
+        """Recompute the round from its verified updates.
 
-        `start` is the previous model and state, `masks` points to the mask keeper's sum of masks, and `secret` seeds a private run's noise.
+        If none of them can be added, there is a finding, and the result is None.
+
+        `start` is the previous model and state, `masks` points to the mask keeper's sum of masks,
+        and `secret` seeds a private run's noise.
         """
         strategy = self.strategy(get_server_rate(self._run, cohort))
         with ExitStack() as partials, ExitStack() as undo:
@@ -241,8 +253,8 @@ class Recomputation:
     ) -> tuple[bool, bool]:
         """Compare the record and the stored objects with the recomputed ones. Each difference is a finding.
 
-        Returns whether there is no difference, and whether the next round started from the recomputed objects. The latter holds if each
-        of them equals the stored object, or at least its recorded checksum.
+        Returns whether there is no difference, and whether the next round started from the recomputed objects.
+        The latter holds if each of them equals the stored object, or at least its recorded checksum.
         """
         before = len(self._findings.found)
         self._compare_record(made, closed, cohort, sealed)
@@ -257,7 +269,8 @@ class Recomputation:
     def _compare_record(self, made: RecomputedRound, closed: ClosedRound, cohort: Cohort, sealed: SealedRound) -> None:
         """Add a finding for each field of a round's `closed.json` that differs from the recomputed round `made`.
 
-        Updates, refusals, examples and loss are compared. It is also a finding if the record names state that the strategy does not have.
+        Updates, refusals, examples and loss are compared.
+        It is also a finding if the record names state that the strategy does not have.
         """
         self._compare_counts(made.tiles, closed, cohort, sealed)
         if extra := {pointer.name for pointer in closed.state} - made.state.keys():
@@ -267,7 +280,9 @@ class Recomputation:
     def _compare_counts(
         self, tiles: Sequence[RecomputedTile], closed: ClosedRound, cohort: Cohort, sealed: SealedRound
     ) -> None:
-        """Add a finding for each field of the round's record (updates, refusals, examples, loss) that differs from the recomputed one."""
+        """Add a finding for each field of the round's record (updates, refusals, examples,
+        loss) that differs from the recomputed one.
+        """
         key = keys.closed_round(self._run.run_id, closed.round)
         accepted, refused = list_accepted_and_refused(sealed, tiles)
         for name, value in build_provenance_fields(cohort, accepted, refused).items():
@@ -290,7 +305,10 @@ class Recomputation:
             self._findings.add("differs", key, message, client=client)
 
     def _compare_bytes(self, made: TemporaryOutput, key: str, pointer: Pointer | None, *, width: int) -> bool:
-        """Compare `made` with the object under `key` and with its record. Returns True if it equals either. `width`: bytes per element."""
+        """Compare `made` with the object under `key` and with its record.
+
+        Returns True if it equals either. `width`: bytes per element.
+        """
         record = keys.closed_round(self._run.run_id, self._findings.round or 0)
         sha256 = made.sha256()
         recorded = pointer is not None and (pointer.key, pointer.sha256) == (key, sha256)

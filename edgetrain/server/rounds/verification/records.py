@@ -30,7 +30,9 @@ Record = TypeVar("Record", bound=Contract)
 
 @dataclass(frozen=True)
 class ChainLink:
-    """A link of the hash chain: a record's key, its round (0 for the run's own record), and its SHA-256 if the record exists."""
+    """A link of the hash chain: a record's key, its round (0 for the run's own record),
+    and its SHA-256 if the record exists.
+    """
 
     key: str
     round: int
@@ -39,7 +41,9 @@ class ChainLink:
 
 @dataclass(frozen=True)
 class RoundRecords:
-    """A round's records, if they exist and are readable, and the normalisation statistics with which its model was measured."""
+    """A round's records, if they exist and are readable,
+    and the normalisation statistics with which its model was measured.
+    """
 
     link: ChainLink
     closed: ClosedRound | None
@@ -76,7 +80,10 @@ class RecordChecker:
         return [deletion for deletion in found if deletion is not None]
 
     def of_round(self, run: RunRecord, number: int, previous: ChainLink, *, is_last: bool) -> RoundRecords:
-        """Read the round's records, and check them against the chain. Only the last round may lack the record of its evaluation."""
+        """Read the round's records, and check them against the chain.
+
+        Only the last round may lack the record of its evaluation.
+        """
         key = keys.closed_round(run.run_id, number)
         closed, sha256 = self.read(key, ClosedRound)
         cohort_key = keys.cohort(run.run_id, number)
@@ -95,7 +102,9 @@ class RecordChecker:
         return RoundRecords(ChainLink(key, number, sha256), closed, cohort, sealed, statistics)
 
     def _check_links(self, key: str, links: Sequence[tuple[ChainLink, str | None]]) -> None:
-        """Add a finding if the record under `key` names a wrong SHA-256 for a link, or lacks one although other records have theirs."""
+        """Add a finding if the record under `key` names a wrong SHA-256 for a link,
+        or lacks one although other records have theirs.
+        """
         named = [sha256 is not None for _, sha256 in links]
         if not all(named) and (any(named) or self._chained):
             self._findings.add(
@@ -114,7 +123,10 @@ class RecordChecker:
                 )
 
     def _check_evaluated(self, run: RunRecord, closed: ClosedRound, *, is_last: bool) -> ModelPointer | None:
-        """Check that the evaluation's record has the same closed round. Returns the pointer to its normalisation statistics, if any."""
+        """Check that the evaluation's record has the same closed round.
+
+        Returns the pointer to its normalisation statistics, if any.
+        """
         key = keys.evaluated_round(run.run_id, closed.round)
         if is_last and self._store.find(key) is None:
             return None
@@ -141,7 +153,9 @@ class RecordChecker:
         return whole and len(self._findings.found) == before
 
     def _check_cohort(self, run: RunRecord, cohort: Cohort, number: int, base: ModelPointer | None) -> None:
-        """Add a finding if the cohort names another run, round or number format, or a global model other than `base`, if that is known."""
+        """Add a finding if the cohort names another run, round or number format, or a global model other than `base`,
+        if that is known.
+        """
         expected: dict[str, Any] = {
             "run_id": run.run_id,
             "round": number,
@@ -155,7 +169,9 @@ class RecordChecker:
                 self._findings.add("differs", key, f"{key}: {name} is {getattr(cohort, name)}: expected {value}")
 
     def _check_sealed(self, run: RunRecord, cohort: Cohort, sealed: SealedRound) -> None:
-        """Add a finding if the seal has the wrong round or tiles, and for each receipt that is repeated or does not fit the cohort."""
+        """Add a finding if the seal has the wrong round or tiles,
+        and for each receipt that is repeated or does not fit the cohort.
+        """
         key = keys.sealed_round(run.run_id, cohort.round)
         if (sealed.run_id, sealed.round) != (cohort.run_id, cohort.round):
             self._findings.add("differs", key, f"{key} is of run {sealed.run_id}, round {sealed.round}")

@@ -18,7 +18,9 @@ COMPARISON_BYTES: Final = 4 * limits.MIB
 
 
 class TemporaryOutput:
-    """A file that is written in order, and then read by ranges. It is on disk, because a model or a sum may not fit in memory."""
+    """A file that is written in order, and then read by ranges.
+    It is on disk, because a model or a sum may not fit in memory.
+    """
 
     def __init__(self) -> None:
         self._file = tempfile.TemporaryFile()  # noqa: SIM115  # it outlives this block: `close` ends it
@@ -54,7 +56,9 @@ class TemporaryOutput:
 
 
 def find_first_difference(made: ByteSource, stored: ByteSource) -> int | None:
-    """Return the position of the first byte in which the two differ, or at which the shorter one ends, or None if they are equal."""
+    """Return the position of the first byte in which the two differ, or at which the shorter one ends,
+    or None if they are equal.
+    """
     common = min(made.size, stored.size)
     a, b = (np.empty(min(COMPARISON_BYTES, common), np.uint8) for _ in range(2))
     for start in range(0, common, COMPARISON_BYTES):
@@ -79,7 +83,8 @@ def format_byte(source: ByteSource, offset: int) -> str:
 def describe_offset(offset: int, specs: Sequence[TensorSpec], *, width: int) -> str:
     """Name the tensor and the element that contain the byte at `offset`.
 
-    `width` is the size of an element: 4 in a model file, which has a header, and 8 in a raw array of the strategy's state.
+    `width` is the size of an element: 4 in a model file, which has a header,
+    and 8 in a raw array of the strategy's state.
     """
     header_size = len(encode_header(specs)) if width == 4 else 0
     if offset < header_size:

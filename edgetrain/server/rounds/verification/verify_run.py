@@ -1,4 +1,7 @@
-"""Verify a whole run, from its first model round by round. Each round starts from the recomputed result of the previous one."""
+"""Verify a whole run, from its first model round by round.
+
+Each round starts from the recomputed result of the previous one.
+"""
 
 import re
 from collections.abc import Callable
@@ -27,12 +30,15 @@ def verify_run(
     progress: Progress | None = None,
     seeds: ObjectStore | None = None,
 ) -> RunVerdict:
-    """Recompute every closed round of a run, and check each record. `progress` gets the number of finished rounds and of all rounds.
+    """Recompute every closed round of a run, and check each record.
 
-    `seeds` is the store of a private run's secret, for callers with access: without it a round's sums are recomputed, but not its noise.
+    `progress` gets the number of finished rounds and of all rounds.
 
-    Reads RunsBucket, and from ModelsBucket the task's description and a user's own strategy. Needs memory for a few chunks of the
-    model, and disk space for two models with their states and one round's sums.
+    `seeds` is the store of a private run's secret, for callers with access: without it a round's sums are recomputed,
+    but not its noise.
+
+    Reads RunsBucket, and from ModelsBucket the task's description and a user's own strategy.
+    Needs memory for a few chunks of the model, and disk space for two models with their states and one round's sums.
 
     Raises:
         RunNotFound: there are no objects of such a run.
@@ -65,7 +71,9 @@ def verify_run(
 
 
 def _read_checked_strategy_code(models: ObjectStore, run: RunRecord, findings: Findings) -> bytes | None:
-    """Return the source of a user's own strategy (empty for a built-in one), or None with a finding if it is missing or altered."""
+    """Return the source of a user's own strategy (empty for a built-in one),
+    or None with a finding if it is missing or altered.
+    """
     key = keys.strategy_file(run.input.strategy.code or "")
     try:
         return read_strategy_code(models, run.input.strategy)
@@ -115,7 +123,9 @@ class _Verification:
         return tuple(verdicts)
 
     def _verify_round(self, number: int, records: RoundRecords) -> RoundVerdict:
-        """Return a round's verdict: whether it was recomputed, and whether its record has the checksums that chain it to earlier ones."""
+        """Return a round's verdict: whether it was recomputed,
+        and whether its record has the checksums that chain it to earlier ones.
+        """
         closed = records.closed
         links = () if closed is None else (closed.previous_sha256, closed.cohort_sha256, closed.sealed_sha256)
         return RoundVerdict(
@@ -129,7 +139,10 @@ class _Verification:
         )
 
     def _recompute_and_compare(self, number: int, records: RoundRecords) -> bool:
-        """Recompute the round, and return True if it equals what is stored. The result is kept as the next round's input."""
+        """Recompute the round, and return True if it equals what is stored.
+
+        The result is kept as the next round's input.
+        """
         if records.statistics is not None:
             self._recomputation.open_checked(records.statistics)
         agree = self._records.check(self._run, records, self._get_expected_base(number))
@@ -166,7 +179,10 @@ class _Verification:
         return same
 
     def _read_noise_secret(self, cohort: Cohort) -> bytes | None:
-        """Return the secret of the round's noise. It is empty if another party added the noise, and None if it cannot be read."""
+        """Return the secret of the round's noise.
+
+        It is empty if another party added the noise, and None if it cannot be read.
+        """
         if cohort.seeded_privacy is None:
             return b""
         if self._seeds is None:
@@ -189,7 +205,9 @@ class _Verification:
         return None if self._last is None else self._last.next
 
     def _open_round_input(self, number: int, cohort: Cohort) -> RoundInput | None:
-        """Return the round's input: the previous round's recomputed model and state, or else the stored ones if they match their record."""
+        """Return the round's input: the previous round's recomputed model and state,
+        or else the stored ones if they match their record.
+        """
         if self._made is not None:
             return self._made.as_next_input()
         # After the first round, such an error was already found in the round that made the object.

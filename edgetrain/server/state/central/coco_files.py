@@ -16,7 +16,8 @@ IMAGES: Final = "pictures/"
 def write_part(
     data: ObjectStore, bucket: str, task: str, dataset_id: str, part: str, document: dict[str, Any]
 ) -> tuple[FileEntry, FileEntry]:
-    """Store a part's COCO file (`train` or `test`) and its channel's manifest, once, and return their entries for the index.
+    """Store a part's COCO file (`train` or `test`) and its channel's manifest, once,
+    and return their entries for the index.
 
     `document` names the images relative to `keys.images_prefix`; `bucket` is the name of the bucket `data`.
     """

@@ -1,4 +1,6 @@
-"""Call SageMaker's endpoints: ask for predictions, detections or a self-test, and convert failures into the project's errors."""
+"""Call SageMaker's endpoints: ask for predictions, detections or a self-test,
+and convert failures into the project's errors.
+"""
 
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
@@ -146,7 +148,8 @@ class SageMakerEndpoints:
         `notation` has the attributes that say how rows are written, and whether they are counted.
 
         Raises:
-            RequestRefused: no version has been promoted, or the input is invalid. The message may quote the input: do not log it.
+            RequestRefused: no version has been promoted, or the input is invalid. The message may quote the input:
+                do not log it.
             ServiceBusy: there is no answer, or an error.
         """
         written = [f"{name}={value}" for name, value in (notation or {}).items()]
@@ -155,7 +158,8 @@ class SageMakerEndpoints:
                 task, body, media_type, [f"task={task}", *_thresholds(min_score, max_detections), *written]
             )
         except ClientError as error:
-            # SageMaker's message repeats the container's, which may quote the input. Without a cause, no traceback shows it.
+            # SageMaker's message repeats the container's, which may quote the input.
+            # Without a cause, no traceback shows it.
             if _status(error) == NO_MODEL:
                 raise not_promoted(task) from None
             if _status(error) in MISTAKES:
@@ -167,7 +171,8 @@ class SageMakerEndpoints:
         """Let the task's endpoint load a version and run its self-test. This does not change which version answers.
 
         Raises:
-            SelfTestFailed: the version cannot be loaded, or gives another answer; the message has the container's reason.
+            SelfTestFailed: the version cannot be loaded, or gives another answer;
+                the message has the container's reason.
             RequestRefused: the task has no endpoint.
             ServiceBusy: there is no answer, or an error.
         """
@@ -199,7 +204,8 @@ class SageMakerEndpoints:
         joined = ";".join(attributes)
         custom: Any = {"CustomAttributes": joined} if attributes else {}
         try:
-            # No document of AWS says that serverless endpoints forward CustomAttributes, so the content types repeat them.
+            # No document of AWS says that serverless endpoints forward CustomAttributes,
+            # so the content types repeat them.
             reply = self._client.invoke_endpoint(
                 EndpointName=name, Body=body, ContentType=f'{media_type}; attributes="{joined}"', Accept=JSON, **custom
             )
@@ -253,7 +259,8 @@ def _status(error: ClientError) -> Any:
 def _problem(error: ClientError) -> _Problem | None:
     """Return the container's code and message, if they have arrived.
 
-    A ModelError's `OriginalMessage` has at most 2,048 characters (SageMaker Runtime's API reference), so the JSON may be cut off.
+    A ModelError's `OriginalMessage` has at most 2,048 characters (SageMaker Runtime's API reference),
+    so the JSON may be cut off.
     """
     text = str(error.response.get("OriginalMessage", ""))
     try:
@@ -263,7 +270,9 @@ def _problem(error: ClientError) -> _Problem | None:
 
 
 def _mistake(error: ClientError) -> tuple[str, str]:
-    """Return the API's code and the container's message for a caller's mistake; two empty strings for any other error."""
+    """Return the API's code and the container's message for a caller's mistake;
+    two empty strings for any other error.
+    """
     if _status(error) not in MISTAKES:
         return "", ""
     code, message = MISTAKES[_status(error)]

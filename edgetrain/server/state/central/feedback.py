@@ -33,14 +33,18 @@ class ImageBucket(ObjectStore, Protocol):
 
 @dataclass(frozen=True)
 class Page:
-    """Some rows, by id. The next page begins at `after`; None: this is the last page. A page may have fewer rows than requested."""
+    """Some rows, by id. The next page begins at `after`; None: this is the last page.
+    A page may have fewer rows than requested.
+    """
 
     rows: tuple[Feedback, ...]
     after: str | None
 
 
 class FeedbackStore:
-    """All feedback of all tasks. Reads are strongly consistent; each method raises `TransientError` if a retry may succeed."""
+    """All feedback of all tasks. Reads are strongly consistent;
+    each method raises `TransientError` if a retry may succeed.
+    """
 
     def __init__(self, client: "DynamoDBClient", table: str, data: ImageBucket) -> None:
         self._client = client
@@ -105,7 +109,9 @@ class FeedbackStore:
         objects: tuple[ObjectRow, ...] | None = None,
         reviewed_at: str,
     ) -> Feedback:
-        """Store a decision, which is final; `objects` replace those that were sent. Repeating the same decision returns the stored row.
+        """Store a decision, which is final; `objects` replace those that were sent.
+
+        Repeating the same decision returns the stored row.
 
         Raises:
             FeedbackNotFound: there is none with this id.
@@ -150,7 +156,10 @@ class FeedbackStore:
                 return
 
     def accepted(self, task: str) -> Iterator[Feedback]:
-        """Yield the accepted feedback. An image that was corrected and accepted twice appears twice, with the same `sha256`."""
+        """Yield the accepted feedback.
+
+        An image that was corrected and accepted twice appears twice, with the same `sha256`.
+        """
         return self.rows(task, "ACCEPTED")
 
     # --- DynamoDB

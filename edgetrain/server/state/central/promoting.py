@@ -29,11 +29,14 @@ def promote(
     *,
     replace: bool = True,
 ) -> Promoted:
-    """Test a version at its endpoint, and make it the live one. Without `replace`, it must be the task's first promotion.
+    """Test a version at its endpoint, and make it the live one.
+
+    Without `replace`, it must be the task's first promotion.
 
     Raises:
         ModelNotFound: endpoints cannot run the version.
-        PromotionFailed: it has failed its self-test, or another promotion is in progress; the previous version stays live.
+        PromotionFailed: it has failed its self-test, or another promotion is in progress;
+            the previous version stays live.
         TransientError: the endpoint did not answer.
     """
     before = promotions.standing(manifest.task) if replace else None

@@ -1,7 +1,10 @@
-"""Promotion: change the version of a task that endpoints serve (docs/adr/0008). Promoting an earlier version rolls back.
+"""Promotion: change the version of a task that endpoints serve (docs/adr/0008).
 
-Containers follow the pointer `models/<task>/served.json`. So a promotion tests the version, and then writes the pointer, on condition that
-no other process has changed it meanwhile. Every function may be called twice, also concurrently: work that is done already is accepted.
+Promoting an earlier version rolls back.
+
+Containers follow the pointer `models/<task>/served.json`. So a promotion tests the version,
+and then writes the pointer, on condition that no other process has changed it meanwhile.
+Every function may be called twice, also concurrently: work that is done already is accepted.
 """
 
 import hashlib
@@ -27,7 +30,8 @@ if TYPE_CHECKING:
     from mypy_boto3_s3 import S3Client
     from mypy_boto3_sagemaker import SageMakerClient
 
-#: Earlier releases promoted by new endpoint configurations, named with this much of the endpoint's name, the version and eight digits.
+#: Earlier releases promoted by new endpoint configurations, named with this much of the endpoint's name,
+#: the version and eight digits.
 ENDPOINT_CHARACTERS: Final = 42
 OURS: Final = re.compile(r"-v\d+-[0-9a-f]{8}")
 #: The errors of an endpoint that is starting, loading, or full of other requests.
@@ -36,7 +40,8 @@ STARTING: Final = frozenset({"endpoint_busy", "too_slow"})
 MIN_TRIES: Final = 5
 PATIENCE_SECONDS: Final = 15
 PAUSE_SECONDS: Final = 0.25
-#: The metadata of a pointer that names the version which it replaced. Containers of earlier releases would refuse a new field.
+#: The metadata of a pointer that names the version which it replaced.
+#: Containers of earlier releases would refuse a new field.
 PREVIOUS: Final = "previous-version"
 
 
@@ -72,7 +77,9 @@ class Promotions:
         return None if pointer is None or pointer.previous is None else int(pointer.previous)
 
     def test(self, endpoints: SageMakerEndpoints, manifest: Manifest) -> None:
-        """Let the task's endpoint load the version and run its self-test. A serverless endpoint may have to start first.
+        """Let the task's endpoint load the version and run its self-test.
+
+        A serverless endpoint may have to start first.
 
         Raises:
             ModelNotFound: endpoints cannot run the version.
@@ -99,7 +106,8 @@ class Promotions:
                 return
 
     def point(self, manifest: Manifest, models: ObjectStore, before: str | None) -> None:
-        """Point to the manifest's version if the pointer is still `before`, and wait until the containers' copies have expired.
+        """Point to the manifest's version if the pointer is still `before`,
+        and wait until the containers' copies have expired.
 
         Raises:
             PromotionFailed: another promotion is in progress.
@@ -130,7 +138,10 @@ class Promotions:
             return None
 
     def _write(self, task: str, body: str, current: _Pointer | None) -> bool:
-        """Replace the current pointer. Return whether it names the wanted version afterwards; if not, another promotion has changed it."""
+        """Replace the current pointer.
+
+        Return whether it names the wanted version afterwards; if not, another promotion has changed it.
+        """
         condition: Any = {"IfNoneMatch": "*"} if current is None else {"IfMatch": current.etag}
         try:
             with translated(f"the pointer of {task}"):

@@ -20,8 +20,8 @@ def settled_training(
 ) -> tuple[TrainingStatus, TrainingOutcome | None]:
     """Return a training's status, and its outcome if it has one.
 
-    An aborted or timed-out execution cannot record an outcome. So, as for a run (`settled`), look at the execution if there is no outcome,
-    and if the execution has ended look for the outcome again.
+    An aborted or timed-out execution cannot record an outcome. So, as for a run (`settled`),
+    look at the execution if there is no outcome, and if the execution has ended look for the outcome again.
     """
     key = keys.training_file(record.training_id, keys.OUTCOME_FILE)
     if (outcome := find_record(runs, key, TrainingOutcome)) is None:

@@ -11,7 +11,10 @@ from edgetrain.storage.base import ObjectStore
 def raise_attention(
     devices: DeviceStore, models: ObjectStore, task: str, point: DriftPoint | EvaluationPoint, causes: Sequence[str]
 ) -> None:
-    """Store a finding as needing attention, if its version is in use. One that continues keeps the time of its start."""
+    """Store a finding as needing attention, if its version is in use.
+
+    One that continues keeps the time of its start.
+    """
     attention = Attention(
         task=task,
         kind=point.place if isinstance(point, DriftPoint) else "evaluation",
@@ -26,7 +29,9 @@ def raise_attention(
 
 
 def is_in_use(devices: DeviceStore, models: ObjectStore, attention: Attention) -> bool:
-    """Return whether an entry's version runs in its place: on devices, at the endpoint, or for an evaluation in either."""
+    """Return whether an entry's version runs in its place: on devices, at the endpoint,
+    or for an evaluation in either.
+    """
     if attention.kind != "devices":
         live = find_live_version(models, None, attention.task)
         if attention.kind == "endpoint":

@@ -1,4 +1,7 @@
-"""Enrolment codes in the state table. Each name has one more row, which says which of its codes is valid: only the newest one."""
+"""Enrolment codes in the state table.
+
+Each name has one more row, which says which of its codes is valid: only the newest one.
+"""
 
 from collections.abc import Callable
 from datetime import datetime
@@ -15,7 +18,9 @@ CANCELLED: Final = "the code was cancelled, by a newer code for its name, a remo
 
 
 class _Newest(Contract):
-    """A name's valid code. Earlier versions do not write this row, so their codes count if they were created after `at`."""
+    """A name's valid code.
+    Earlier versions do not write this row, so their codes count if they were created after `at`.
+    """
 
     digest: str | None = None
     at: float = 0
@@ -53,7 +58,8 @@ class Codes:
         """Use a code to enrol a device, which may repeat that. `check` may raise to leave a valid code unused.
 
         Raises:
-            CodeRefused: the code is unknown, expired, cancelled, or used up by other devices; or another device has its name.
+            CodeRefused: the code is unknown, expired, cancelled, or used up by other devices;
+                or another device has its name.
         """
 
         def used(row: EnrolmentRow | None) -> EnrolmentRow:
@@ -111,7 +117,10 @@ class Codes:
         return self._rows.get(row_keys.DYNAMO_NEWEST_CODES, sort, _Newest) or _Newest()
 
     def _claimed(self, newest: _Newest, digest: str, row: EnrolmentRow, device: str, now: float) -> _Newest:
-        """Return a name's row after a device has used one of its codes. Of two that do so at once, one finds the other here."""
+        """Return a name's row after a device has used one of its codes.
+
+        Of two that do so at once, one finds the other here.
+        """
         if not self._is_valid(newest, digest, row):
             raise CodeRefused(CANCELLED)
         claimed = newest if newest.digest == digest else _replaced(newest, digest, max(now, _created_at(row)))
@@ -135,7 +144,10 @@ class Codes:
         return None
 
     def _is_valid(self, newest: _Newest, digest: str, row: EnrolmentRow) -> bool:
-        """Return whether a code is its name's newest. Earlier versions also cancelled no invitation when they removed a site."""
+        """Return whether a code is its name's newest.
+
+        Earlier versions also cancelled no invitation when they removed a site.
+        """
         if digest == newest.digest:
             return True
         site = None if row.site is None else self._rows.get(row_keys.DYNAMO_SITES, row.name, SiteRow)
@@ -153,5 +165,8 @@ def _created_at(row: EnrolmentRow) -> float:
 
 
 def _replaced(newest: _Newest, digest: str | None, at: float) -> _Newest:
-    """Return the row with another valid code, or none. Its time never decreases, so that a slow clock revives no code."""
+    """Return the row with another valid code, or none.
+
+    Its time never decreases, so that a slow clock revives no code.
+    """
     return newest.model_copy(update={"digest": digest, "at": max(at, newest.at)})

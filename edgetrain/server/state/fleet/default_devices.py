@@ -65,14 +65,16 @@ def add_task_devices(stores: Stores, given: Mapping[str, Any], now: float) -> di
     )
     if task != SAMPLE_TASK and stores.devices is not None and stores.devices.task_devices.has_revoked_trainers(task):
         raise DataNotFound(
-            f"the devices that asked for the work of task {task!r} are revoked: enrol devices with `edgetrain devices enrol NAME`. "
+            f"the devices that asked for the work of task {task!r} are revoked: "
+            "enrol devices with `edgetrain devices enrol NAME`. "
             f"Then {start}"
         )
     if count is not None and count.total:
         raise DataNotFound(f"no device of task {task!r} has offered labelled examples: {start}")
     if spec is not None and spec.trainer is None and task != SAMPLE_TASK:
         raise DataNotFound(
-            f"DataBucket has no data for task {task!r}, and no device has asked for its work. If its data are on devices, {start}. "
+            f"DataBucket has no data for task {task!r}, and no device has asked for its work. "
+            f"If its data are on devices, {start}. "
             f"If they may be uploaded, import some first with `edgetrain data import --task {task}`"
         )
     return {**given}

@@ -1,4 +1,7 @@
-"""The indexes of devices by name and by fleet. Their own rows are sorted by id, so a search would have to read them all."""
+"""The indexes of devices by name and by fleet.
+
+Their own rows are sorted by id, so a search would have to read them all.
+"""
 
 from concurrent.futures import ThreadPoolExecutor
 
@@ -54,7 +57,8 @@ class DeviceNames:
         return self._devices(names), last
 
     def page_of_fleet(self, fleet: str, *, limit: int, after: str | None = None) -> tuple[list[DeviceRow], str | None]:
-        """Return a fleet's devices whose ids follow `after`, also revoked ones, and the id after which to continue, if any.
+        """Return a fleet's devices whose ids follow `after`, also revoked ones,
+        and the id after which to continue, if any.
 
         It reads at most `limit` devices. Until the index is complete, these are of any fleet, so a page may be empty.
         """
@@ -88,7 +92,8 @@ class DeviceNames:
     def catch_up(self) -> bool:
         """Add some of the devices that earlier versions enrolled. Return whether the index of names has them all.
 
-        The function that enrols devices must be of this version, or it would add none afterwards. A command may be newer.
+        The function that enrols devices must be of this version, or it would add none afterwards.
+        A command may be newer.
         """
         return self._has_all_names(self._add_earlier())
 
@@ -117,7 +122,10 @@ class DeviceNames:
         return self._rows.get(*key, _Progress) or _Progress()
 
     def _has_all_names(self, progress: _Progress) -> bool:
-        """Return whether the index of names is complete. An earlier version, which had no other, may have completed it."""
+        """Return whether the index of names is complete.
+
+        An earlier version, which had no other, may have completed it.
+        """
         return progress.is_complete or self._progress(row_keys.DYNAMO_NAMES_PROGRESS).is_complete
 
     def _devices(self, names: list[_Name]) -> list[DeviceRow]:

@@ -19,7 +19,9 @@ from edgetrain.storage.rows import TableRows
 
 
 class DeviceStore(Protocol):
-    """The device store that the API and the command line use. Each method raises `TransientError` if a retry may succeed."""
+    """The device store that the API and the command line use.
+    Each method raises `TransientError` if a retry may succeed.
+    """
 
     @property
     def names(self) -> DeviceNames:
@@ -99,7 +101,10 @@ class DeviceStore(Protocol):
         ...
 
     def put_report(self, row: ReportRow, state: DeviceState | None = None) -> None:
-        """Store a device's latest report, by which it joins the task's devices. A changed `state` goes into its history."""
+        """Store a device's latest report, by which it joins the task's devices.
+
+        A changed `state` goes into its history.
+        """
         ...
 
     def reports(self, device: str | None = None) -> list[ReportRow]:
@@ -119,7 +124,9 @@ class DeviceStore(Protocol):
         ...
 
     def fail(self, task: str, device: str, failure: VersionFailure) -> tuple[bool, int]:
-        """Record that a version failed on a device. Return whether this was new, and on how many devices it has failed in that roll-out.
+        """Record that a version failed on a device.
+
+        Return whether this was new, and on how many devices it has failed in that roll-out.
 
         Counting ends at the number that halts any roll-out.
         """

@@ -27,7 +27,9 @@ from edgetrain.storage.base import ObjectStore
 def enrol(
     devices: DeviceStore, publisher: Publisher, name: str, api: str | None, now: datetime, count: int | None = None
 ) -> EnrolmentDocument:
-    """Create a code with which one device can enrol under this name within an hour. Only the SHA-256 of the code is stored.
+    """Create a code with which one device can enrol under this name within an hour.
+
+    Only the SHA-256 of the code is stored.
 
     With a `count`, that many devices can use it. Each gets the name, followed by the beginning of its id.
 
@@ -54,7 +56,10 @@ def add_code(
     *,
     count: int | None = None,
 ) -> str:
-    """Create and store the code of a device or a site. It begins with the `mark`, and cancels the earlier codes of that name."""
+    """Create and store the code of a device or a site.
+
+    It begins with the `mark`, and cancels the earlier codes of that name.
+    """
     key = publisher.public_key()
     code = mark + new_code(key)[len(mark) :]
     row = EnrolmentRow(
@@ -138,7 +143,8 @@ def task_for_sites(data: ObjectStore, models: ObjectStore, task: str) -> Invited
 def _check_fleet(name: str, count: object) -> None:
     if not isinstance(count, int) or not 1 <= count <= limits.MAX_DEVICES_PER_CODE:
         raise UsageError(
-            f"the count is {count!r}: expected 1 to {limits.MAX_DEVICES_PER_CODE:,} devices. For more, create codes with other names"
+            f"the count is {count!r}: expected 1 to {limits.MAX_DEVICES_PER_CODE:,} devices. "
+            "For more, create codes with other names"
         )
     if not is_id(f"{name}-{'0' * limits.FLEET_NAME_DIGITS}"):
         raise UsageError(f"the name {name} leaves no room for the digits that each device adds: expected a shorter one")

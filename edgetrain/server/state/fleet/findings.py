@@ -12,7 +12,9 @@ from edgetrain.storage.rows import TableRows
 
 @dataclass(frozen=True)
 class FindingStore:
-    """Only WatchFleet uses these rows. They keep checksums of the causes, and nothing is written while those stay the same."""
+    """Only WatchFleet uses these rows.
+    They keep checksums of the causes, and nothing is written while those stay the same.
+    """
 
     rows: TableRows
 

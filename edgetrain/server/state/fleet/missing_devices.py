@@ -15,7 +15,9 @@ MAX_NAMED: Final = 20
 
 
 def read_awaited_clients(store: TicketStore, row: OpenRound, among: Collection[str] | None) -> list[CheckIn]:
-    """Return the clients that have asked for the task's work; none in a large fleet, where others take an absent one's seat."""
+    """Return the clients that have asked for the task's work;
+    none in a large fleet, where others take an absent one's seat.
+    """
     clients = [*islice(store.all_checked_in(row.task), limits.MAX_AWAITED_CLIENTS + 1)]
     if len(clients) > limits.MAX_AWAITED_CLIENTS:
         return []

@@ -99,7 +99,9 @@ class MonitoringStore:
         return list(self._rows.all(row_keys.DYNAMO_SOURCES, SourceRow, prefix))
 
     def find_sources(self, reports: Iterable[ReportRow]) -> dict[tuple[str, str], SourceRow]:
-        """Return by device and task the last judgement with the version that each report names, if the device shares counts."""
+        """Return by device and task the last judgement with the version that each report names,
+        if the device shares counts.
+        """
         wanted = [
             (row_keys.DYNAMO_SOURCES, row_keys.dynamo_source(row.device, row.report.task, row.report.version))
             for row in reports
@@ -119,7 +121,9 @@ class MonitoringStore:
                 self._rows.delete(row_keys.DYNAMO_SOURCES, row_keys.dynamo_source(source, row.task, row.version))
 
     def accept_outside(self, forgotten: SourceRow) -> None:
-        """Let a source whose counts were deleted start again, with those columns accepted that were outside the training data."""
+        """Let a source whose counts were deleted start again,
+        with those columns accepted that were outside the training data.
+        """
         faults = forgotten.drift.faults if forgotten.drift else None
         names = {*forgotten.accepted, *(one.name for one in faults or () if one.kind == "outside")}
         if names:
@@ -154,7 +158,9 @@ class MonitoringStore:
         self._rows.delete(row_keys.DYNAMO_DUE_JUDGEMENTS, key, known=due)
 
     def add_drift(self, task: str, point: DriftPoint) -> None:
-        """Store a judgement of a version's sources for a week, and a second time for longer if it is the worst of its day."""
+        """Store a judgement of a version's sources for a week,
+        and a second time for longer if it is the worst of its day.
+        """
         partition = row_keys.dynamo_drift(task, point.version)
         expiry = _add_days(point.at, limits.MONITORING_DAYS)
 
@@ -186,12 +192,18 @@ class MonitoringStore:
         return list(self._rows.all(row_keys.DYNAMO_ATTENTION, Attention))
 
     def set_attention(self, attention: Attention) -> None:
-        """Store something that needs attention, with one PutItem. It replaces that of the same task, kind and version."""
+        """Store something that needs attention, with one PutItem.
+
+        It replaces that of the same task, kind and version.
+        """
         key = row_keys.dynamo_task_entry(attention.task, attention.kind, attention.version or 0)
         self._rows.put(row_keys.DYNAMO_ATTENTION, key, attention)
 
     def renew_attention(self, attention: Attention) -> None:
-        """Store something that needs attention. It keeps the `since` of the entry that it replaces, if both are equally alarming."""
+        """Store something that needs attention.
+
+        It keeps the `since` of the entry that it replaces, if both are equally alarming.
+        """
 
         def keep_start(known: Attention | None) -> Attention:
             if known is None or known.is_alarming != attention.is_alarming:

@@ -1,4 +1,7 @@
-"""Check the name that a device, a fleet or a site is to get. Functions without the library for signatures import this, too."""
+"""Check the name that a device, a fleet or a site is to get.
+
+Functions without the library for signatures import this, too.
+"""
 
 from edgetrain.errors import NameTaken, UsageError
 from edgetrain.ids import is_id

@@ -1,7 +1,9 @@
-"""The index of the private rounds that a task's devices have taken part in, so that no request reads all check-ins (ADR 19).
+"""The index of the private rounds that a task's devices have taken part in,
+so that no request reads all check-ins (ADR 19).
 
-A budget depends only on the busiest device. So one row keeps the rounds of the devices that no other one equals or exceeds in every
-run. If these are too many, two are replaced by their maximum in each run, which can only overstate epsilon.
+A budget depends only on the busiest device.
+So one row keeps the rounds of the devices that no other one equals or exceeds in every run.
+If these are too many, two are replaced by their maximum in each run, which can only overstate epsilon.
 """
 
 from collections.abc import Iterable
@@ -32,17 +34,26 @@ class PrivateRounds:
         self._rows = rows
 
     def add(self, task: str, device: CheckIn, *, new_run: str | None = None) -> None:
-        """Add a device's charges, before it gets its ticket. `new_run` has had no ticket before. Most calls only read."""
+        """Add a device's charges, before it gets its ticket.
+
+        `new_run` has had no ticket before. Most calls only read.
+        """
         self._change(task, [device.rounds_by_run], [] if new_run is None else [new_run])
 
     def read(self, budget: PrivacyBudget) -> list[DeviceRounds]:
-        """Return rounds that no device exceeds. A run that is not in the index counts with all that a device could have had."""
+        """Return rounds that no device exceeds.
+
+        A run that is not in the index counts with all that a device could have had.
+        """
         row = self._read_row(budget.task)
         unknown = {share.run_id: share.rounds_of_a_device for share in budget.runs if share.run_id not in row.runs}
         return [{**rounds, **unknown} for rounds in row.devices or ({},)]
 
     def complete(self, budget: PrivacyBudget) -> None:
-        """Add the runs of earlier releases. This reads all check-ins, and the function that gives tickets must be of this release."""
+        """Add the runs of earlier releases.
+
+        This reads all check-ins, and the function that gives tickets must be of this release.
+        """
         indexed = self._read_row(budget.task).runs
         if runs := [share.run_id for share in budget.runs if share.has_devices and share.run_id not in indexed]:
             clients = self._rows.all(row_keys.dynamo_check_ins(budget.task), CheckIn)

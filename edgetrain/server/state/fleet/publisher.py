@@ -33,7 +33,10 @@ class Publisher:
         return read_public_der(self.kms.get_public_key(KeyId=self.key_id)["PublicKey"])
 
     def sign(self, message: bytes) -> bytes:
-        """Return a signature of the bytes (DER). Sends only their SHA-256, because KMS limits the length of messages."""
+        """Return a signature of the bytes (DER).
+
+        Sends only their SHA-256, because KMS limits the length of messages.
+        """
         digest = hashlib.sha256(message).digest()
         reply = self.kms.sign(KeyId=self.key_id, Message=digest, MessageType="DIGEST", SigningAlgorithm=ALGORITHM)
         signature: bytes = reply["Signature"]

@@ -42,8 +42,8 @@ def lack_of_devices(enrolled: Enrolled, tickets: TicketStore, wanted: RunInput, 
     if known == needed:
         return None
     return (
-        f"a round needs {needed} {'device' if needed == 1 else 'devices'}, but the fleet has {known or 'none'} that may train, and "
-        f"browsers cannot train task {wanted.task!r}"
+        f"a round needs {needed} {'device' if needed == 1 else 'devices'}, "
+        f"but the fleet has {known or 'none'} that may train, and browsers cannot train task {wanted.task!r}"
     )
 
 
@@ -53,9 +53,11 @@ def _is_handwriting(spec: TaskSpec) -> bool:
 
 
 def _count_known(enrolled: Enrolled, tickets: TicketStore, task: str, most: int, *, only_devices: bool) -> int:
-    """Count, up to `most`, the devices that may train, and the programs that have asked for the task's work with a user's token.
+    """Count, up to `most`, the devices that may train, and the programs that have asked for the task's work with
+    a user's token.
 
-    An enrolled device counts before it belongs to the task, because it may start later. A large fleet is taken to have enough.
+    An enrolled device counts before it belongs to the task, because it may start later.
+    A large fleet is taken to have enough.
     """
     rows = [*islice(enrolled(), limits.SAMPLED_DEVICES)]
     if len(rows) == limits.SAMPLED_DEVICES:

@@ -28,7 +28,10 @@ def revoke_key(devices: DeviceStore, device: DeviceRow, now: float) -> DeviceRow
 
 
 def revoke_site(sites: SiteStore, devices: DeviceStore, waiting: WaitingTasks, site: SiteRow, now: float) -> None:
-    """Remove a site for the operator. Invitations and key go first: after a failure, no site is listed as gone that still has them."""
+    """Remove a site for the operator.
+
+    Invitations and key go first: after a failure, no site is listed as gone that still has them.
+    """
     devices.codes.cancel(site.name, now, is_site=True)
     devices.revoke(site.device, format_time(now))
     let_leave(sites, devices, waiting, site.name, site.device, now)
@@ -37,7 +40,10 @@ def revoke_site(sites: SiteStore, devices: DeviceStore, waiting: WaitingTasks, s
 def let_leave(
     sites: SiteStore, devices: DeviceStore, waiting: WaitingTasks, site: str, device: str, now: float
 ) -> None:
-    """Mark the site that has joined with this key as gone, and revoke the key. That is last, so that the site can repeat its request."""
+    """Mark the site that has joined with this key as gone, and revoke the key.
+
+    That is last, so that the site can repeat its request.
+    """
 
     def left(row: SiteRow | None) -> SiteRow:
         assert row is not None, "rows of sites are never deleted"  # noqa: S101

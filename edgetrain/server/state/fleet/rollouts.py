@@ -1,7 +1,7 @@
 """Roll model versions out to some or all devices, and back.
 
-The publisher signs an order (`RolloutOrder`) for each roll-out and each rollback. The percentage of devices is stored in the state table
-without a signature, so halting a roll-out needs none.
+The publisher signs an order (`RolloutOrder`) for each roll-out and each rollback.
+The percentage of devices is stored in the state table without a signature, so halting a roll-out needs none.
 """
 
 import base64
@@ -49,7 +49,9 @@ class Rollouts:
         return None if key is None else find_record(self.models, key, Manifest)
 
     def find_on_trial(self, manifest: Manifest) -> Manifest | None:
-        """Return another version that only some of the devices run, and that a roll-out of this one would also replace."""
+        """Return another version that only some of the devices run,
+        and that a roll-out of this one would also replace.
+        """
         current = self.devices.rollout(manifest.task)
         if current is None or current.state != "ROLLING" or current.is_settled:
             return None
@@ -77,11 +79,11 @@ class Rollouts:
     ) -> RolloutDocument:
         """Roll a version out to `percent` of the devices. The others run the previous version.
 
-        Signs the version's manifest if necessary. Rolling out a halted version starts a new roll-out. Without a `comparison` with
-        the version that it replaces, their published metrics are compared.
+        Signs the version's manifest if necessary. Rolling out a halted version starts a new roll-out.
+        Without a `comparison` with the version that it replaces, their published metrics are compared.
 
-        A `plan` takes the place of `percent`. The same version with the same plan keeps its progress. `at_least_one` raises a
-        `percent` that selects no device.
+        A `plan` takes the place of `percent`. The same version with the same plan keeps its progress.
+        `at_least_one` raises a `percent` that selects no device.
 
         Raises:
             ModelNotFound: the version cannot be run.
@@ -110,7 +112,8 @@ class Rollouts:
         def changed(current: Rollout | None) -> Rollout:
             refuse_deleted_version(self.models.get, manifest.task, manifest.version)
             if current is not None and current.state == "ROLLING" and current.ordered.version == manifest.version:
-                # The order is renewed, because the stored one may come from a backup and be older than what devices have seen.
+                # The order is renewed, because the stored one may come from a backup and be older than what
+                # devices have seen.
                 first = current.first_order
                 rollout = self._sign_order(current, first.task, first.version, first.previous, first=first)
             else:
@@ -129,7 +132,8 @@ class Rollouts:
         return done.model_copy(update={**remarks, "comparison": comparison})
 
     def roll_back(self, task: str, sequence: int | None = None) -> RolloutDocument:
-        """Return all devices to the version before the task's last roll-out, which has to have this `sequence` if one is given.
+        """Return all devices to the version before the task's last roll-out,
+        which has to have this `sequence` if one is given.
 
         Raises:
             UsageError: there is no previous version.
@@ -162,7 +166,9 @@ class Rollouts:
         return done.model_copy(update={"warning": warn_about(manifest, None, caveats)})
 
     def sign_earlier(self, say: Callable[[str], None]) -> None:
-        """Sign for devices the versions that earlier releases have rolled out, and have signed only with the names of their sites."""
+        """Sign for devices the versions that earlier releases have rolled out,
+        and have signed only with the names of their sites.
+        """
         orders = [rollout.ordered for rollout in self.devices.rollouts()]
         for task, version in ((one.task, number) for one in orders for number in (one.version, one.previous) if number):
             key = partial(keys.model_file, task, version)
@@ -178,7 +184,10 @@ class Rollouts:
                     say(f"signed version {version} of task {task} for devices, without the names of its sites")
 
     def _find_candidates(self, task: str) -> Candidates:
-        """Return a task's devices. Before any has come, those that have enrolled and not started yet stand in for them."""
+        """Return a task's devices.
+
+        Before any has come, those that have enrolled and not started yet stand in for them.
+        """
         record = self.devices.task_devices
         own = record.sample(task, self.now().timestamp()).candidates
         return own if own.total else record.find_newcomers()
@@ -192,7 +201,10 @@ class Rollouts:
         *,
         first: RolloutOrder | None = None,
     ) -> Rollout:
-        """Return a roll-out with a new signed order, for `set_percent`. If that renews a `first` one, the same devices stay selected."""
+        """Return a roll-out with a new signed order, for `set_percent`.
+
+        If that renews a `first` one, the same devices stay selected.
+        """
         order = RolloutOrder(
             task=task,
             sequence=max(1 if current is None else current.ordered.sequence + 1, int(self.now().timestamp())),
@@ -220,7 +232,9 @@ class Rollouts:
         comparison: Comparison | None,
         candidates: Candidates,
     ) -> Rollout:
-        """Return a roll-out at its plan's first stage, widened to one device, or at the stage that the same plan has reached."""
+        """Return a roll-out at its plan's first stage, widened to one device,
+        or at the stage that the same plan has reached.
+        """
         if current and current.number == rollout.number and current.stages and current.stages.plan == plan:
             stages = current.stages
             percent = current.percent
@@ -265,7 +279,9 @@ def _mark_needs(
     *,
     averages: bool = False,
 ) -> Rollout:
-    """Mark the versions of a roll-out that not every device can run: those marked in the `current` one, and a `new` one."""
+    """Mark the versions of a roll-out that not every device can run: those marked in the `current` one,
+    and a `new` one.
+    """
     not_detectors = {*((current and current.not_detectors) or ())}
     onnx = {*((current and current.onnx_models) or ())}
     if new is not None and new.has_trainer:
@@ -307,7 +323,9 @@ def _find_least_percent(rollout: Rollout, candidates: Candidates) -> int:
 
 
 def _find_fallback(current: Rollout | None, version: int) -> int | None:
-    """Return the version for the other devices: that of the current roll-out if it is settled, else its previous version."""
+    """Return the version for the other devices: that of the current roll-out if it is settled,
+    else its previous version.
+    """
     if current is None:
         return None
     settled = current.settled_version

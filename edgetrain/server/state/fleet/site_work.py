@@ -13,7 +13,9 @@ AT_ONCE: Final = 16
 
 
 def hand_out(store: SiteStore, wake: Wake, jobs: Mapping[str, SiteJob]) -> bool:
-    """Record each site's job in one run, and wake the site. Sites that have done the same work before keep their results.
+    """Record each site's job in one run, and wake the site.
+
+    Sites that have done the same work before keep their results.
 
     Returns whether all sites are at work, so that the last answer will find all others.
 
@@ -65,7 +67,9 @@ def outcomes_of(store: SiteStore, terms: SiteTerms) -> tuple[SiteOutcome, ...]:
 
 
 def is_over(job: SiteJob, outcomes: Collection[SiteOutcome]) -> bool:
-    """Return whether there is no reason to wait for work with these outcomes: all have ended, or peers lack one of them for good."""
+    """Return whether there is no reason to wait for work with these outcomes:
+    all have ended, or peers lack one of them for good.
+    """
     return all(one.has_ended for one in outcomes) or (_needs_all(job) and any(one.is_gone for one in outcomes))
 
 
@@ -80,7 +84,10 @@ def end_wait_if_done(store: SiteStore, waiting: WaitingTasks, job: SiteJob) -> N
 
 
 def stop_waiting_for(store: SiteStore, waiting: WaitingTasks, site: str, now: float) -> None:
-    """End the unanswered work of a site whose row says that it has left or is suspended. After a failure, repeat the call."""
+    """End the unanswered work of a site whose row says that it has left or is suspended.
+
+    After a failure, repeat the call.
+    """
 
     def gone(known: SiteJob, stored: SiteJob | None) -> SiteJob:
         job = stored or known

@@ -16,7 +16,8 @@ from edgetrain.storage.rows import TableRows
 if TYPE_CHECKING:
     from mypy_boto3_lambda import LambdaClient
 
-#: Sends a message to the function with this ARN, and returns what prevents that, or None. Without a message it only tries.
+#: Sends a message to the function with this ARN, and returns what prevents that, or None.
+#: Without a message it only tries.
 Wake = Callable[[str, WakeMessage | None], Obstacle | None]
 #: Lambda's errors. In an opt-in region that the caller's account has not enabled, AWS does not know its credentials.
 OBSTACLE_OF: Final[dict[str, Obstacle]] = {
@@ -76,7 +77,10 @@ def _expiry(job: SiteJob) -> float:
 
 
 def waking(client_in: "Callable[[str], LambdaClient]") -> Wake:
-    """Return a function that wakes sites by asynchronous invocations. `client_in` returns Lambda's client for a region."""
+    """Return a function that wakes sites by asynchronous invocations.
+
+    `client_in` returns Lambda's client for a region.
+    """
 
     def wake(function: str, message: WakeMessage | None) -> Obstacle | None:
         client = client_in(region_of(function))

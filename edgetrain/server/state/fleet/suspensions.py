@@ -12,7 +12,10 @@ from edgetrain.server.state.waiting import WaitingTasks
 
 
 def restore_client(tickets: TicketStore, tasks: Iterable[str], client: str) -> tuple[str, ...]:
-    """Lift a client's suspensions after refused updates, and reset its counts of them. Return the tasks in which it had one."""
+    """Lift a client's suspensions after refused updates, and reset its counts of them.
+
+    Return the tasks in which it had one.
+    """
     rows = {task: tickets.checked_in(task, client) for task in tasks}
     suspended = tuple(task for task, row in rows.items() if row is not None and row.set_aside_at is not None)
     for task in suspended:

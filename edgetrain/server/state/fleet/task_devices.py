@@ -1,7 +1,8 @@
 """The record of a task's devices: those that have recently reported on it, or asked for its work (ADR 86).
 
-It consists of the task's check-ins and an index of its reports. No counter is kept: each answer comes from these rows and the devices'
-own, so retries, revocations and suspensions cannot falsify it. Ids are hashes, so the first rows are a random sample of a large fleet.
+It consists of the task's check-ins and an index of its reports. No counter is kept:
+each answer comes from these rows and the devices' own, so retries, revocations and suspensions cannot falsify it.
+Ids are hashes, so the first rows are a random sample of a large fleet.
 """
 
 import zlib
@@ -49,7 +50,9 @@ class _Progress(Contract):
 
 @dataclass(frozen=True)
 class TaskDevice:
-    """One of a task's devices, with its latest report on the task and its latest request for work. It has at least one of them."""
+    """One of a task's devices, with its latest report on the task and its latest request for work.
+    It has at least one of them.
+    """
 
     row: DeviceRow
     report: ReportRow | None
@@ -114,7 +117,9 @@ class _Ids:
 
 
 class TaskDevices:
-    """The record in one table. Revoked devices, sites and browsers are not in it. Methods raise `TransientError` if a retry may succeed."""
+    """The record in one table. Revoked devices, sites and browsers are not in it.
+    Methods raise `TransientError` if a retry may succeed.
+    """
 
     def __init__(self, rows: TableRows) -> None:
         self._rows = rows
@@ -124,7 +129,9 @@ class TaskDevices:
         return self.sample(task, now).count
 
     def sample(self, task: str, now: float, *, size: int = limits.SAMPLED_DEVICES) -> DeviceSample:
-        """Return the first `size` devices that report and the first `size` that ask for work, with the numbers of all."""
+        """Return the first `size` devices that report and the first `size` that ask for work,
+        with the numbers of all.
+        """
         pages = self._read_ids(task, size, None)
         devices = self.find(task, {device for page in pages for device in page.ids}, now)
 
@@ -143,7 +150,10 @@ class TaskDevices:
     def page(
         self, task: str, now: float, *, limit: int, after: str | None = None
     ) -> tuple[list[TaskDevice], str | None]:
-        """Return at most `limit` devices by id, and the `after` of the next page, if any. Also a page before the last may be short."""
+        """Return at most `limit` devices by id, and the `after` of the next page, if any.
+
+        Also a page before the last may be short.
+        """
         pages = self._read_ids(task, limit, after)
         last = min((page.last for page in pages if page.last is not None), default=None)
         ids = sorted({device for page in pages for device in page.ids if last is None or device <= last})
@@ -182,7 +192,10 @@ class TaskDevices:
         return (device for device, _ in rows)
 
     def find_newcomers(self) -> Candidates:
-        """Return the enrolled devices that have not reported on any task. This also needs the grant to query the devices."""
+        """Return the enrolled devices that have not reported on any task.
+
+        This also needs the grant to query the devices.
+        """
         rows, last = self._rows.page(row_keys.DYNAMO_DEVICES, DeviceRow, limit=limits.SAMPLED_DEVICES)
         reports, has_more = self._rows.page(row_keys.DYNAMO_REPORTS, ReportRow, limit=limits.SAMPLED_DEVICES)
         if has_more:
@@ -192,7 +205,10 @@ class TaskDevices:
         return Candidates(ids, estimate_count(len(ids), last))
 
     def add(self, report: ReportRow, state: DeviceState | None = None) -> None:
-        """Let a device join the task on which it reports, and add its `state` to its history if that has changed. Most calls only read."""
+        """Let a device join the task on which it reports, and add its `state` to its history if that has changed.
+
+        Most calls only read.
+        """
         partition = row_keys.dynamo_reporters(report.report.task)
         at = _read_time(report)
         known = self._rows.get(partition, report.device, Reporter)
@@ -232,7 +248,10 @@ class TaskDevices:
         return self._rows.get(*row_keys.DYNAMO_REPORTERS_PROGRESS, _Progress) or _Progress()
 
     def _read_ids(self, task: str, limit: int, after: str | None) -> Sequence[_Ids]:
-        """Read a page of the index and one of the check-ins. Until the index is complete, also one of all tasks' reports."""
+        """Read a page of the index and one of the check-ins.
+
+        Until the index is complete, also one of all tasks' reports.
+        """
         reporters, last = self._rows.page(row_keys.dynamo_reporters(task), Reporter, limit=limit, after=after)
         pages = [_Ids(frozenset(one.device for one in reporters), last), self._read_check_ins(task, limit, after)]
         if not self._read_progress().is_complete:
@@ -260,7 +279,10 @@ class TaskDevices:
 
 
 def estimate_count(found: int, last: str | None) -> int:
-    """Return how many devices of a kind there are, if `found` of them have ids up to `last`. None stands for the highest id."""
+    """Return how many devices of a kind there are, if `found` of them have ids up to `last`.
+
+    None stands for the highest id.
+    """
     if last is None:
         return found
     share = 1.0  # of all possible ids, up to `last`

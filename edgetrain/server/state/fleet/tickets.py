@@ -26,7 +26,8 @@ ROUND = "round"
 GIVEN = "given"
 RECEIVED = "received"
 CLOSED = "closed"
-#: Further ones: the seats that tickets have freed, and when these were last counted. Next to a ticket: its last heartbeat.
+#: Further ones: the seats that tickets have freed, and when these were last counted.
+#: Next to a ticket: its last heartbeat.
 FREED = "freed"
 SWEPT = "swept"
 SEEN = "seen"
@@ -35,7 +36,8 @@ NAMES: Final = {f"#{name}": name for name in (BODY, EXPIRES, ROUND, GIVEN, RECEI
 #: How long a round's row is kept after its deadline. Every poll reads it.
 KEPT_SECONDS: Final = 86_400
 CONDITION_FAILED: Final = "ConditionalCheckFailed"
-#: The longest pause before the first retry of a write that has met a transaction is twice this; it doubles again each time.
+#: The longest pause before the first retry of a write that has met a transaction is twice this;
+#: it doubles again each time.
 CONFLICT_SECONDS: Final = 0.02
 
 
@@ -69,7 +71,9 @@ class Opened:
 
 
 class TicketStore(Protocol):
-    """The tickets as the steps of a round and the API use them. Each method raises `TransientError` if a retry may succeed."""
+    """The tickets as the steps of a round and the API use them.
+    Each method raises `TransientError` if a retry may succeed.
+    """
 
     @property
     def pollers(self) -> Pollers:
@@ -100,13 +104,19 @@ class TicketStore(Protocol):
         ...
 
     def add_browser(self, person: str, client: str, now: float, until: float) -> int:
-        """Record a new browser of a person until the time `until`. Return how many of the person's browsers are recorded now."""
+        """Record a new browser of a person until the time `until`.
+
+        Return how many of the person's browsers are recorded now.
+        """
         ...
 
     # --- open rounds
 
     def open(self, row: OpenRound) -> Opened:
-        """Open a round for devices. A round that was open already keeps its secret and its numbers, and a closed one stays closed."""
+        """Open a round for devices.
+
+        A round that was open already keeps its secret and its numbers, and a closed one stays closed.
+        """
         ...
 
     def openings(self, task: str) -> tuple[Opened, ...]:
@@ -122,15 +132,22 @@ class TicketStore(Protocol):
         ...
 
     def free_seat(self, row: OpenRound) -> None:
-        """Let another client have the seat of a ticket that was handed back, declined or refused, without waiting for a sweep."""
+        """Let another client have the seat of a ticket that was handed back, declined or refused,
+        without waiting for a sweep.
+        """
         ...
 
     def sweep(self, opened: Opened, now: float, count: Callable[[list[TicketRow]], int]) -> Opened:
-        """Set the freed seats to the `count` of the round's tickets, unless another request has begun that since `opened` was read."""
+        """Set the freed seats to the `count` of the round's tickets,
+        unless another request has begun that since `opened` was read.
+        """
         ...
 
     def close(self, task: str, run_id: str, place: float) -> int:
-        """Close the round at this `OpenRound.place` for good: nothing more counts. Return how many have counted (0 if the row is gone)."""
+        """Close the round at this `OpenRound.place` for good: nothing more counts.
+
+        Return how many have counted (0 if the row is gone).
+        """
         ...
 
     # --- tickets
@@ -154,7 +171,10 @@ class TicketStore(Protocol):
         ...
 
     def mark_seen(self, run_id: str, round_number: int, ticket: str, seen_at: float) -> bool:
-        """Store `TicketRow.seen_at`, and return whether that has changed it. The row stays as it is, so that `count` is not disturbed."""
+        """Store `TicketRow.seen_at`, and return whether that has changed it.
+
+        The row stays as it is, so that `count` is not disturbed.
+        """
         ...
 
     def count(self, opened: OpenRound, ticket: str, checked: TicketRow, receipt: Receipt) -> bool:
@@ -248,7 +268,8 @@ class DynamoTickets:
         return self.opened(row.task, row.run_id) or known
 
     def _restore(self, row: OpenRound) -> Opened:
-        """Return a round with the secret and the numbers of its earlier openings, if any: its row may have expired since then.
+        """Return a round with the secret and the numbers of its earlier openings, if any:
+        its row may have expired since then.
 
         With another secret, a device whose update has counted would get a second ticket.
         """
@@ -260,7 +281,9 @@ class DynamoTickets:
         return Opened(row.model_copy(update={"secret": first.secret}), len(own), received, closed=False)
 
     def openings(self, task: str) -> tuple[Opened, ...]:
-        """See `TicketStore`. The query is not strongly consistent, which halves its price: a client that misses a round asks again."""
+        """See `TicketStore`. The query is not strongly consistent, which halves its price:
+        a client that misses a round asks again.
+        """
         items = self._rows.items(row_keys.dynamo_open(task), is_consistent=False)
         return tuple(_opened(item) for item in items if item["SK"]["S"] != row_keys.DYNAMO_FLEET)
 
@@ -286,7 +309,9 @@ class DynamoTickets:
         self._update(row.task, row.run_id, "ADD #freed :one", values, condition="#round = :round")
 
     def sweep(self, opened: Opened, now: float, count: Callable[[list[TicketRow]], int]) -> Opened:
-        """See `TicketStore`. Each sweep counts anew, so it corrects a seat that was freed twice, or by a client that has come back."""
+        """See `TicketStore`. Each sweep counts anew, so it corrects a seat that was freed twice,
+        or by a client that has come back.
+        """
         row = opened.round
         times = {":now": {"N": repr(now)}, ":round": {"N": str(row.place)}}
         is_own = self._update(
@@ -319,7 +344,9 @@ class DynamoTickets:
         return closed.received if closed is not None and closed.round.place == place else 0
 
     def _update(self, task: str, run_id: str, expression: str, values: dict[str, Any], *, condition: str) -> bool:
-        """Change an open round's row in place, which allows concurrent changes; return whether the condition was met."""
+        """Change an open round's row in place, which allows concurrent changes;
+        return whether the condition was met.
+        """
         return self._despite_conflicts(
             lambda: self._rows.update_item(
                 row_keys.dynamo_open(task),
@@ -389,7 +416,10 @@ class DynamoTickets:
         return True
 
     def _despite_conflicts(self, write: Callable[[], Result]) -> Result:
-        """Write to a round's or a ticket's row. DynamoDB refuses that while the transaction of `count` holds the row, so it is retried."""
+        """Write to a round's or a ticket's row.
+
+        DynamoDB refuses that while the transaction of `count` holds the row, so it is retried.
+        """
         for attempt in range(1, CHANGES):
             try:
                 return write()
@@ -400,7 +430,10 @@ class DynamoTickets:
         return write()
 
     def _counting(self, opened: OpenRound, ticket: str, checked: TicketRow, receipt: Receipt) -> Sequence[Any]:
-        """Build the transaction. Its conditions: the round is open, needs another update, and the ticket is unchanged."""
+        """Build the transaction.
+
+        Its conditions: the round is open, needs another update, and the ticket is unchanged.
+        """
         counted = checked.model_copy(update={"state": "COUNTED", "receipt": receipt})
         tickets = row_keys.dynamo_tickets(opened.run_id, opened.round)
         adding = "ADD #received :one"

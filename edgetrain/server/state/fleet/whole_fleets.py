@@ -44,7 +44,9 @@ def revoke_page(devices: DeviceStore, fleet: str, now: float, after: str | None)
 def restore_page(
     devices: DeviceStore, tickets: TicketStore, tasks: Sequence[str], fleet: str, after: str | None
 ) -> ChangedPage:
-    """Lift the suspensions of a page of a fleet's devices: those by an operator, and in these tasks those after refused updates."""
+    """Lift the suspensions of a page of a fleet's devices:
+    those by an operator, and in these tasks those after refused updates.
+    """
 
     def restore(row: DeviceRow) -> None:
         restore_client(tickets, tasks, row.device)
@@ -54,7 +56,10 @@ def restore_page(
 
 
 def _close(devices: DeviceStore, fleet: str, now: float, after: str | None) -> None:
-    """Cancel the code before the first page is read. A device that enrols meanwhile is in a page, or finds it cancelled."""
+    """Cancel the code before the first page is read.
+
+    A device that enrols meanwhile is in a page, or finds it cancelled.
+    """
     if after is None:
         devices.codes.cancel(fleet, now, is_site=False)
 

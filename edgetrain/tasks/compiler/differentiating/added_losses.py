@@ -1,7 +1,7 @@
 """Exclude a batch's padding from the losses that layers add with `add_loss`.
 
-The padding is made copies of the first example. With L the layer's loss for this batch, F that for a batch of only such copies, and s the
-share of real examples, their sum is L - (1 - s) F, and their mean is that divided by s.
+The padding is made copies of the first example. With L the layer's loss for this batch, F that for a batch of only such
+copies, and s the share of real examples, their sum is L - (1 - s) F, and their mean is that divided by s.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -22,12 +22,17 @@ SEED: Final = 23
 
 
 def filled(x: Tensor, examples: Tensor) -> Tensor:
-    """Replace padding by the first example: for zeros some layers return NaN. `examples` [batch] is 1 for an example and 0 for padding."""
+    """Replace padding by the first example: for zeros some layers return NaN.
+
+    `examples` [batch] is 1 for an example and 0 for padding.
+    """
     return tf.where(tf.reshape(examples > 0, [-1] + [1] * (len(x.shape) - 1)), x, x[:1])
 
 
 def summing(model: Any, own_layers: Sequence[Any]) -> dict[int, list[bool]]:
-    """Return for each of these layers that adds losses, by its identity, which of them are sums over the examples, and not means."""
+    """Return for each of these layers that adds losses, by its identity, which of them are sums over the examples,
+    and not means.
+    """
     if not own_layers:
         return {}
     x = np.random.default_rng(SEED).random((2, *model.inputs[0].shape[1:]), np.float32)

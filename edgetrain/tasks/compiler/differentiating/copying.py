@@ -9,9 +9,11 @@ from edgetrain.tasks.tensorflow_internals import add_operation
 
 Tensor = Any
 Operation = Any
-#: Computes an operator's outputs from its inputs, which are tensors of the new graph. An output that nothing uses may be None.
+#: Computes an operator's outputs from its inputs, which are tensors of the new graph.
+#: An output that nothing uses may be None.
 Replacement = Callable[[Operation, Sequence[Tensor]], Sequence[Tensor]]
-#: Stands for the type of a `BiasAdd` along the second of three axes. Replacing all would rename them, and so change programs' ids.
+#: Stands for the type of a `BiasAdd` along the second of three axes.
+#: Replacing all would rename them, and so change programs' ids.
 BIAS_OF_STEPS: Final = "BiasAddOfSteps"
 #: Examples, steps and channels.
 SERIES_RANK: Final = 3
@@ -25,8 +27,8 @@ def copied(
 ) -> list[Tensor]:
     """Compute `outputs`, tensors of another graph, in the current one.
 
-    `arguments` has a tensor for each placeholder, by name. `replacements` has a function for each type of operator that is not copied
-    unchanged. `known` has the tensors that are computed already, by name.
+    `arguments` has a tensor for each placeholder, by name. `replacements` has a function for each type of operator that
+    is not copied unchanged. `known` has the tensors that are computed already, by name.
     """
     made = dict(known or {})
     for operation in operations_for(outputs, made):

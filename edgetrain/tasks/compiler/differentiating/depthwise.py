@@ -1,7 +1,7 @@
 """Depthwise convolutions with computed weights, and their gradients: sums of a window's elements, each times a weight.
 
-That takes some operators for each element. In a deep network, the elements of a window's row are first put side by side as channels, and
-it takes them only for each row.
+That takes some operators for each element. In a deep network,
+the elements of a window's row are first put side by side as channels, and it takes them only for each row.
 """
 
 from collections.abc import Mapping, Sequence

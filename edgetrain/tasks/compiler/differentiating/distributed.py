@@ -1,4 +1,7 @@
-"""`TimeDistributed` for all steps at once: the steps become examples. Keras calls the inner layer once for each step."""
+"""`TimeDistributed` for all steps at once: the steps become examples.
+
+Keras calls the inner layer once for each step.
+"""
 
 from collections.abc import Callable
 from typing import Any, Final
@@ -15,7 +18,9 @@ PACKAGES: Final = ("convolutional", "pooling", "reshaping", "rnn")
 
 
 def is_by_example(layer: Any) -> bool:
-    """Return whether a layer is a `TimeDistributed` whose results do not depend on which examples are in a batch together."""
+    """Return whether a layer is a `TimeDistributed` whose results do not depend on which examples are in a
+    batch together.
+    """
     return type(layer) is layers.TimeDistributed and all(
         (type(inner) in BY_EXAMPLE or package_of(inner) in PACKAGES or _is_plain_dropout(inner))
         and getattr(inner, "activity_regularizer", None) is None

@@ -21,7 +21,8 @@ def _relu_gradient(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[T
 
 
 def _add_bias(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  # noqa: ARG001
-    """Add a bias to the steps of a series without `BiasAdd`, which the converter has only for images if the channels come first.
+    """Add a bias to the steps of a series without `BiasAdd`,
+    which the converter has only for images if the channels come first.
 
     Keras adds two series of one channel in this way, if a batch has a single example.
     """
@@ -30,7 +31,10 @@ def _add_bias(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor
 
 
 def _erfc(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  # noqa: ARG001
-    """Return 1 - erf(x), which a GELU needs: M. Abramowitz, I. A. Stegun: "Handbook of Mathematical Functions" (1964), 7.1.26."""
+    """Return 1 - erf(x), which a GELU needs: M.
+
+    Abramowitz, I. A. Stegun: "Handbook of Mathematical Functions" (1964), 7.1.26.
+    """
     (x,) = inputs
     return [1.0 - _erf_of(x)]
 

@@ -17,7 +17,8 @@ def loss_and_derivative(
     learning_rate: Tensor,
     factors: Tensor | None = None,
 ) -> tuple[Tensor, Tensor, Tensor]:
-    """Return the output in rows, the masked mean of the loss, and learning_rate * its derivative with respect to these rows.
+    """Return the output in rows, the masked mean of the loss,
+    and learning_rate * its derivative with respect to these rows.
 
     `factors` [batch, *steps] are the weights of the labels, and 0 for the batch's padding.
     """

@@ -1,7 +1,8 @@
 """Turn a scan into loops, and do outside them what is faster for all steps at once.
 
-Before the loops, that is all work on weights alone, and the products of weights with sequences. After them, it is the gradients of large
-weights. See J. Appleyard, T. Kočiský, P. Blunsom: "Optimizing Performance of Recurrent Neural Networks on GPUs" (2016).
+Before the loops, that is all work on weights alone, and the products of weights with sequences.
+After them, it is the gradients of large weights. See J. Appleyard, T.
+Kočiský, P. Blunsom: "Optimizing Performance of Recurrent Neural Networks on GPUs" (2016).
 """
 
 from collections import Counter
@@ -100,7 +101,8 @@ class _Loop:
             known = {name: _inside(value) for name, value in self._fixed.items() if name in read}
             known |= {name: tf.gather(value, position) for name, value in self._whole.items() if name in read}
             new, own, rows = parts(self._copied(ends, known | _named(step.states, states)), states, terms, written)
-            # LiteRT overwrites the states one by one, so a state that only passes to another one needs memory of its own.
+            # LiteRT overwrites the states one by one,
+            # so a state that only passes to another one needs memory of its own.
             new = [
                 value + self._zero if self._may_be_a_state(state) else value
                 for state, value in zip(step.new_states, new, strict=True)
@@ -124,7 +126,9 @@ class _Loop:
         return sum(operation.outputs[0].name in sources for operation in operations_for([tensor])) == 1
 
     def _summed_later(self, terms: Tensors) -> list[Tensor]:
-        """Return the terms that are gradients of matrices, if one product after the loops is faster than one in each step."""
+        """Return the terms that are gradients of matrices,
+        if one product after the loops is faster than one in each step.
+        """
         products = [
             term
             for term in terms
@@ -197,13 +201,18 @@ def _depending(step: Step, sources: Tensors) -> set[str]:
 
 
 def _computed_zero(tensor: Tensor) -> Tensor:
-    """Return a 0 that depends on a tensor, so that the converter neither removes it nor stores blocks of it in the file."""
+    """Return a 0 that depends on a tensor, so that the converter neither removes it nor stores blocks of
+    it in the file.
+    """
     number = tf.reshape(tf.slice(tensor, [0] * tensor.shape.rank, [1] * tensor.shape.rank), [])
     return tf.cast(tf.abs(number) < 0, tf.float32)
 
 
 def _inside(value: Tensor) -> Tensor:
-    """Return a tensor for use in a loop. A constant stays one, because replacements and LiteRT's fastest kernels need that."""
+    """Return a tensor for use in a loop.
+
+    A constant stays one, because replacements and LiteRT's fastest kernels need that.
+    """
     known = tf.get_static_value(value)
     return value if known is None else tf.constant(known, value.dtype)
 

@@ -1,7 +1,7 @@
 """Loops that write a row in each step, in a time that is nearly linear in the number of steps.
 
-LiteRT copies all that a loop changes, twice in each pass, so a single loop would copy the rows of all steps in each step. Here an inner
-loop writes a few rows, the loop around it a few of these blocks, and so on.
+LiteRT copies all that a loop changes, twice in each pass, so a single loop would copy the rows of all steps in each
+step. Here an inner loop writes a few rows, the loop around it a few of these blocks, and so on.
 """
 
 from collections.abc import Callable, Sequence
@@ -23,9 +23,12 @@ Body = Callable[[Tensor, Tensors], tuple[Tensors, Tensors]]
 def nested_loops(
     body: Body, first: Tensors, steps: int, shapes: Sequence[Any], filler: Tensor, *, is_reversed: bool
 ) -> tuple[Tensors, Tensors]:
-    """Call `body` with each step's position and the values that it returned before. Return its last values, and its rows [steps, ...].
+    """Call `body` with each step's position and the values that it returned before.
 
-    The rows have these `shapes`. `filler` is any number that is not a constant: the converter would store empty blocks in the file.
+    Return its last values, and its rows [steps, ...].
+
+    The rows have these `shapes`. `filler` is any number that is not a constant:
+    the converter would store empty blocks in the file.
     """
 
     def loops(passes: Sequence[int], begin: Tensor, values: Tensors) -> tuple[Tensors, Tensors]:
@@ -56,7 +59,9 @@ def nested_loops(
 
 
 def passes_for(steps: int) -> list[int]:
-    """Return the passes of each loop, from the outermost one: nearly equal numbers whose product is at least `steps`."""
+    """Return the passes of each loop, from the outermost one:
+    nearly equal numbers whose product is at least `steps`.
+    """
     passes = [1]
     while PASSES ** len(passes) < steps:
         passes.append(1)

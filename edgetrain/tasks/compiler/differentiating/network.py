@@ -107,7 +107,9 @@ class Differentiated:
         noise: Tensor | None = None,
         factors: Tensor | None = None,
     ) -> tuple[Tensor, list[Tensor]]:
-        """Return the masked mean of the loss, and learning_rate * its gradient for each weight; for a statistic its decrease."""
+        """Return the masked mean of the loss, and learning_rate * its gradient for each weight;
+        for a statistic its decrease.
+        """
         arguments = [x, y, mask, learning_rate, *([] if factors is None else [factors]), *weights]
         loss, *gradients = self._step.repeated(
             arguments, {**self._replacements, **Normalizing(mask).replacements, **_random(noise)}
@@ -147,7 +149,9 @@ class Differentiated:
     def _call(
         self, x: Tensor, weights: Sequence[Tensor], *, training: bool
     ) -> tuple[Tensor, dict[int, Tensor], list[Tensor]]:
-        """Return the model's output, its statistics afterwards by their positions, and the regularizers' contributions to the loss."""
+        """Return the model's output, its statistics afterwards by their positions,
+        and the regularizers' contributions to the loss.
+        """
         trained = [weights[place] for place in self._trained]
         others = [weights[other] if isinstance(other, int) else tf.constant(other) for other in self._others]
         answer, after, penalties = self._model.stateless_call(trained, others, x, training=training, return_losses=True)

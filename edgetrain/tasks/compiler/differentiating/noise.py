@@ -1,8 +1,8 @@
 """Random numbers for layers such as Dropout: the host draws them, and passes them to the program in one argument.
 
-A host can draw the same numbers again, so a client's training is repeatable, and LiteRT does not support TensorFlow's own generators. The
-numbers are uniform in [0, 1). Normal ones are computed from them: G. E. P. Box, M. E. Muller: "A Note on the Generation of Random Normal
-Deviates" (1958).
+A host can draw the same numbers again, so a client's training is repeatable, and LiteRT does not support
+TensorFlow's own generators. The numbers are uniform in [0, 1). Normal ones are computed from them: G. E. P. Box, M.
+E. Muller: "A Note on the Generation of Random Normal Deviates" (1958).
 """
 
 import inspect
@@ -24,7 +24,8 @@ NORMAL: Final = ("StatelessRandomNormalV2", "StatelessRandomNormal", "RandomStan
 WHOLE: Final = ("StatelessRandomUniformIntV2", "StatelessRandomUniformInt", "RandomUniformInt")
 #: Less than the smallest positive number that hosts draw; it keeps logarithms finite.
 MIN_DRAW: Final = 2.0**-25
-#: Takes the place of every uniform number in comparisons with Keras. Its sine and cosine are equal, so all normal numbers are, too.
+#: Takes the place of every uniform number in comparisons with Keras.
+#: Its sine and cosine are equal, so all normal numbers are, too.
 CONSTANT: Final = 0.625
 
 
@@ -35,7 +36,9 @@ def numbers_for(operations: Iterable[Operation]) -> int:
 
 @contextmanager
 def constant_noise() -> Iterator[None]:
-    """Make TensorFlow's generators, called eagerly, return what a program computes if all numbers of its `noise` are `CONSTANT`."""
+    """Make TensorFlow's generators, called eagerly, return what a program computes if all numbers of its `noise`
+    are `CONSTANT`.
+    """
 
     def constant(kind: str, draw: Callable[..., Tensor]) -> Callable[..., Tensor]:
         def replacement(*args: Any, **kwargs: Any) -> Tensor:

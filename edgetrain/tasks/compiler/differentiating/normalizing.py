@@ -1,9 +1,11 @@
 """Batch normalisation in deep networks, with few operators.
 
-Keras's own call and its gradient are more than a hundred operators for each layer, which are most of the time of a deep network's build.
+Keras's own call and its gradient are more than a hundred operators for each layer,
+which are most of the time of a deep network's build.
 Here a trace has one operator for a layer and one for its gradient, and the program about thirty.
 
-S. Ioffe, C. Szegedy: "Batch Normalization: Accelerating Deep Network Training by Reducing Internal Covariate Shift" (2015), section 3.
+S. Ioffe, C. Szegedy: "Batch Normalization:
+Accelerating Deep Network Training by Reducing Internal Covariate Shift" (2015), section 3.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -16,7 +18,8 @@ from keras import layers
 from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacement, Tensor, again
 from edgetrain.tasks.keras_internals import layers_within
 
-#: Models with fewer layers build quickly with Keras's operators. They keep those, and so the hashes by which sites have approved them.
+#: Models with fewer layers build quickly with Keras's operators.
+#: They keep those, and so the hashes by which sites have approved them.
 DEEP: Final = 16
 #: The axes of [batch, height, width, channels] over which statistics are taken.
 PIXELS: Final = (0, 1, 2)

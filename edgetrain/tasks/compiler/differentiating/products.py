@@ -1,7 +1,8 @@
 """Matrix products and convolutions with computed weights, and their gradients.
 
-LiteRT's fast kernels do not support convolutions and fully connected layers with computed weights, but are fast at BATCH_MATMUL. So a
-convolution becomes one product with the elements of its window. Layers with constant weights, such as frozen ones, keep Keras's operators.
+LiteRT's fast kernels do not support convolutions and fully connected layers with computed weights,
+but are fast at BATCH_MATMUL. So a convolution becomes one product with the elements of its window.
+Layers with constant weights, such as frozen ones, keep Keras's operators.
 """
 
 from collections.abc import Mapping, Sequence

@@ -26,7 +26,10 @@ def is_recurrent(model: Any) -> bool:
 
 
 def scanning(layer: Any) -> Callable[..., Results]:
-    """Return a replacement of a recurrent layer's `inner_loop`. The layer is unrolled if it says so, or if no scan can do its work."""
+    """Return a replacement of a recurrent layer's `inner_loop`.
+
+    The layer is unrolled if it says so, or if no scan can do its work.
+    """
     inner_loop = layer.inner_loop
     is_unrolled = layer.unroll
 
@@ -76,7 +79,10 @@ def _scanned(layer: Any, cell: Cell, inputs: Any, states: Any, mask: Tensor | No
 def _masked(
     called: Callable[[Tensors, Tensors], tuple[Tensors, Tensors]], count: int, before: Tensors, rows: Tensors
 ) -> tuple[Tensors, Tensors]:
-    """Skip the examples whose last row is 0. Their output is the state after the cell's `count` own ones, or else zeros."""
+    """Skip the examples whose last row is 0.
+
+    Their output is the state after the cell's `count` own ones, or else zeros.
+    """
     after, (output,) = called(before[:count], rows)
     is_kept = rows[-1] > 0
 
@@ -90,7 +96,9 @@ def _masked(
 def _pure_step(
     layer: Any, called: Callable[[Tensors, Tensors], tuple[Tensors, Tensors]], states: Tensors, sequences: Tensors
 ) -> Step | None:
-    """Trace a cell's step. If it does more than compute new states of the same shapes and an output, undo that, and return None."""
+    """Trace a cell's step. If it does more than compute new states of the same shapes and an output, undo that,
+    and return None.
+    """
     scope = get_stateless_scope()
     stores = [scope.state_mapping, *(vars(one) for one in layers_within(layer))]
     before = [dict(store) for store in stores]

@@ -17,13 +17,17 @@ SHAPES: Final = "LiteRT does not support it: use other layers, such as RandomRot
 COLOURS: Final = (
     "LiteRT does not support it: use other layers, such as RandomContrast, AutoContrast and RandomColorJitter"
 )
-WORDS: Final = "LiteRT supports neither lookup tables nor hashes: convert the data before the import, and start the model with numbers"
+WORDS: Final = (
+    "LiteRT supports neither lookup tables nor hashes: convert the data before the import, "
+    "and start the model with numbers"
+)
 LABELS: Final = "it also mixes labels, which are not an input of the model: mix the examples before the import"
 WEIGHTS: Final = (
     "it divides weights that are trained: expected a kernel_regularizer, or a layer that normalizes activations"
 )
 DOUBLES: Final = (
-    "which LiteRT does not support: expected float32. A NumPy number such as np.log(10) makes a tensor float64, so convert "
+    "which LiteRT does not support: expected float32. "
+    "A NumPy number such as np.log(10) makes a tensor float64, so convert "
     'numbers with float(...), and arrays with .astype("float32")'
 )
 #: Keras layers that no program supports, with an alternative.
@@ -52,7 +56,8 @@ def lacking(model: Any, message: str) -> LayerNotSupported:
             return _of_scope(model, name, f"it computes {kind} in float64, {DOUBLES}")
         if f"converting: '{signatures.MEASURE}'" in message and SCOPE not in name:
             return LayerNotSupported(
-                f"a function among the metrics {', '.join(model.own_metrics)} needs TensorFlow's {kind}, which LiteRT lacks"
+                f"a function among the metrics {', '.join(model.own_metrics)} needs TensorFlow's {kind}, "
+                "which LiteRT lacks"
             )
         return _of_scope(model, name, f"LiteRT does not support TensorFlow's {kind}")
     return LayerNotSupported(f"model {model.name!r} cannot be converted for LiteRT: {message.strip().splitlines()[0]}")
@@ -76,7 +81,8 @@ def calls_function(operation: Operation) -> bool:
 
 
 def check_operators(model: Any, operations: Iterable[Operation]) -> None:
-    """Check that no operator calls a function, as branches and loops over tensors do: a program cannot compute its gradient.
+    """Check that no operator calls a function, as branches and loops over tensors do:
+    a program cannot compute its gradient.
 
     Raises:
         LayerNotSupported: one does; the message names its layer.

@@ -1,8 +1,9 @@
 """Scans: a function that is applied to each step of sequences, and passes states from one step to the next.
 
-While a model is traced and differentiated, a scan is one operator, which carries the graph of one step. Its gradient is another scan, in
-the opposite direction: P. J. Werbos: "Backpropagation Through Time: What It Does and How to Do It" (1990). That one gets only the states
-of the first, and computes the rest of a step again. `edgetrain.tasks.compiler.differentiating.loops` turns both into loops.
+While a model is traced and differentiated, a scan is one operator, which carries the graph of one step.
+Its gradient is another scan, in the opposite direction: P. J. Werbos: "Backpropagation Through Time: What
+It Does and How to Do It" (1990). That one gets only the states of the first, and computes the rest of a step again.
+`edgetrain.tasks.compiler.differentiating.loops` turns both into loops.
 """
 
 import hashlib
@@ -30,8 +31,8 @@ Tensors = Sequence[Tensor]
 class Step:
     """One step of a scan, as tensors of a graph of its own.
 
-    `states` and `rows`, one of each sequence, are placeholders. A scan returns the last `new_states`, the `outputs` of all steps, and the
-    sums of `terms` over the steps.
+    `states` and `rows`, one of each sequence, are placeholders.
+    A scan returns the last `new_states`, the `outputs` of all steps, and the sums of `terms` over the steps.
     """
 
     graph: Any
@@ -46,7 +47,10 @@ class Step:
     def of(
         cls, function: Callable[[Tensors, Tensors], tuple[Tensors, Tensors]], states: Tensors, sequences: Tensors
     ) -> Self:
-        """Trace a function from states and rows to new states and outputs. The first axis of the sequences has their steps."""
+        """Trace a function from states and rows to new states and outputs.
+
+        The first axis of the sequences has their steps.
+        """
         graph = FuncGraph("step")
         with graph.as_default():
             before = _like(states)
@@ -125,7 +129,10 @@ def _like(tensors: Tensors, first_axis: int = 0) -> list[Tensor]:
 
 
 def _checksum(step: Step) -> str:
-    """Return the SHA-256 of what a step computes. It is an attribute of the operator, so that a model's fingerprint covers it."""
+    """Return the SHA-256 of what a step computes.
+
+    It is an attribute of the operator, so that a model's fingerprint covers it.
+    """
     total = hashlib.sha256(" ".join(end.name for end in (*step.new_states, *step.outputs, *step.terms)).encode())
     for operation in step.operations:
         total.update(operation.node_def.SerializeToString(deterministic=True))

@@ -1,4 +1,5 @@
-"""A sliding window over the inner axes of a tensor [batch, ..., channels], from which convolutions and pooling are built.
+"""A sliding window over the inner axes of a tensor [batch, ..., channels],
+from which convolutions and pooling are built.
 
 It uses only slices, pads, sums and reshapes, which LiteRT runs fast for any tensor.
 """
@@ -67,7 +68,9 @@ class Windows:
         return self.stops == self.source and prod(self.size) == 1
 
     def along(self, axis: int | None) -> Self:
-        """Return the windows that slide as these do along one axis, or none, and have one element at each position of the others."""
+        """Return the windows that slide as these do along one axis, or none,
+        and have one element at each position of the others.
+        """
 
         def only(own: Extents, others: Extents) -> Extents:
             return tuple(own[at] if at == axis else other for at, other in enumerate(others))
@@ -80,7 +83,10 @@ class Windows:
         )
 
     def seen(self, x: Tensor, outside: float = 0.0) -> list[Tensor]:
-        """Return the input of each window element at all positions: [batch, *stops, channels]. Outside the tensor it is `outside`."""
+        """Return the input of each window element at all positions: [batch, *stops, channels].
+
+        Outside the tensor it is `outside`.
+        """
         if self.is_pointwise:
             return [x]
         lows = [-min(offset[axis] for offset in self.offsets) for axis in range(len(self.source))]
@@ -95,7 +101,8 @@ class Windows:
         return [self._at(x, [place + low for place, low in zip(offset, lows, strict=True)]) for offset in self.offsets]
 
     def returned(self, parts: Sequence[Tensor], *, pads: bool = False) -> Tensor:
-        """Add each element's part to the position that it was read from: the transpose of `seen`, [batch, *source, channels].
+        """Add each element's part to the position that it was read from: the transpose of `seen`, [batch,
+        *source, channels].
 
         The zeros at positions that no element reads are constants of the file, unless an operator `pads` them in.
         """
@@ -112,7 +119,10 @@ class Windows:
         return tf.strided_slice(x, [0, *begin, 0], [x.shape[0], *ends, x.shape[-1]], [1, *self.strides, 1])
 
     def _woven(self, parts: list[tuple[Extents, Tensor]], axis: int, pads: bool) -> Tensor:
-        """Join the parts along `axis` and the following ones. Positions that a stride skips are between those of other elements."""
+        """Join the parts along `axis` and the following ones.
+
+        Positions that a stride skips are between those of other elements.
+        """
         if axis == len(self.source):
             total = parts[0][1]
             for _, part in parts[1:]:

@@ -35,13 +35,17 @@ class Block(Protocol):
         ...
 
     def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:
-        """Return the gradients of the input (None unless `need_input`) and of the weights, given that of the activation."""
+        """Return the gradients of the input (None unless `need_input`) and of the weights,
+        given that of the activation.
+        """
         ...
 
 
 @dataclass
 class RowsBlock:
-    """Converts the input into rows: [batch, height, width, channels] -> [height, width * batch, channels]. Its gradient is not needed."""
+    """Converts the input into rows: [batch, height, width, channels] -> [height, width * batch, channels].
+    Its gradient is not needed.
+    """
 
     shape: ImageShape
     weight_names: tuple[str, ...] = ()

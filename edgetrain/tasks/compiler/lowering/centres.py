@@ -1,16 +1,18 @@
 """The loss of a detector that finds objects by their centres, and its gradient.
 
-X. Zhou, D. Wang, P. Krähenbühl: "Objects as Points" (2019): a map of centres for each class, trained with a focal loss whose penalty is
-smaller near a centre (equation 1), and a box at each centre, trained by its absolute error (equation 3). The bump around a centre has the
-proportions of its object: Z. Liu et al., "Training-Time-Friendly Network for Real-Time Object Detection" (AAAI 2020), equation 2.
+X. Zhou, D. Wang, P. Krähenbühl: "Objects as Points" (2019): a map of centres for each class,
+trained with a focal loss whose penalty is smaller near a centre (equation 1), and a box at each centre,
+trained by its absolute error (equation 3). The bump around a centre has the proportions of its object: Z.
+Liu et al., "Training-Time-Friendly Network for Real-Time Object Detection" (AAAI 2020), equation 2.
 
-With Y the bumps, p = sigmoid(z) and b the predicted boxes, the loss of an image is the sum over all cells and classes of
+With Y the bumps, p = sigmoid(z) and b the predicted boxes,
+the loss of an image is the sum over all cells and classes of
 
     -(1 - p)^2 log p              where Y = 1, that is at an object's centre
     -(1 - Y)^4 p^2 log(1 - p)     elsewhere, but not in a crowd
 
-and BOX_WEIGHT |b - b*| over the cells with a centre; that of a batch is the mean over its images. It is not divided by the number of
-objects, so that the gradients of a batch's parts add up to the batch's.
+and BOX_WEIGHT |b - b*| over the cells with a centre; that of a batch is the mean over its images.
+It is not divided by the number of objects, so that the gradients of a batch's parts add up to the batch's.
 """
 
 from dataclasses import dataclass
@@ -34,8 +36,8 @@ MIN_EXTENT: Final = 1e-4
 class Targets:
     """The target values for a network's output, [height, width, batch, ...].
 
-    `heat`: the bumps, a map for each class; `boxes`: in the network's encoding, in cells with a centre; `centres`: the weight of
-    their errors, 1 in those cells; `counted`: 0 in cells of a crowd.
+    `heat`: the bumps, a map for each class; `boxes`: in the network's encoding, in cells with a centre; `centres`:
+    the weight of their errors, 1 in those cells; `counted`: 0 in cells of a crowd.
     """
 
     heat: Tensor
@@ -46,7 +48,9 @@ class Targets:
 
 @dataclass(frozen=True)
 class Axis:
-    """All objects along one axis, [extent, objects * batch], and the positions of their centres in their cells, [1, objects * batch]."""
+    """All objects along one axis, [extent, objects * batch], and the positions of their centres in their cells, [1,
+    objects * batch].
+    """
 
     bumps: Tensor
     cells: Tensor
@@ -55,7 +59,8 @@ class Axis:
 
 
 def targets_of(objects: Tensor, height: int, width: int, classes: int) -> Targets:
-    """Return the targets for `objects` [batch, most, 6] (see `edgetrain.models.detection.centres`) on a map of height x width cells.
+    """Return the targets for `objects` [batch, most, 6] (see `edgetrain.models.detection.centres`) on a map of height
+    x width cells.
 
     If two objects have their centres in one cell, the box of the first counts.
     """
@@ -95,7 +100,10 @@ def targets_of(objects: Tensor, height: int, width: int, classes: int) -> Target
 
 
 def axis_of(low: Tensor, high: Tensor, extent: int, least_spread: float = 0.0) -> Axis:
-    """Return the objects between `low` and `high`, given as fractions of the image. `least_spread` of a bump is in cells."""
+    """Return the objects between `low` and `high`, given as fractions of the image.
+
+    `least_spread` of a bump is in cells.
+    """
     cells = tf.constant(np.arange(extent, dtype=np.float32).reshape(extent, 1))
     middle = (low + high) * (extent / 2)
     cell = tf.minimum(tf.floor(middle), extent - 1.0)
@@ -116,7 +124,9 @@ def is_positive(t: Tensor) -> Tensor:
 
 
 def losses_and_gradient(z: Tensor, targets: Targets) -> tuple[Tensor, Tensor]:
-    """Return the loss of each image, [batch], and the gradient of their sum with respect to z [height, width, batch, classes + 4]."""
+    """Return the loss of each image, [batch], and the gradient of their sum with respect to z [height, width,
+    batch, classes + 4].
+    """
     classes = z.shape[-1] - BOX_NUMBERS
     shape = list(z.shape[:-1])
     logits = tf.slice(z, [0, 0, 0, 0], [*shape, classes])

@@ -26,7 +26,9 @@ class Chain:
         return a
 
     def backward(self, d: Tensor, weights: Sequence[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:
-        """Return the gradients of x (None unless `need_input`) and of all weights, given that of the last activation."""
+        """Return the gradients of x (None unless `need_input`) and of all weights,
+        given that of the last activation.
+        """
         gradients: list[list[Tensor]] = []
         pairs = list(self._with_weights(weights))
         for position, (block, own) in reversed(list(enumerate(pairs))):

@@ -1,7 +1,7 @@
 """Convolution with stride 1, including the relu and the max-pool that follow it.
 
-Pooling is done before bias and relu: the three commute (a bias is constant over a window, relu is monotonic), so bias, relu and their
-gradients are computed only for the pooled part.
+Pooling is done before bias and relu: the three commute (a bias is constant over a window, relu is monotonic), so bias,
+relu and their gradients are computed only for the pooled part.
 """
 
 from dataclasses import dataclass, field
@@ -43,8 +43,9 @@ class Kernel:
 class ConvBlock:
     """Half im2col: columns are gathered before one matrix product, rows are added after it.
 
-    x_h = the kernel's columns of x side by side   [H, W' B, kw cin] z   = x_h K,  K [kw cin, kh cout] out = sum over the kernel's rows i of
-    z's group i, shifted by i
+    x_h = the kernel's columns of x side by side, of shape [H, W' B, kw cin]
+    z   = x_h K, with K of shape [kw cin, kh cout]
+    out = sum over the kernel's rows i of z's group i, shifted by i
     """
 
     weight_names: tuple[str, ...]
@@ -115,9 +116,9 @@ class ConvBlock:
 class FirstConvBlock(ConvBlock):
     """The convolution of the input itself, whose gradient is not needed.
 
-    Windows are cut out by a convolution with a constant one-hot filter, which XNNPACK supports. With a 2x2 pool after it, a window contains
-    all four candidates ((kh+1) x (kw+1), stride 2), and a constant matrix puts the kernel at its four positions. With strides no pool
-    follows.
+    Windows are cut out by a convolution with a constant one-hot filter, which XNNPACK supports.
+    With a 2x2 pool after it, a window contains all four candidates ((kh+1) x (kw+1), stride 2),
+    and a constant matrix puts the kernel at its four positions. With strides no pool follows.
     """
 
     strides: tuple[int, int] = (1, 1)
@@ -182,7 +183,9 @@ class FirstConvBlock(ConvBlock):
         return None, [tf.reshape(kernel, weights[0].shape), *bias]
 
     def _spread(self, size: tuple[int, int], step: tuple[int, int]) -> npt.NDArray[np.float32]:
-        """Return [taps * places, kh kw cin]: the kernel's element at each tap, for each position in the pool's window."""
+        """Return [taps * places, kh kw cin]: the kernel's element at each tap,
+        for each position in the pool's window.
+        """
         k = self.kernel
         channels = self.kernel.source.channels
         spread = np.zeros((*size, channels, *step, k.height, k.width, channels), np.float32)

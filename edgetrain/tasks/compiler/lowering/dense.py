@@ -81,7 +81,9 @@ class FlattenBlock:
 
 @dataclass
 class FlattenDenseBlock:
-    """Flatten and Dense in one: the gradient of the large input is W d^T, with the large matrix on the left, where it is not repacked."""
+    """Flatten and Dense in one: the gradient of the large input is W d^T, with the large matrix on the left,
+    where it is not repacked.
+    """
 
     shape: ImageShape
     dense: DenseBlock

@@ -1,7 +1,7 @@
 """Losses of a batch with their gradients, with which the backward pass begins.
 
-The learning rate is multiplied into the output's gradient, which takes fewer products than one for each weight. A batch whose mask is all
-zero has loss 0 and gradient 0.
+The learning rate is multiplied into the output's gradient, which takes fewer products than one for each weight.
+A batch whose mask is all zero has loss 0 and gradient 0.
 """
 
 from collections.abc import Callable, Mapping
@@ -20,7 +20,9 @@ class Loss(Protocol):
     """A loss over batches."""
 
     def __call__(self, answer: Tensor, y: Tensor, mask: Tensor, learning_rate: Tensor) -> tuple[Tensor, Tensor]:
-        """Return the masked mean over the examples, and learning_rate * its gradient with respect to `answer`, the last block's output."""
+        """Return the masked mean over the examples, and learning_rate * its gradient with respect to `answer`,
+        the last block's output.
+        """
         ...
 
 
@@ -39,7 +41,9 @@ def softmax_cross_entropy(answer: Tensor, y: Tensor, mask: Tensor, learning_rate
 
 
 class NumberLoss:
-    """A mean over the numbers of an output [batch, numbers]. `parts` returns the loss of each number and its derivative."""
+    """A mean over the numbers of an output [batch, numbers].
+    `parts` returns the loss of each number and its derivative.
+    """
 
     def __init__(self, parts: Callable[[Tensor, Tensor], tuple[Tensor, Tensor]]) -> None:
         self._parts = parts
@@ -114,7 +118,9 @@ DETECTOR_LOSSES: Final[Mapping[str, Callable[[Tensor, int, int, int], MapLoss]]]
 
 
 class CentreLoss:
-    """The loss for a map of centres and boxes, in rows, and objects [batch, most, 6] (`edgetrain.tasks.compiler.lowering.centres`)."""
+    """The loss for a map of centres and boxes, in rows, and objects [batch, most,
+    6] (`edgetrain.tasks.compiler.lowering.centres`).
+    """
 
     def __init__(self, shape: ImageShape, name: str) -> None:
         self._shape = shape

@@ -16,7 +16,9 @@ from edgetrain.tasks.compiler.lowering.rows import INPUT
 
 @dataclass
 class Part:
-    """A lowered row. `sources` are the numbers of earlier parts, or INPUT; `chain` is applied to the sum of their outputs."""
+    """A lowered row. `sources` are the numbers of earlier parts, or INPUT;
+    `chain` is applied to the sum of their outputs.
+    """
 
     sources: tuple[int, ...]
     chain: Chain

@@ -7,8 +7,9 @@ import tensorflow as tf
 
 Tensor = Any
 
-#: Filters before a max-pool are scaled by this power of two (exactly), so that exp(z - max) is 1 at the maximum and 0 elsewhere: a mask
-#: computed by two cheap operators. This is valid for |z| below 2^67; values closer than 2^-53 count as ties.
+#: Filters before a max-pool are scaled by this power of two (exactly),
+#: so that exp(z - max) is 1 at the maximum and 0 elsewhere: a mask computed by two cheap operators.
+#: This is valid for |z| below 2^67; values closer than 2^-53 count as ties.
 SCALE = 2.0**60
 #: The most parts that XNNPACK concatenates at once.
 CONCATENATED_AT_ONCE = 5
@@ -18,7 +19,8 @@ RANK_OF_MATRIX = 2
 def matmul(a: Tensor, b: Tensor, *, adjoint_a: bool = False, adjoint_b: bool = False) -> Tensor:
     """Emit BATCH_MATMUL. `tf.matmul` in two dimensions with a transposed operand would become FULLY_CONNECTED.
 
-    XNNPACK does not support that. The same would happen to a product with a single row or column, which is therefore computed in rank 3.
+    XNNPACK does not support that. The same would happen to a product with a single row or column,
+    which is therefore computed in rank 3.
     """
     if len(b.shape) == RANK_OF_MATRIX and 1 in b.shape and not adjoint_b:
         if not adjoint_a:
@@ -31,15 +33,17 @@ def matmul(a: Tensor, b: Tensor, *, adjoint_a: bool = False, adjoint_b: bool = F
 def matmul_apart(a: Tensor, b: Tensor) -> Tensor:
     """Return the product of a [..., k] and b [k, n], both in rank 3.
 
-    If b is a transposed matrix, or a was reshaped from [1, m, k], the converter would emit FULLY_CONNECTED for a plain `matmul`. The
-    reshapes may copy their operands, so do not use this for large ones if a plain product works.
+    If b is a transposed matrix, or a was reshaped from [1, m, k], the converter would emit FULLY_CONNECTED for a plain
+    `matmul`. The reshapes may copy their operands, so do not use this for large ones if a plain product works.
     """
     product = matmul(tf.reshape(a, [1, -1, a.shape[-1]]), tf.reshape(b, [1, *b.shape]))
     return tf.reshape(product, [*a.shape[:-1], b.shape[-1]])
 
 
 def matmul_transposed(a: Tensor, b: Tensor) -> Tensor:
-    """Return the product of a [..., k] and the transpose of b [n, k]; in rank 3, so that the converter emits BATCH_MATMUL."""
+    """Return the product of a [..., k] and the transpose of b [n, k];
+    in rank 3, so that the converter emits BATCH_MATMUL.
+    """
     product = matmul(tf.reshape(a, [1, -1, a.shape[-1]]), tf.reshape(b, [1, *b.shape]), adjoint_b=True)
     return tf.reshape(product, [*a.shape[:-1], b.shape[0]])
 
@@ -47,14 +51,16 @@ def matmul_transposed(a: Tensor, b: Tensor) -> Tensor:
 def relu(t: Tensor, *, of_sum: bool) -> Tensor:
     """Return max(t, 0). `of_sum` says that t is the result of an addition, into which the converter fuses the relu.
 
-    The converter would also fuse it into BATCH_MATMUL, which does not support it, so the relu would be lost. Therefore a product is doubled
-    before and halved after, which is exact.
+    The converter would also fuse it into BATCH_MATMUL, which does not support it, so the relu would be lost.
+    Therefore a product is doubled before and halved after, which is exact.
     """
     return tf.nn.relu(t) if of_sum else tf.nn.relu(t * 2.0) * 0.5
 
 
 def positive(a: Tensor) -> Tensor:
-    """Return 1 where a > 0, else 0, for an a that is never negative, without a comparison. The clamp is fused into the product.
+    """Return 1 where a > 0, else 0, for an a that is never negative, without a comparison.
+
+    The clamp is fused into the product.
 
     This is valid for a above 2^-120; a product that overflows is clamped as well.
     """
@@ -71,7 +77,9 @@ def concat(parts: Sequence[Tensor], axis: int = -1) -> Tensor:
 
 
 def window(t: Tensor, axis: int, begin: int, length: int, channels: tuple[int, int] | None = None) -> Tensor:
-    """Return `length` rows of `axis` from `begin`, with all channels or some of them (first, count); rows outside `t` are zero."""
+    """Return `length` rows of `axis` from `begin`, with all channels or some of them (first, count);
+    rows outside `t` are zero.
+    """
     extent = t.shape[axis]
     low = max(begin, 0)
     high = min(begin + length, extent)

@@ -10,7 +10,9 @@ from edgetrain.tasks.compiler.lowering.ops import SCALE, Tensor, window
 
 @dataclass(frozen=True)
 class Pool:
-    """Windows of `height` x `width` that do not overlap; a remainder at the lower and right edge is dropped, as with Keras's "valid"."""
+    """Windows of `height` x `width` that do not overlap; a remainder at the lower and right edge is dropped,
+    as with Keras's "valid".
+    """
 
     height: int
     width: int
@@ -23,8 +25,8 @@ class Pool:
 def pool_max(z: Tensor, shape: ImageShape, pool: Pool) -> tuple[Tensor, Tensor, Tensor]:
     """Return the maximum over each window of z (already scaled by SCALE), with what its gradient needs.
 
-    These are the maxima [height', width' * batch, channels], the mask and 1 / number of ties, both with a window's elements on axes 1 and
-    3.
+    These are the maxima [height', width' * batch, channels], the mask and 1 / number of ties,
+    both with a window's elements on axes 1 and 3.
     """
     out = pool.out(shape)
     z = window(window(z, 0, 0, out.height * pool.height), 1, 0, out.width * pool.width * shape.batch)

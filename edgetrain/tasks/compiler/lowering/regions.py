@@ -1,12 +1,13 @@
 """The targets of the loss `regions`: like those of `centres`, but every cell under an object's bump learns its box.
 
-The peak that a network finds for a large object is often not in the cell of its centre, so the cells around it need the box, too
-(Z. Liu et al., "Training-Time-Friendly Network for Real-Time Object Detection", AAAI 2020, section 4). A cell belongs to the object
-whose bump Y is highest there, if that is above MIN_BUMP. Its error counts with the weight
+The peak that a network finds for a large object is often not in the cell of its centre, so the cells around it need
+the box, too (Z. Liu et al., "Training-Time-Friendly Network for Real-Time Object Detection", AAAI 2020, section 4).
+A cell belongs to the object whose bump Y is highest there, if that is above MIN_BUMP. Its error counts with the weight
 
     BOX_WEIGHT Y / (the sum of Y over all cells)
 
-so that small and large objects count alike. An error of the centre is measured in half extents of the object, but at least in cells.
+so that small and large objects count alike. An error of the centre is measured in half extents of the object,
+but at least in cells.
 
 All objects are processed at once, so the number of operators does not grow with theirs.
 """
@@ -24,17 +25,19 @@ BOX_WEIGHT: Final = 8.0
 #: The least standard deviation of a bump, in cells: the neighbours of a small object's centre learn its box too.
 MIN_SPREAD: Final = 0.6
 MIN_BUMP: Final = 0.02
-#: Each object's bump counts this much less than that of the one before, so that of equal bumps the first is the highest.
+#: Each object's bump counts this much less than that of the one before,
+#: so that of equal bumps the first is the highest.
 RANK_STEP: Final = 2.0**-20
 #: Pairs of an object and a class whose bumps are in memory at once.
 PAIRS_AT_ONCE: Final = 256
 
 
 class Regions:
-    """The cells that belong to `objects` [batch, most, 6] (see `edgetrain.models.detection.centres`) on a map of height x width cells.
+    """The cells that belong to `objects` [batch, most, 6] (see `edgetrain.models.detection.centres`) on a map of height
+    x width cells.
 
-    `targets` have this `box_weight`. `bumps` and `owned` are [batch, cells, most], `is_of_class` is [batch, classes, most], and `share`
-    [1, batch * most] is the box weight divided by the sum of an object's bump.
+    `targets` have this `box_weight`. `bumps` and `owned` are [batch, cells, most], `is_of_class` is [batch, classes,
+    most], and `share` [1, batch * most] is the box weight divided by the sum of an object's bump.
     """
 
     def __init__(self, objects: Tensor, height: int, width: int, classes: int, box_weight: float) -> None:
@@ -54,7 +57,8 @@ class Regions:
         bumps = tf.reshape(rows * tf.reshape(right.bumps, [1, width, batch * most]), [height * width, batch, most])
         names = tf.constant(np.arange(classes, dtype=np.float32).reshape(classes, 1))
         self.is_of_class = self.by_image(tf.nn.relu(1.0 - tf.abs(label - names)))
-        # Not transposed afterwards: the converter would move the loss's 1 - heat before the transposition, and make it heat - 1.
+        # Not transposed afterwards: the converter would move the loss's 1 - heat before the transposition,
+        # and make it heat - 1.
         heat = _highest_by_class(bumps, self.is_of_class)
 
         extents = [tf.maximum(ymax - ymin, MIN_EXTENT), tf.maximum(xmax - xmin, MIN_EXTENT)]

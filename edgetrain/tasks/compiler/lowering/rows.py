@@ -1,4 +1,6 @@
-"""Divide a Keras model into rows of layers: a row ends where its output is used more than once, and where rows are joined."""
+"""Divide a Keras model into rows of layers: a row ends where its output is used more than once,
+and where rows are joined.
+"""
 
 from collections import Counter
 from dataclasses import dataclass
@@ -20,8 +22,8 @@ INPUT: Final = -1
 class Row:
     """A sequence of layers.
 
-    `sources` are the numbers of the preceding rows; if there are several, `meeting` is the layer that joins them, and `widths` are the
-    lengths of their last axes.
+    `sources` are the numbers of the preceding rows; if there are several, `meeting` is the layer that joins them,
+    and `widths` are the lengths of their last axes.
     """
 
     sources: tuple[int, ...]

@@ -52,7 +52,9 @@ def check_kernel(layer: Any) -> None:
 
 
 def kernel_of(layer: Any, source: ImageShape, filters: int) -> Kernel:
-    """Return the kernel with TensorFlow's padding before an image: if the total is odd, there is one more zero after it."""
+    """Return the kernel with TensorFlow's padding before an image:
+    if the total is odd, there is one more zero after it.
+    """
     height, width = extents(layer.kernel_size)
     down, right = extents(layer.strides)
     if layer.padding == "same":

@@ -1,16 +1,17 @@
 """The loss `soft_regions`, and its gradient: every cell of an object's region learns its score, its class and its box.
 
-With `regions`, one cell of an object learns a high score. In varied scenes, that is too little to learn from. With Y, the regions and the
-boxes' errors as in `edgetrain.tasks.compiler.lowering.regions`, S the sum of an object's bump, and p = sigmoid(z), the loss of an image is
-the sum of
+With `regions`, one cell of an object learns a high score. In varied scenes, that is too little to learn from.
+With Y, the regions and the boxes' errors as in `edgetrain.tasks.compiler.lowering.regions`,
+S the sum of an object's bump, and p = sigmoid(z), the loss of an image is the sum of
 
     -w (Y - p)^2 (Y log p + (1 - Y) log(1 - p))     over all cells and classes
     -Y / S log softmax(z)[the object's class]       over the cells of each region
     the boxes' errors, with this module's BOX_WEIGHT
 
-The first is the quality focal loss of X. Li et al., "Generalized Focal Loss" (NeurIPS 2020), with the bump as its target. w is
-min(1, FULL_CELLS / S) for an object's class in its region, so that large objects do not outweigh small ones. Elsewhere it is 0 in a crowd,
-and otherwise 1. The second sets the classes against each other while all scores are still low.
+The first is the quality focal loss of X. Li et al., "Generalized Focal Loss" (NeurIPS 2020),
+with the bump as its target. w is min(1, FULL_CELLS / S) for an object's class in its region,
+so that large objects do not outweigh small ones. Elsewhere it is 0 in a crowd, and otherwise 1.
+The second sets the classes against each other while all scores are still low.
 """
 
 from typing import Final
@@ -33,7 +34,9 @@ def regions_of(objects: Tensor, height: int, width: int, classes: int) -> Region
 
 
 def losses_and_gradient(z: Tensor, regions: Regions) -> tuple[Tensor, Tensor]:
-    """Return the loss of each image, [batch], and the gradient of their sum with respect to z [height, width, batch, classes + 4]."""
+    """Return the loss of each image, [batch], and the gradient of their sum with respect to z [height, width,
+    batch, classes + 4].
+    """
     height, width, batch, channels = z.shape
     classes = channels - BOX_NUMBERS
     targets = regions.targets

@@ -1,4 +1,6 @@
-"""Convolution with strides: rows and columns are separated by their position within a stride, so that nothing is computed in vain."""
+"""Convolution with strides: rows and columns are separated by their position within a stride,
+so that nothing is computed in vain.
+"""
 
 from dataclasses import dataclass
 from math import prod
@@ -23,7 +25,8 @@ from edgetrain.tasks.compiler.lowering.ops import (
 class StridedConvBlock(ConvBlock):
     """Output (h, w) depends on the input from (sh h - top, sw w - left) on.
 
-    A kernel's row i uses the input's rows of one phase, (i - top) mod sh, and these form a plain convolution; the same holds for columns.
+    A kernel's row i uses the input's rows of one phase, (i - top) mod sh, and these form a plain convolution;
+    the same holds for columns.
     """
 
     strides: tuple[int, int] = (1, 1)
@@ -115,7 +118,9 @@ def _chosen(kernel: Tensor, rows: list[int]) -> Tensor:
 
 
 def _parted(t: Tensor, axis: int, stride: int, group: int) -> list[Tensor]:
-    """Return for each phase the slices of `axis` (in groups of `group`) at a distance of `stride`, with zeros at the end."""
+    """Return for each phase the slices of `axis` (in groups of `group`) at a distance of `stride`,
+    with zeros at the end.
+    """
     if stride == 1:
         return [t]
     length = -(-t.shape[axis] // (stride * group))

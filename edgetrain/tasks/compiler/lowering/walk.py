@@ -39,8 +39,8 @@ from edgetrain.tasks.compiler.lowering.winograd import WinogradConvBlock, is_wor
 
 SUPPORTED: Final = "Dense, Conv2D, MaxPooling2D, UpSampling2D, Add, Flatten, ReLU, Rescaling"
 RANK_OF_IMAGE: Final = 3
-#: A first convolution cuts out windows by a constant filter of (window's elements)^2 numbers; with more elements than this it is
-#: lowered like any other.
+#: A first convolution cuts out windows by a constant filter of (window's elements)^2 numbers;
+#: with more elements than this it is lowered like any other.
 MAX_TAPS: Final = 256
 
 
@@ -82,7 +82,8 @@ def lower(model: Any, batch: int, loss: LossName = "softmax_cross_entropy") -> N
 class Seen:
     """The input of the next layer: an image, or a vector for each example; if it is neither, it has another rank.
 
-    `pixel`: the vector was one pixel of an image. `raw`: it has the layout of the input, whatever its values, and not that of rows.
+    `pixel`: the vector was one pixel of an image. `raw`: it has the layout of the input, whatever its values,
+    and not that of rows.
     """
 
     image: ImageShape | None

@@ -1,7 +1,8 @@
-"""Convolutions of 3x3 and 5x5 at stride 1 by minimal filtering: a third of the multiplications (`models/runtime/native/matrices.py`).
+"""Convolutions of 3x3 and 5x5 at stride 1 by minimal filtering:
+a third of the multiplications (`models/runtime/native/matrices.py`).
 
-An image is cut into tiles that overlap; tile and kernel are transformed, multiplied point by point, and transformed back. The
-matrices include cutting, padding and joining, so that only products remain.
+An image is cut into tiles that overlap; tile and kernel are transformed, multiplied point by point,
+and transformed back. The matrices include cutting, padding and joining, so that only products remain.
 """
 
 from dataclasses import dataclass
@@ -27,7 +28,9 @@ MAX_FILTERS: Final = 128 * 128
 
 @dataclass(frozen=True)
 class Axis:
-    """The matrices along one axis: image to tiles [points * tiles, extent], tiles to result, and of the kernel [points, extent]."""
+    """The matrices along one axis: image to tiles [points * tiles, extent], tiles to result,
+    and of the kernel [points, extent].
+    """
 
     tiles: int
     cut: Matrix

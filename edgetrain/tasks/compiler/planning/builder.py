@@ -66,7 +66,10 @@ class Builder:
     def add(
         self, operator: PlannedOperator, sources: Sequence[Tensor], variables: Sequence[Any] = (), **settings: Any
     ) -> Tensor:
-        """Add a step, and return its result, which has as many axes as the first source. Variables that are None are left out."""
+        """Add a step, and return its result, which has as many axes as the first source.
+
+        Variables that are None are left out.
+        """
         rank = len(shape_of(sources[0]))
         if rank > RANK_OF_IMAGE:
             raise NoPlan(f"its input has {rank} axes")

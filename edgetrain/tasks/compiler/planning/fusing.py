@@ -8,7 +8,10 @@ from edgetrain.models.runtime.native.shapes import KINDS, Image
 
 
 def fused(steps: Sequence[PlanStep], images: Sequence[Image]) -> tuple[PlanStep, ...]:
-    """Return the plan with joined steps, and without those on which the last does not depend. `images` has each result's shape."""
+    """Return the plan with joined steps, and without those on which the last does not depend.
+
+    `images` has each result's shape.
+    """
     kept = dict(enumerate(steps, 1))
     readers = Counter[int]()
     for number in reversed(list(kept)):

@@ -1,4 +1,7 @@
-"""Steps for Keras's own layers. Each function takes the plan, the layer, and the arguments of its `call` without `training`."""
+"""Steps for Keras's own layers.
+
+Each function takes the plan, the layer, and the arguments of its `call` without `training`.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
@@ -236,7 +239,9 @@ CALLED: Final = (layers.Lambda, layers.ReLU, layers.LeakyReLU, layers.ELU)
 
 
 def differs_in_training(layer: Any) -> bool:
-    """Return whether a layer computes something else in training, which the engine does in all of its training passes and only there."""
+    """Return whether a layer computes something else in training,
+    which the engine does in all of its training passes and only there.
+    """
     return isinstance(layer, layers.Dropout | layers.BatchNormalization | layers.MultiHeadAttention) or has_dropout(
         layer
     )

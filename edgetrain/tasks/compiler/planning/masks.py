@@ -1,4 +1,7 @@
-"""Keras's masks of padding, passed from layer to layer as Keras does. In a plan a mask is a result with the numbers 0 and 1."""
+"""Keras's masks of padding, passed from layer to layer as Keras does.
+
+In a plan a mask is a result with the numbers 0 and 1.
+"""
 
 from functools import reduce
 from inspect import BoundArguments
@@ -11,7 +14,10 @@ from edgetrain.tasks.keras_internals import get_keras_mask
 
 
 def fill_in_masks(call: BoundArguments) -> Any:
-    """Set a call's missing arguments for masks to those of its tensors. Return the mask that the layer's result may inherit."""
+    """Set a call's missing arguments for masks to those of its tensors.
+
+    Return the mask that the layer's result may inherit.
+    """
     tensors = {
         name: value
         for name, value in call.arguments.items()

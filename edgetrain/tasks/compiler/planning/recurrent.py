@@ -1,4 +1,7 @@
-"""Steps for Keras's recurrent layers. Their masks and their dropout are results of other steps, which the recurrent one reads."""
+"""Steps for Keras's recurrent layers.
+
+Their masks and their dropout are results of other steps, which the recurrent one reads.
+"""
 
 from typing import Any, Final, get_args
 

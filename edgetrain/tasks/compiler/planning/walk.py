@@ -1,7 +1,7 @@
 """Call a Keras model with symbolic tensors, and plan each layer and operation in the order in which Keras runs them.
 
-A layer that a user wrote is planned by running its `call`. If that reads a tensor's values, or uses TensorFlow's own functions, it fails,
-and the model has no plan.
+A layer that a user wrote is planned by running its `call`.
+If that reads a tensor's values, or uses TensorFlow's own functions, it fails, and the model has no plan.
 """
 
 import inspect
@@ -36,8 +36,8 @@ from edgetrain.tasks.keras_internals import (
 )
 from edgetrain.tasks.kinds import OWN
 
-#: Layers and operations that are planned only in recurrent networks. For others, a plan would change `task.json`, and with it the hash
-#: that sites have approved.
+#: Layers and operations that are planned only in recurrent networks.
+#: For others, a plan would change `task.json`, and with it the hash that sites have approved.
 WITH_RECURRENT: Final = ("Masking", "TimeDistributed", "RepeatVector", "Any")
 
 
@@ -67,7 +67,9 @@ def plan_of(model: Any, spec: TaskSpec, variables: Sequence[Any]) -> tuple[PlanS
 
 
 class _Unread(StatelessScope):  # type: ignore[misc]
-    """A scope in which no variable changes, and those of the program cannot be read: a plan would keep their values as constants."""
+    """A scope in which no variable changes, and those of the program cannot be read:
+    a plan would keep their values as constants.
+    """
 
     def __init__(self, variables: Sequence[Any]) -> None:
         super().__init__()
@@ -178,7 +180,9 @@ class _Walk:
         return unpack_singleton(run_graph(model, fitted, self._in_graph))
 
     def _as_input(self, x: Tensor, wanted: Tensor) -> Tensor:
-        """Return a tensor as a model's `Input` takes it: Keras adds or removes a last axis of length 1, and converts the numbers."""
+        """Return a tensor as a model's `Input` takes it: Keras adds or removes a last axis of length 1,
+        and converts the numbers.
+        """
         if wanted.dtype != "float32" and not self._plan.is_given(x):
             raise NoPlan(f"it converts computed numbers to {wanted.dtype}")
         if len(x.shape) == len(wanted.shape):
@@ -186,7 +190,9 @@ class _Walk:
         return self._plan.reshaped(x, (*shape_of(x), 1)[: len(wanted.shape) - 1])
 
     def _in_graph(self, operation: Any) -> Callable[..., Any]:
-        """Return an operation as a model's graph calls it: with the model's `training`, unless the layer has a fixed mode."""
+        """Return an operation as a model's graph calls it: with the model's `training`,
+        unless the layer has a fixed mode.
+        """
         if not isinstance(operation, Layer):
             return operation  # type: ignore[no-any-return]
         return lambda *args, **kwargs: operation(*args, **{**kwargs, "training": None})

@@ -30,7 +30,9 @@ class Observed:
 
 
 def observe(network: Network, images: Iterable[Array]) -> dict[int, Observed]:
-    """Return what all computed tensors of a rewritten network hold. Ranges include the extremes: in a detector, those are the objects.
+    """Return what all computed tensors of a rewritten network hold.
+
+    Ranges include the extremes: in a detector, those are the objects.
 
     Raises:
         ModelDiverged: an output is not finite.

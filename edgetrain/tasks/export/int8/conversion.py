@@ -1,6 +1,8 @@
-"""Write a detector in LiteRT's scheme for int8: a scale for each output channel of a kernel, and a scale and a zero for each tensor.
+"""Write a detector in LiteRT's scheme for int8: a scale for each output channel of a kernel,
+and a scale and a zero for each tensor.
 
-B. Jacob et al.: "Quantization and Training of Neural Networks for Efficient Integer-Arithmetic-Only Inference" (CVPR 2018).
+B. Jacob et al.: "Quantization and Training of Neural Networks for Efficient Integer-Arithmetic-Only
+Inference" (CVPR 2018).
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -96,14 +98,17 @@ def convertible(file: bytes) -> Network:
     rewrite(network)
     if unknown := sorted({NAMES[step.code] for step in network.steps if not _is_known(network, step)}):
         raise UsageError(
-            f"the model cannot be converted to int8, because of its operators {', '.join(unknown)}: expected convolutions, pooling, "
-            "upsampling, batch normalisation, sums, products, concatenations, and the activations relu, leaky_relu, sigmoid, swish and tanh"
+            f"the model cannot be converted to int8, because of its operators {', '.join(unknown)}: "
+            "expected convolutions, pooling, upsampling, batch normalisation, sums, products, concatenations, "
+            "and the activations relu, leaky_relu, sigmoid, swish and tanh"
         )
     return network
 
 
 def to_int8(network: Network, images: Iterable[Array]) -> bytes:
-    """Return a file with the inputs and outputs of `model.tflite`, in int8. `images` are for calibration, in the model's size.
+    """Return a file with the inputs and outputs of `model.tflite`, in int8.
+
+    `images` are for calibration, in the model's size.
 
     Raises:
         ModelDiverged: the network returns numbers that are not finite.
@@ -194,7 +199,8 @@ class _Int8Writer(ModelWriter):
     def _peaks(self, logits: Tensor) -> Tensor:
         """Move logits below their highest neighbour's to the lowest level.
 
-        The Edge TPU has no comparison. But integers differ by at least one step, which times STEPS reaches that level from any other.
+        The Edge TPU has no comparison.
+        But integers differ by at least one step, which times STEPS reaches that level from any other.
         """
         levels = self._levels[logits]
         shape = logits.shape

@@ -1,4 +1,6 @@
-"""Read the network of a detector's `model.tflite` as a list of steps: from the image to the map, without the search for peaks."""
+"""Read the network of a detector's `model.tflite` as a list of steps: from the image to the map,
+without the search for peaks.
+"""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
@@ -14,7 +16,8 @@ from edgetrain.errors import UsageError
 from edgetrain.models.detection.centres import BOXES, LOGITS
 from edgetrain.tasks.compiler.half_precision import operator_of
 
-#: A maximum with a number this low changes nothing: `edgetrain.tasks.compiler.freezing` keeps weights apart with such operators.
+#: A maximum with a number this low changes nothing:
+#: `edgetrain.tasks.compiler.freezing` keeps weights apart with such operators.
 BELOW_ALL: Final = -1e29
 
 
@@ -35,7 +38,9 @@ class Step:
 
 @dataclass
 class Network:
-    """Steps in the order of their computation, the `shapes` of all tensors, and the values of those that are `constants`."""
+    """Steps in the order of their computation, the `shapes` of all tensors,
+    and the values of those that are `constants`.
+    """
 
     input: int
     outputs: list[int]
@@ -76,7 +81,9 @@ class Network:
 
 
 def read_network(file: bytes) -> Network:
-    """Return the network of a file that `edgetrain.tasks.compiler.freezing` has made, in any release. Its only output is the map.
+    """Return the network of a file that `edgetrain.tasks.compiler.freezing` has made, in any release.
+
+    Its only output is the map.
 
     Whatever does not depend on the image becomes a constant, such as a kernel that is stored as float16.
 
@@ -123,8 +130,8 @@ def _refuse_attention(model: Any) -> None:
     codes = {operator_of(model, operator) for operator in model.subgraphs[0].operators}
     if {Operator.SOFTMAX, Operator.BATCH_MATMUL} <= codes:
         raise UsageError(
-            "the model cannot be converted to int8, because it has attention: download it without --format int8, or train a "
-            "convolutional one, such as --model mobilenet-large"
+            "the model cannot be converted to int8, because it has attention: download it without --format int8, "
+            "or train a convolutional one, such as --model mobilenet-large"
         )
 
 

@@ -19,7 +19,10 @@ UPSAMPLING: Final = (Operator.RESHAPE, Operator.TILE, Operator.RESHAPE, Operator
 
 
 def rewrite(network: Network) -> None:
-    """Rewrite a network whose output is the map. Afterwards its outputs are the logits and the boxes, each from its own convolution."""
+    """Rewrite a network whose output is the map.
+
+    Afterwards its outputs are the logits and the boxes, each from its own convolution.
+    """
     for step in [*network.steps]:
         if step.code == Operator.FULLY_CONNECTED:
             _dense_as_convolution(network, step)
@@ -75,7 +78,9 @@ def _dense_as_convolution(network: Network, step: Step) -> None:
 
 
 def _fold_into_convolution(network: Network, step: Step) -> None:
-    """Merge a gain or an offset for each channel, as of `Rescaling` and `BatchNormalization`, into the convolution before it."""
+    """Merge a gain or an offset for each channel, as of `Rescaling` and `BatchNormalization`,
+    into the convolution before it.
+    """
     x, other = sorted(step.inputs, key=network.constants.__contains__)
     before = network.source(x)
     values = network.constants.get(other)
@@ -122,7 +127,10 @@ def _upsampling_as_resize(network: Network, last: Step) -> None:
 
 
 def _split_map(network: Network) -> None:
-    """Compute logits and boxes separately, so that each gets its own scale. A map that is not a convolution's result gets one."""
+    """Compute logits and boxes separately, so that each gets its own scale.
+
+    A map that is not a convolution's result gets one.
+    """
     (whole,) = network.outputs
     last = network.source(whole)
     *cells, channels = network.shapes[whole]

@@ -13,7 +13,10 @@ DOUBLE: Final = np.float64
 
 
 def add_answer(graph: GraphWriter, output: Tensor, part: AnswerPart, names: Mapping[str, str]) -> None:
-    """Add the outputs for a part of a model's `output` [rows, numbers], under their `names`. A row of NaN gets an empty class."""
+    """Add the outputs for a part of a model's `output` [rows, numbers], under their `names`.
+
+    A row of NaN gets an empty class.
+    """
     own = graph.apply("Gather", output, graph.store(range(part.first, part.first + part.count), np.int64), axis=1)
     values = _compute_values(graph, graph.cast(graph.reshape(own, -1, *part.steps, part.width), DOUBLE), part)
     for content in part.contents:
@@ -38,7 +41,9 @@ def _compute_values(graph: GraphWriter, numbers: Tensor, part: AnswerPart) -> Te
 
 
 def _apply_sigmoid(graph: GraphWriter, logits: Tensor) -> Tensor:
-    """Return 1 / (1 + exp(-logits)), which keeps the digits of small probabilities, as the operator `Sigmoid` does not."""
+    """Return 1 / (1 + exp(-logits)), which keeps the digits of small probabilities,
+    as the operator `Sigmoid` does not.
+    """
     one = graph.store(1, DOUBLE)
     return graph.apply("Div", one, graph.apply("Add", one, graph.apply("Exp", graph.apply("Neg", logits))))
 

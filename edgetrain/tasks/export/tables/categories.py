@@ -1,7 +1,7 @@
 """Read a column of text as categories in an ONNX graph.
 
-The known spellings are looked up. Only the different texts that remain go through regular expressions, which accept other letter
-cases, spaces and spellings of numbers.
+The known spellings are looked up. Only the different texts that remain go through regular expressions,
+which accept other letter cases, spaces and spellings of numbers.
 """
 
 import re
@@ -43,7 +43,10 @@ def read_codes(graph: GraphWriter, texts: Tensor, values: Sequence[str], missing
 
 
 def _match_spellings(graph: GraphWriter, texts: Tensor, values: Sequence[str], missing: Collection[str]) -> Tensor:
-    """Return the codes of texts that are not spelled as in the training data. A word wins over a number, and that over a gap."""
+    """Return the codes of texts that are not spelled as in the training data.
+
+    A word wins over a number, and that over a gap.
+    """
     is_gap = _match(graph, texts, [GAP.pattern])
     codes = graph.apply("Where", is_gap, graph.store(len(values) + 1, np.int64), graph.store(UNKNOWN, np.int64))
     for patterns in (_list_number_patterns(values, missing), _list_word_patterns(values, missing)):
@@ -83,7 +86,9 @@ def _list_word_patterns(values: Sequence[str], missing: Collection[str]) -> dict
 
 
 def _write_word_pattern(word: str) -> str:
-    """Return the pattern of a word in lower case, with any spaces between its parts, composed or separate accents, and ß for ss."""
+    """Return the pattern of a word in lower case, with any spaces between its parts,
+    composed or separate accents, and ß for ss.
+    """
     parts = []
     for letter in re.findall("ss|.", " ".join(word.split())):
         forms = dict.fromkeys([letter, "ß" if letter == "ss" else unicodedata.normalize("NFD", letter)])
@@ -108,7 +113,9 @@ def _list_number_patterns(values: Sequence[str], missing: Collection[str]) -> di
 
 
 def _write_number_pattern(number: float) -> str:
-    """Return the pattern of a number with any leading and trailing zeros and either decimal mark, or as Python prints it."""
+    """Return the pattern of a number with any leading and trailing zeros and either decimal mark,
+    or as Python prints it.
+    """
     whole, fraction = np.format_float_positional(abs(number)).split(".")
     if number == 0:
         return "[-+]?(?:0+(?:[.,]0*)?|[.,]0+)"

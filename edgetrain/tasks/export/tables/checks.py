@@ -28,7 +28,8 @@ SEED: Final = 29
 #: The share of the made-up cells that are gaps, and that of a text's buckets that are set.
 GAP_SHARE: Final = 0.1
 WORD_SHARE: Final = 0.02
-#: The share of the largest answer by which a row's may differ. Trees only add in another order; runtimes rearrange a network.
+#: The share of the largest answer by which a row's may differ. Trees only add in another order;
+#: runtimes rearrange a network.
 TREE_TOLERANCE: Final = 1e-4
 NETWORK_TOLERANCE: Final = 5e-3
 #: A network may also differ by this multiple of what the last bit of its large inputs changes, such as time stamps.
@@ -102,7 +103,10 @@ def _encode_inputs(columns: Columns, inputs: Mapping[str, Array]) -> Array:
 
 
 def _make_up_examples(columns: Columns, spec: TaskSpec, forest: Forest | None) -> Array:
-    """Return encoded rows with gaps and unknown categories. For trees, many numbers are at a threshold or just above it."""
+    """Return encoded rows with gaps and unknown categories.
+
+    For trees, many numbers are at a threshold or just above it.
+    """
     rng = np.random.default_rng(SEED)
     x = rng.normal(columns.means, np.sqrt(columns.variances), (ROWS, columns.width))
     x = x.clip(-MAX_FLOAT, MAX_FLOAT).astype(np.float32)
@@ -157,7 +161,8 @@ def _compare(found: Array, wanted: Array, allowed: float) -> None:
     """Raise `ProgramInvalid` if an answer differs by more than is `allowed`, where the model has a finite one."""
     if found.shape != wanted.shape:
         raise ProgramInvalid(
-            f"{keys.ONNX_FILE} is not written, because it answers a row with {[*found.shape[1:]]} numbers: expected {[*wanted.shape[1:]]}"
+            f"{keys.ONNX_FILE} is not written, because it answers a row with {[*found.shape[1:]]} numbers: "
+            f"expected {[*wanted.shape[1:]]}"
         )
     differs = np.isfinite(wanted) & ~(np.abs(found - wanted) <= allowed)
     if differs.any():

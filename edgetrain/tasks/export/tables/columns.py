@@ -20,7 +20,9 @@ FLOAT: Final = np.float32
 
 @dataclass(frozen=True)
 class ReadColumn:
-    """A column in the graph. Its `values` are float32 [rows] with filled gaps, the codes of `read_codes`, or an encoded input."""
+    """A column in the graph. Its `values` are float32 [rows] with filled gaps, the codes of `read_codes`,
+    or an encoded input.
+    """
 
     input: ColumnInput
     values: Tensor
@@ -44,7 +46,9 @@ def read_column(graph: GraphWriter, wanted: ColumnInput, missing: Collection[str
 
 
 def blank_refused_rows(graph: GraphWriter, output: Tensor, columns: Sequence[ReadColumn]) -> Tensor:
-    """Return an `output` [rows, numbers] with NaN in the rows that have a gap which cannot be filled, or a number beyond float32."""
+    """Return an `output` [rows, numbers] with NaN in the rows that have a gap which cannot be filled,
+    or a number beyond float32.
+    """
     # The difference is 0 for a finite number, and otherwise NaN.
     marks = [graph.apply("Sub", one.values, one.values) for one in columns if one.is_gap]
     if not marks:

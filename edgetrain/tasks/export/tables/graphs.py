@@ -37,7 +37,8 @@ NUMBERS: Final = "numbers"
 
 
 def export_trees(spec: TaskSpec, weights: Mapping[str, Array], frozen: bytes) -> bytes:
-    """Return the graph of trees with the input and the output of their `model.tflite`, `frozen`, for any number of rows.
+    """Return the graph of trees with the input and the output of their `model.tflite`, `frozen`,
+    for any number of rows.
 
     Raises:
         ProgramInvalid: it would not run, or give other results.
@@ -57,7 +58,8 @@ def export_trees(spec: TaskSpec, weights: Mapping[str, Array], frozen: bytes) ->
 def export_by_column(spec: TaskSpec, columns: Columns, model: Mapping[str, Array] | bytes, frozen: bytes) -> bytes:
     """Return a graph that takes the `columns`, and gives the answers of `predict`.
 
-    `model` is the weights of trees, or a network's graph for encoded examples. `frozen` is the version's `model.tflite`.
+    `model` is the weights of trees, or a network's graph for encoded examples.
+    `frozen` is the version's `model.tflite`.
 
     Raises:
         ProgramInvalid: it would not run, or give other results.
@@ -87,7 +89,8 @@ def _embed_network(graph: GraphWriter, network: bytes, x: Tensor) -> Tensor:
         return graph.embed(onnx.load_model_from_string(network), x)
     except (RuntimeError, onnx.version_converter.ConvertError) as error:
         raise ProgramInvalid(
-            f"{keys.ONNX_FILE} cannot get an input for each column ({error}): save it with columns=False, or without --columns"
+            f"{keys.ONNX_FILE} cannot get an input for each column ({error}): save it with columns=False, "
+            "or without --columns"
         ) from error
 
 

@@ -19,7 +19,10 @@ FLOAT: Final = np.float32
 def compute_scores(
     graph: GraphWriter, forest: Forest, features: Sequence[Feature], read: Callable[[Feature], Tensor]
 ) -> Tensor:
-    """Return float32 [rows, scores]. As in `model.tflite`, the bias is added last. `read` adds a feature's values to the graph."""
+    """Return float32 [rows, scores].
+
+    As in `model.tflite`, the bias is added last. `read` adds a feature's values to the graph.
+    """
     read_once = cache(lambda at: read(features[at]))
     used = np.unique(forest.feature).tolist()
     # Joining rows and transposing them is faster than joining columns.
@@ -64,7 +67,9 @@ def _weigh_terms(
 
 @dataclass
 class _Node:
-    """A row goes to `below` if its feature is at most the threshold, and otherwise to `above`. A leaf has `scores` instead."""
+    """A row goes to `below` if its feature is at most the threshold, and otherwise to `above`.
+    A leaf has `scores` instead.
+    """
 
     feature: int = 0
     threshold: float = 0.0
@@ -98,7 +103,10 @@ class _Tree:
 
 
 def _convert_tree(forest: Forest, span: range, features: Sequence[Feature], places: Mapping[int, int]) -> list[_Node]:
-    """Return the nodes of the tree in this `span`. A split by a subset of categories becomes a search among ranges of codes."""
+    """Return the nodes of the tree in this `span`.
+
+    A split by a subset of categories becomes a search among ranges of codes.
+    """
     tree = _Tree([_Node(scores=forest.value[node]) for node in span])
     unreached = _Node(scores=np.zeros_like(forest.bias))
     thresholds = forest.threshold[span.start : span.stop].tolist()

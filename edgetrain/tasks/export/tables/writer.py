@@ -23,7 +23,9 @@ ROWS: Final = "rows"
 
 
 class GraphWriter:
-    """Collects operators and constants. Their names differ from all `reserved` ones, which are for inputs and outputs."""
+    """Collects operators and constants.
+    Their names differ from all `reserved` ones, which are for inputs and outputs.
+    """
 
     def __init__(self, reserved: Collection[str]) -> None:
         self._prefix = "edgetrain/"
@@ -79,7 +81,10 @@ class GraphWriter:
         return self.apply("Gather", self.store(table, dtype), places)
 
     def embed(self, model: onnx.ModelProto, x: Tensor) -> Tensor:
-        """Apply a model with one input and one output to `x`. No later operator may need a newer operator set than the earlier ones."""
+        """Apply a model with one input and one output to `x`.
+
+        No later operator may need a newer operator set than the earlier ones.
+        """
         own = max(one.version for one in model.opset_import if not one.domain)
         if own < self._opsets[""]:
             model = version_converter.convert_version(model, self._opsets[""])

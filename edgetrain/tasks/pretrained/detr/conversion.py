@@ -1,7 +1,7 @@
 """Convert DETR's weights into `model.tflite` and the decoder of its `detector.json`.
 
-The model ends with the outputs of a single-shot detector: each of DETR's queries is an anchor that covers the whole image. So endpoints
-and devices need no other decoder for it, and those of earlier releases can run it.
+The model ends with the outputs of a single-shot detector: each of DETR's queries is an anchor that covers the whole
+image. So endpoints and devices need no other decoder for it, and those of earlier releases can run it.
 """
 
 from collections.abc import Mapping, Sequence
@@ -22,9 +22,12 @@ TINY: Final = 1e-7
 def convert(
     weights: Mapping[str, Array], wanted: DetectorInput, categories: Sequence[int], *, compact: bool = True
 ) -> bytes:
-    """Return `model.tflite`. Its class i is DETR's category `categories[i]`; `wanted` must scale pixels to the range 0 to 1.
+    """Return `model.tflite`.
 
-    Without `compact` (see `Graph`), all weights stay float32, and the outputs can be compared with those of other implementations.
+    Its class i is DETR's category `categories[i]`; `wanted` must scale pixels to the range 0 to 1.
+
+    Without `compact` (see `Graph`), all weights stay float32,
+    and the outputs can be compared with those of other implementations.
     """
     graph = Graph("picture", (1, wanted.height, wanted.width, 3), compact=compact)
     logits, boxes = Network(graph, weights).predictions()

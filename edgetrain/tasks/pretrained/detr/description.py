@@ -1,4 +1,6 @@
-"""The facts about `facebook/detr-resnet-50`: origin, licence, classes, and the settings of its conversion (docs/predictions.md)."""
+"""The facts about `facebook/detr-resnet-50`: origin, licence, classes,
+and the settings of its conversion (docs/predictions.md).
+"""
 
 from typing import Final
 
@@ -33,7 +35,8 @@ LINEAGE: Final = {
     DEVICE_MEMORY: 1024,
 }
 
-NOTICE: Final = f"""model.tflite: DETR with a ResNet-50, trained on COCO 2017 by N. Carion, F. Massa, G. Synnaeve, N. Usunier,
+NOTICE: Final = f"""model.tflite: DETR with a ResNet-50, trained on COCO 2017 by N. Carion, F. Massa, G. \
+Synnaeve, N. Usunier,
 A. Kirillov and S. Zagoruyko (Facebook AI). The weights come from the file {WEIGHTS_FILE} of
 {WEIGHTS.repository} on the Hugging Face hub, revision {WEIGHTS.revision},
 which is licensed under the Apache License, Version 2.0, below.
@@ -49,7 +52,8 @@ MIN_SCORE: Final = 0.8
 IOU: Final = 0.6
 QUERIES: Final = 100
 
-#: The names of COCO's categories (T.-Y. Lin et al.: "Microsoft COCO: Common Objects in Context", ECCV 2014), in the order of their ids.
+#: The names of COCO's categories (T.-Y. Lin et al.: "Microsoft COCO: Common Objects in Context", ECCV 2014),
+#: in the order of their ids.
 LABELS: Final = (
     *("person", "bicycle", "car", "motorcycle", "airplane", "bus", "train", "truck"),
     *("boat", "traffic light", "fire hydrant", "stop sign", "parking meter", "bench", "bird", "cat"),

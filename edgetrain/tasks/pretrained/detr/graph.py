@@ -15,8 +15,8 @@ from edgetrain.common.model_writer import ModelWriter, Operator, Tensor, channel
 class Graph(ModelWriter):
     """A graph with one input, fixed shapes and float32 activations. Each operator's method returns its result.
 
-    If it is `compact`, convolutions have weights of int8, which halves their time. Dense layers and the convolution of the image itself
-    then have float16: with int8 in its transformer, DETR loses five points of AP.
+    If it is `compact`, convolutions have weights of int8, which halves their time. Dense layers and the convolution of
+    the image itself then have float16: with int8 in its transformer, DETR loses five points of AP.
     """
 
     def __init__(self, input_name: str, input_shape: Sequence[int], *, compact: bool) -> None:
@@ -115,7 +115,10 @@ class Graph(ModelWriter):
         return self.apply(Operator.DEQUANTIZE, [self.stored(kernel.astype(np.float16))], kernel.shape)
 
     def _quantised(self, kernel: Array) -> Tensor:
-        """Store weights as int8, with a scale for each output channel. LiteRT then quantises the operator's input in each run."""
+        """Store weights as int8, with a scale for each output channel.
+
+        LiteRT then quantises the operator's input in each run.
+        """
         return self.quantised(kernel, channel_scales(kernel))
 
     def _padded(self, x: Tensor, zeros: int) -> Tensor:

@@ -1,6 +1,8 @@
-"""DETR's network as a LiteRT graph: a ResNet, a transformer, and the heads for classes and boxes (Carion et al. 2020, appendix A.3).
+"""DETR's network as a LiteRT graph: a ResNet, a transformer, and the heads for classes and boxes (Carion et al.
+2020, appendix A.3).
 
-The weights have the names that they have in `facebook/detr-resnet-50`. The numbers of blocks, layers and channels follow from them.
+The weights have the names that they have in `facebook/detr-resnet-50`.
+The numbers of blocks, layers and channels follow from them.
 """
 
 from collections.abc import Iterator, Mapping
@@ -28,7 +30,9 @@ DEVIATION: Final = (0.229, 0.224, 0.225)
 
 @dataclass(frozen=True)
 class Network:
-    """Adds DETR with these weights to a graph, whose input is an image [1, height, width, 3] with values from 0 to 1."""
+    """Adds DETR with these weights to a graph, whose input is an image [1, height, width,
+    3] with values from 0 to 1.
+    """
 
     graph: Graph
     weights: Mapping[str, Array]
@@ -137,7 +141,10 @@ class Network:
 
 
 def positional_encoding(rows: int, columns: int, channels: int) -> Array:
-    """Return [rows * columns, channels]: sines and cosines of each cell's row, then those of its column. The last row is at 2 pi."""
+    """Return [rows * columns, channels]: sines and cosines of each cell's row, then those of its column.
+
+    The last row is at 2 pi.
+    """
     wavelengths = TEMPERATURE ** (np.arange(0, channels // 2, 2) / (channels // 2))
 
     def waves(cells: int) -> Array:

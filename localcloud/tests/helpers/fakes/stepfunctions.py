@@ -1,4 +1,6 @@
-"""A fake cloud for the execution engine: functions are Python callables, objects are in a dictionary, and tests advance the time."""
+"""A fake cloud for the execution engine: functions are Python callables, objects are in a dictionary,
+and tests advance the time.
+"""
 
 import asyncio
 import json
@@ -192,7 +194,10 @@ class Bench:
         since: float | None = None,
         resume: bool = True,
     ) -> None:
-        """`before` is a bench whose cloud and state machines are reused. `since` is the start time on the new engine's clock."""
+        """`before` is a bench whose cloud and state machines are reused.
+
+        `since` is the start time on the new engine's clock.
+        """
         self.journal = journal
         self.cloud = FakeCloud() if before is None else before.cloud
         self.clock = ManualClock()

@@ -1,4 +1,7 @@
-"""A CDK application whose custom resource fills a bucket, by the CDK's `Provider`. The context `text` is what it writes."""
+"""A CDK application whose custom resource fills a bucket, by the CDK's `Provider`.
+
+The context `text` is what it writes.
+"""
 
 import sys
 from pathlib import Path

@@ -36,7 +36,7 @@ def handler(event, context):
     answer = {"account": boto3.client("sts").get_caller_identity()["Account"], "region": os.environ["AWS_REGION"], "read": read}
     boto3.client("s3").put_object(Bucket=os.environ["BUCKET"], Key=event.get("key", "last"), Body=json.dumps(answer))
     return answer
-"""
+"""  # noqa: E501
 
 
 def document(*statements: dict[str, Any]) -> dict[str, Any]:
@@ -82,7 +82,10 @@ class Account:
         return keys["AccessKeyId"], keys["SecretAccessKey"], keys["SessionToken"]
 
     def deploy(self) -> None:
-        """Deploy a bucket, and a function that admits the first account. The function has the same name in every account."""
+        """Deploy a bucket, and a function that admits the first account.
+
+        The function has the same name in every account.
+        """
         policy = {"PolicyName": "Grants", "PolicyDocument": document(allow("s3:PutObject"), allow("logs:*"))}
         role = {"AssumeRolePolicyDocument": trust(Service="lambda.amazonaws.com"), "Policies": [policy]}
         function = {

@@ -95,7 +95,9 @@ def template() -> dict[str, Any]:
             Name="judge",
             AuthorizerType="REQUEST",
             AuthorizerUri={
-                "Fn::Sub": "arn:aws:apigateway:${AWS::Region}:lambda:path/2015-03-31/functions/${Function.Arn}/invocations"
+                "Fn::Sub": (
+                    "arn:aws:apigateway:${AWS::Region}:lambda:path/2015-03-31/functions/${Function.Arn}/invocations"
+                )
             },
             AuthorizerPayloadFormatVersion="2.0",
             AuthorizerResultTtlInSeconds=300,

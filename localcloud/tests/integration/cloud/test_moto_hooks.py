@@ -1,4 +1,6 @@
-"""Contract tests for the internals of moto that this package uses. If one fails after an update of moto, check the others, too.
+"""Contract tests for the internals of moto that this package uses.
+
+If one fails after an update of moto, check the others, too.
 
 The docstring of each test names the code that depends on it.
 """
@@ -121,7 +123,9 @@ def test_buckets_and_their_keys():
 
 
 def test_a_key_takes_another_buffer():
-    """StoredObject: FakeKey's constructor, `_value_buffer`, `contentsize`, `_etag`, and disposal that closes the buffer."""
+    """StoredObject: FakeKey's constructor, `_value_buffer`, `contentsize`, `_etag`,
+    and disposal that closes the buffer.
+    """
     from moto.s3.models import FakeKey
 
     key = FakeKey(
@@ -334,7 +338,9 @@ def test_short_forms_in_yaml(short_form):
 
 
 def test_an_http_api_is_objects_with_plain_attributes():
-    """localcloud/http_api/catalogue.py reads them for each request, changes an API's id, and stores deployments there."""
+    """localcloud/http_api/catalogue.py reads them for each request, changes an API's id,
+    and stores deployments there.
+    """
     from moto.apigatewayv2.models import apigatewayv2_backends
 
     backend = apigatewayv2_backends[ACCOUNT][REGION]
@@ -418,7 +424,9 @@ def test_tags_of_training_jobs_need_an_arn_and_tags():
 
 
 def test_cloudfronts_records_accept_another_id_and_return_it():
-    """localcloud/cloudfront/api.py: `register` creates a record from a configuration, and stores it under our own id."""
+    """localcloud/cloudfront/api.py: `register` creates a record from a configuration,
+    and stores it under our own id.
+    """
     from moto.cloudfront.models import Distribution, cloudfront_backends
 
     behaviour = {"TargetOriginId": "o", "ViewerProtocolPolicy": "allow-all"}

@@ -26,7 +26,8 @@ IMAGE = f"{REPOSITORY_URI}:{TAG}"
 BUCKET = "jobs"
 ROLE_NAME = "trainer"
 DOCKERFILE = 'FROM python:3 AS base\nFROM base AS train\nENTRYPOINT ["python", "program.py"]\nCMD ["train"]\n'
-#: A hyperparameter selects the program's behaviour. With a checkpoint, it ends immediately. Without one, `wait` writes one and waits.
+#: A hyperparameter selects the program's behaviour. With a checkpoint, it ends immediately.
+#: Without one, `wait` writes one and waits.
 PROGRAM = """
 import json, os, pathlib, signal, sys, time
 

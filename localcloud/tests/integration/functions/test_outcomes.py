@@ -198,7 +198,8 @@ def test_last_words_count(deployment: Deployment) -> None:
         "    path = f'/2018-06-01/runtime/invocation/{context.aws_request_id}/response'\n"
         "    answer = b'1' * 500_000\n"
         "    with socket.create_connection((host, int(port))) as api:\n"
-        "        api.sendall(f'POST {path} HTTP/1.1\\r\\nContent-Length: {len(answer)}\\r\\n\\r\\n'.encode() + answer)\n"
+        "        api.sendall(f'POST {path} HTTP/1.1\\r\\nContent-Length: "
+        "{len(answer)}\\r\\n\\r\\n'.encode() + answer)\n"
         "        os._exit(0)\n",
     )
 

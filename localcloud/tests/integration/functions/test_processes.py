@@ -211,7 +211,8 @@ def test_a_crash_ends_the_functions_child_processes(deployment: Deployment, tmp_
     deployment.deploy(
         "starts-and-exits",
         "import os, pathlib, subprocess\n\ndef handler(event, context):\n"
-        "    child = subprocess.Popen(['sleep', '600'])\n    pathlib.Path(event).write_text(f'{os.getpid()} {child.pid}')\n"
+        "    child = subprocess.Popen(['sleep', '600'])\n"
+        "    pathlib.Path(event).write_text(f'{os.getpid()} {child.pid}')\n"
         "    os._exit(1)\n",
     )
 

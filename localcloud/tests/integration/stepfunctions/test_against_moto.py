@@ -104,7 +104,12 @@ CASES: dict[str, dict[str, Any]] = {
         Type="Map", ItemsPath="$.b.c", MaxConcurrency=1, Parameters={"v.$": "$$.Map.Item.Value"}, Iterator=INNER
     ),
     "map results": one_state(
-        Type="Map", ItemsPath="$.b.c", MaxConcurrency=1, ItemProcessor=INNER, ResultSelector={"all.$": "$"}, ResultPath="$.r"
+        Type="Map",
+        ItemsPath="$.b.c",
+        MaxConcurrency=1,
+        ItemProcessor=INNER,
+        ResultSelector={"all.$": "$"},
+        ResultPath="$.r",
     ),
     "map fails": one_state(
         Type="Map", ItemsPath="$.b.c", MaxConcurrency=1, ItemProcessor=branch("A", Type="Fail", Error="E", Cause="c")
@@ -115,7 +120,7 @@ CASES: dict[str, dict[str, Any]] = {
         ItemsPath="$.b.c",
         ItemProcessor={**INNER, "ProcessorConfig": {"Mode": "DISTRIBUTED", "ExecutionType": "STANDARD"}},
     ),
-}  # fmt: skip
+}
 
 
 @pytest.mark.parametrize("case", CASES)

@@ -1,7 +1,7 @@
 """Run random small state machines in our interpreter and in moto's, and compare status, output and error.
 
-They only use features that both support. At most one flow at a time can fail, so that the first failure is the same. Errors of the
-interpreter are excluded if moto names or catches them in another way than AWS.
+They only use features that both support. At most one flow at a time can fail, so that the first failure is the same.
+Errors of the interpreter are excluded if moto names or catches them in another way than AWS.
 """
 
 import json
@@ -150,7 +150,10 @@ def reachable(flow: dict[str, Any]) -> dict[str, Any]:
 
 
 def comparable(flow: list[dict[str, Any]], ours: Outcome) -> bool:
-    """Return whether moto is known to behave as AWS. It differs for errors of the interpreter, except in a Pass state."""
+    """Return whether moto is known to behave as AWS.
+
+    It differs for errors of the interpreter, except in a Pass state.
+    """
     if "States.ResultPathMatchFailure" in json.dumps(ours.events):
         return False
     return ours.error != "States.Runtime" or all(state["Type"] == "Pass" for state in flow)

@@ -86,7 +86,9 @@ CHANGES: list[Change] = [
 
 
 def play(data: Data) -> tuple[dict[str, bytes | None], int, dict[str, bytes | None], int]:
-    """Return the acknowledged objects and number of items, and those that the unacknowledged request would have caused."""
+    """Return the acknowledged objects and number of items,
+    and those that the unacknowledged request would have caused.
+    """
     acknowledged: dict[str, bytes | None] = {}
     items = 0
     for change, made, more in CHANGES:

@@ -1,4 +1,6 @@
-"""The runtime has exactly the dependencies of boto3 and the runtime client, and the bootstrap imports no module of this project."""
+"""The runtime has exactly the dependencies of boto3 and the runtime client,
+and the bootstrap imports no module of this project.
+"""
 
 import ast
 import sys

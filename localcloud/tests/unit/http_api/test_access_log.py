@@ -8,7 +8,10 @@ from localcloud.tests.helpers.http_api import make_call
 
 def test_variables():
     values = {**call_values(make_call()), "status": 200, "authorizer.claims.sub": "somebody"}
-    form = "$context.identity.sourceIp [$context.requestTime] $context.status $context.authorizer.claims.sub $context.requestId."
+    form = (
+        "$context.identity.sourceIp [$context.requestTime] $context.status $context.authorizer.claims.sub "
+        "$context.requestId."
+    )
     assert line(form, values) == "192.0.2.1 [12/Mar/2020:19:03:58 +0000] 200 somebody JKJaXmPLvHcESHA=."
 
 

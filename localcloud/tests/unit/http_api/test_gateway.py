@@ -106,7 +106,10 @@ def test_a_function_that_takes_too_long(gateway):
 
 
 def test_requests_leave_threads_for_the_functions_requests(gateway):
-    """Excess requests are rejected immediately. Otherwise, no thread would remain for requests of the functions themselves."""
+    """Excess requests are rejected immediately.
+
+    Otherwise, no thread would remain for requests of the functions themselves.
+    """
     release = threading.Event()
     begun = threading.Semaphore(0)
 

@@ -35,7 +35,9 @@ class Encrypted:
     key_arn: str
 
     def role(self, *actions: str, bucket: str | None = None) -> Any:
-        """Return an S3 client of a role with all permissions on objects, and with these on the key: through S3, for one bucket."""
+        """Return an S3 client of a role with all permissions on objects, and with these on the key:
+        through S3, for one bucket.
+        """
         grants: list[dict[str, Any]] = [{"Effect": "Allow", "Action": "s3:*", "Resource": "*"}]
         if actions:
             only = {

@@ -60,8 +60,8 @@ def test_the_example_of_a_presigned_url_in_s3s_reference():
 
 def test_the_example_get_vanilla_of_awss_test_suite():
     authorization = (
-        "AWS4-HMAC-SHA256 Credential=AKIDEXAMPLE/20150830/us-east-1/service/aws4_request, SignedHeaders=host;x-amz-date, "
-        "Signature=5fa00fa31553b73ebf1942676e86291e8372ff2a2260956d9b8aae1d763fbf31"
+        "AWS4-HMAC-SHA256 Credential=AKIDEXAMPLE/20150830/us-east-1/service/aws4_request, "
+        "SignedHeaders=host;x-amz-date, Signature=5fa00fa31553b73ebf1942676e86291e8372ff2a2260956d9b8aae1d763fbf31"
     )
     headers = {"X-Amz-Date": "20150830T123600Z", "Authorization": authorization}
     environ = environ_of(AWSRequest("GET", "https://example.amazonaws.com/", headers).prepare())

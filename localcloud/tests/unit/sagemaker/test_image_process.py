@@ -63,7 +63,10 @@ def test_what_it_has_started_ends_with_it(start, more):
 
 
 def test_it_may_end_on_request(start):
-    code = "import signal, sys, time; signal.signal(15, lambda *_: sys.exit(7)); print('ready', flush=True); time.sleep(600)"
+    code = (
+        "import signal, sys, time; signal.signal(15, lambda *_: sys.exit(7)); print('ready', flush=True); "
+        "time.sleep(600)"
+    )
     process, printed, _ = start(code)
     eventually(lambda: printed, "it tells")
     process.close(60)

@@ -29,7 +29,9 @@ def test_the_first_stop_request_determines_the_end():
 
 
 def test_the_end_of_a_killed_cloud_is_unknown():
-    """Time without the cloud does not count as running time, neither for running jobs nor for those that were being stopped."""
+    """Time without the cloud does not count as running time,
+    neither for running jobs nor for those that were being stopped.
+    """
     assert running().cut_off(50_000.0).seconds_at_work(50_000.0) == 5.0
     stopping = running().asked_to_end("Stopped", 20.0).cut_off(50_000.0)
     assert (stopping.secondary_status, stopping.seconds_at_work(50_000.0)) == ("Stopping", 10.0)

@@ -31,8 +31,8 @@ def name():
     [
         (
             {"TrainingJobName": "a_b"},
-            "1 validation error detected: Value 'a_b' at 'trainingJobName' failed to satisfy constraint: Member must satisfy "
-            "regular expression pattern: [a-zA-Z0-9](-*[a-zA-Z0-9]){0,62}",
+            "1 validation error detected: Value 'a_b' at 'trainingJobName' failed to satisfy constraint: "
+            "Member must satisfy regular expression pattern: [a-zA-Z0-9](-*[a-zA-Z0-9]){0,62}",
         ),
         ({"RoleArn": None}, "Value null at 'roleArn' failed to satisfy constraint: Member must not be null"),
         ({"RoleArn": None, "OutputDataConfig": None}, "2 validation errors detected"),

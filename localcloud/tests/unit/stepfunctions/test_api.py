@@ -184,34 +184,69 @@ def test_a_token_is_for_its_own_question(bench: Bench) -> None:
 @pytest.mark.parametrize(
     ("operation", "request_", "code", "message"),
     [
-        ("StartExecution", {"stateMachineArn": OTHER}, "StateMachineDoesNotExist", f"State Machine Does Not Exist: '{OTHER}'"),
+        (
+            "StartExecution",
+            {"stateMachineArn": OTHER},
+            "StateMachineDoesNotExist",
+            f"State Machine Does Not Exist: '{OTHER}'",
+        ),
         ("StartExecution", {"stateMachineArn": "x"}, "InvalidArn", "Invalid Arn: 'Invalid ARN prefix: x'"),
-        ("StartExecution", {"stateMachineArn": "arn:aws:s3:::b"}, "InvalidArn",
-         "Invalid Arn: 'Arn missing resource component: arn:aws:s3:::b'"),
+        (
+            "StartExecution",
+            {"stateMachineArn": "arn:aws:s3:::b"},
+            "InvalidArn",
+            "Invalid Arn: 'Arn missing resource component: arn:aws:s3:::b'",
+        ),
         ("StartExecution", {}, "ValidationException", None),
         ("StartExecution", {"stateMachineArn": MACHINE_ARN, "input": "not"}, "InvalidExecutionInput", None),
         ("StartExecution", {"stateMachineArn": MACHINE_ARN, "input": ""}, "InvalidExecutionInput", None),
         ("StartExecution", {"stateMachineArn": MACHINE_ARN, "name": "a b"}, "InvalidName", "Invalid Name: 'a b'"),
         ("StartExecution", {"stateMachineArn": MACHINE_ARN, "name": 1}, "ValidationException", None),
         ("StartExecution", {"stateMachineArn": MACHINE_ARN, "name": ""}, "ValidationException", None),
-        ("StartExecution", {"stateMachineArn": MACHINE_ARN, "name": "x" * 81}, "ValidationException",
-         f"1 validation error detected: Value '{'x' * 81}' at 'name' failed to satisfy constraint: "
-         "Member must have length less than or equal to 80"),
-        ("StartExecution", {"stateMachineArn": MACHINE_ARN, "input": f'"{"é" * 140_000}"'}, "ValidationException",
-         "1 validation error detected: Value at 'input' failed to satisfy constraint: "
-         "Member must have size less than or equal to 262144 bytes in UTF-8 encoding"),
-        ("StartExecution", {"stateMachineArn": MACHINE_ARN, "input": "x" * 262_145}, "ValidationException",
-         "1 validation error detected: Value at 'input' failed to satisfy constraint: "
-         "Member must have length less than or equal to 262144"),
+        (
+            "StartExecution",
+            {"stateMachineArn": MACHINE_ARN, "name": "x" * 81},
+            "ValidationException",
+            f"1 validation error detected: Value '{'x' * 81}' at 'name' failed to satisfy constraint: "
+            "Member must have length less than or equal to 80",
+        ),
+        (
+            "StartExecution",
+            {"stateMachineArn": MACHINE_ARN, "input": f'"{"é" * 140_000}"'},
+            "ValidationException",
+            "1 validation error detected: Value at 'input' failed to satisfy constraint: "
+            "Member must have size less than or equal to 262144 bytes in UTF-8 encoding",
+        ),
+        (
+            "StartExecution",
+            {"stateMachineArn": MACHINE_ARN, "input": "x" * 262_145},
+            "ValidationException",
+            "1 validation error detected: Value at 'input' failed to satisfy constraint: "
+            "Member must have length less than or equal to 262144",
+        ),
         ("CreateActivity", {"name": "x" * 81}, "ValidationException", None),
-        ("DescribeExecution", {"executionArn": f"{EXECUTION}:no"}, "ExecutionDoesNotExist", f"Execution Does Not Exist: '{EXECUTION}:no'"),
+        (
+            "DescribeExecution",
+            {"executionArn": f"{EXECUTION}:no"},
+            "ExecutionDoesNotExist",
+            f"Execution Does Not Exist: '{EXECUTION}:no'",
+        ),
         ("DescribeExecution", {"executionArn": "x"}, "InvalidArn", "Invalid Arn: 'Invalid ARN prefix: x'"),
-        ("DescribeExecution", {"executionArn": MACHINE_ARN}, "InvalidArn",
-         "Invalid Arn: 'Resource type not valid in this context: stateMachine'"),
+        (
+            "DescribeExecution",
+            {"executionArn": MACHINE_ARN},
+            "InvalidArn",
+            "Invalid Arn: 'Resource type not valid in this context: stateMachine'",
+        ),
         ("StopExecution", {"executionArn": f"{EXECUTION}:no"}, "ExecutionDoesNotExist", None),
         ("GetExecutionHistory", {"executionArn": f"{EXECUTION}:no"}, "ExecutionDoesNotExist", None),
         ("GetExecutionHistory", {"executionArn": f"{EXECUTION}:no", "maxResults": 1001}, "ValidationException", None),
-        ("GetExecutionHistory", {"executionArn": f"{EXECUTION}:no", "reverseOrder": "yes"}, "ValidationException", None),
+        (
+            "GetExecutionHistory",
+            {"executionArn": f"{EXECUTION}:no", "reverseOrder": "yes"},
+            "ValidationException",
+            None,
+        ),
         ("ListExecutions", {}, "ValidationException", None),
         ("ListExecutions", {"stateMachineArn": MACHINE_ARN, "mapRunArn": "x"}, "ValidationException", None),
         ("ListExecutions", {"stateMachineArn": f"{MACHINE_ARN}x"}, "StateMachineDoesNotExist", None),
@@ -221,7 +256,7 @@ def test_a_token_is_for_its_own_question(bench: Bench) -> None:
         ("DescribeMapRun", {"mapRunArn": MACHINE_ARN.replace("stateMachine", "mapRun")}, "ResourceNotFound", None),
         ("DescribeStateMachineForExecution", {"executionArn": f"{EXECUTION}:no"}, "ExecutionDoesNotExist", None),
     ],
-)  # fmt: skip
+)
 def test_refusals(bench: Bench, operation: str, request_: dict[str, Any], code: str, message: str | None) -> None:
     bench.machine(PASSES)
     found = refusal(bench, operation, **request_)

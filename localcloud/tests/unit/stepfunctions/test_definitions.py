@@ -75,7 +75,10 @@ def refusal(definition: Any) -> str:
         ({**chain(A=PASS), "QueryLanguage": "JSONata"}, "at /QueryLanguage"),
         ({**chain(A=PASS), "Extra": 1}, "NOT_SUPPORTED: Field 'Extra' is not supported at /Extra"),
         ({**chain(A=PASS), "Comment": 1}, "at /Comment"),
-        (chain(A={"Type": "Pass", "Next": "B"}), "MISSING_TRANSITION_TARGET: Missing 'Next' target: B at /States/A/Next"),
+        (
+            chain(A={"Type": "Pass", "Next": "B"}),
+            "MISSING_TRANSITION_TARGET: Missing 'Next' target: B at /States/A/Next",
+        ),
         (chain(A={"Type": "Pass", "Next": "A"}), "MISSING_TERMINAL_STATE"),
         ({"StartAt": "A", "States": {"A": {"Type": "Pass", "End": True}, "B": {"Type": "Succeed"}}}, "/States/B"),
         ({"StartAt": "A", "States": {"A": {"Type": "Pass"}}}, "Expected either 'Next' or 'End': true at /States/A"),
@@ -102,7 +105,10 @@ def refusal(definition: Any) -> str:
         (chain(A={"Type": "Wait", "Seconds": 1, "SecondsPath": "$"}), "Only one of these fields is allowed"),
         (chain(A={"Type": "Wait", "Seconds": -1}), "/States/A/Seconds"),
         (chain(A={"Type": "Wait", "Seconds": 1.5}), "/States/A/Seconds"),
-        (chain(A={"Type": "Wait", "Timestamp": "2016-12-05 21:29:29Z"}), "String does not match RFC3339 timestamp at /States/A/Timestamp"),
+        (
+            chain(A={"Type": "Wait", "Timestamp": "2016-12-05 21:29:29Z"}),
+            "String does not match RFC3339 timestamp at /States/A/Timestamp",
+        ),
         (chain(A={"Type": "Fail", "Error": "a", "ErrorPath": "$.a"}), "Only one of these fields is allowed"),
         (chain(A={"Type": "Fail", "CausePath": "a"}), "/States/A/CausePath"),
         (chain(A={"Type": "Fail", "OutputPath": "$"}), "/States/A/OutputPath"),
@@ -129,7 +135,10 @@ def refusal(definition: Any) -> str:
         (calls("dynamodb:query"), "/States/Only/Resource"),
         (calls("dynamodb:putItem", TableName="t"), "The field 'Item' is required"),
         (calls("dynamodb:putItem.sync"), "/States/Only/Resource"),
-        (one_state(Type="Task", Resource="arn:aws:states:eu-west-1:123456789012:activity:a:b"), "/States/Only/Resource"),
+        (
+            one_state(Type="Task", Resource="arn:aws:states:eu-west-1:123456789012:activity:a:b"),
+            "/States/Only/Resource",
+        ),
         (task(HeartbeatSeconds=3), "/States/Only/HeartbeatSeconds"),
         (token(HeartbeatSeconds=3, TimeoutSeconds=3), "HeartbeatSeconds must be smaller than TimeoutSeconds"),
         (token(HeartbeatSeconds=3, HeartbeatSecondsPath="$.h"), "Only one of these fields is allowed"),
@@ -179,7 +188,10 @@ def refusal(definition: Any) -> str:
         (one_state(Type="Map", ItemProcessor=DISTRIBUTED, ResultWriter={}), "/States/Only/ResultWriter"),
         (one_state(Type="Map", ItemProcessor=DISTRIBUTED, Label="a b"), "Label contains invalid character"),
         (one_state(Type="Map", ItemProcessor=DISTRIBUTED, Label="x" * 41), "Label cannot exceed 40 characters"),
-        (one_state(Type="Map", ItemProcessor=DISTRIBUTED, ToleratedFailurePercentage=101), "/ToleratedFailurePercentage"),
+        (
+            one_state(Type="Map", ItemProcessor=DISTRIBUTED, ToleratedFailurePercentage=101),
+            "/ToleratedFailurePercentage",
+        ),
         (reads(InputType="PARQUET"), "NOT_SUPPORTED: Only [JSON, JSONL, CSV] are supported at /States/Only/ItemReader"),
         (reads(InputType="MANIFEST"), "/States/Only/ItemReader/ReaderConfig/InputType"),
         (reads(InputType="JSON", ItemsPointer="/a"), "/States/Only/ItemReader/ReaderConfig/ItemsPointer"),
@@ -203,7 +215,7 @@ def refusal(definition: Any) -> str:
             "The field 'Key' is required",
         ),
     ],
-)  # fmt: skip
+)
 def test_refused(definition: Any, sentence: str) -> None:
     assert sentence in refusal(definition)
 

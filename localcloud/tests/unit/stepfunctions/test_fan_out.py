@@ -126,7 +126,10 @@ def test_an_iteration_is_told_step_by_step(bench: Bench) -> None:
         ({"InputPath": "$.in", "ItemsPath": "$.a"}, {"in": {"a": [3]}}, [3]),
         ({"ItemsPath": "$$.Execution.Input.a"}, {"a": [4]}, [4]),
         (
-            {"ItemsPath": "$.a", "ItemSelector": {"v.$": "$$.Map.Item.Value", "i.$": "$$.Map.Item.Index", "c.$": "$.c"}},
+            {
+                "ItemsPath": "$.a",
+                "ItemSelector": {"v.$": "$$.Map.Item.Value", "i.$": "$$.Map.Item.Index", "c.$": "$.c"},
+            },
             {"a": ["x", "y"], "c": 9},
             [{"v": "x", "i": 0, "c": 9}, {"v": "y", "i": 1, "c": 9}],
         ),
@@ -134,7 +137,7 @@ def test_an_iteration_is_told_step_by_step(bench: Bench) -> None:
         ({"ItemsPath": "$.a", "ResultSelector": {"all.$": "$[*]"}}, {"a": [1, 2]}, {"all": [1, 2]}),
         ({"ItemsPath": "$.a", "ResultPath": None}, {"a": [1]}, {"a": [1]}),
     ],
-)  # fmt: skip
+)
 def test_items_and_results(bench: Bench, fields: dict[str, Any], given: Any, output: Any) -> None:
     outcome = bench.run(one_state(**inline(**fields)), given)
     assert (outcome.status, outcome.output) == ("SUCCEEDED", output), outcome.cause

@@ -36,7 +36,9 @@ CASES: dict[str, tuple[dict[str, Any], Any]] = {
     "map in a map": (
         one_state(
             Type="Map",
-            ItemProcessor=processor(I={"Type": "Map", "ItemProcessor": processor(A=adds(1), B=adds(2))}, Z={"Type": "Pass"}),
+            ItemProcessor=processor(
+                I={"Type": "Map", "ItemProcessor": processor(A=adds(1), B=adds(2))}, Z={"Type": "Pass"}
+            ),
         ),
         [[{"n": 1}, {"n": 2}], [{"n": 3}]],
     ),
@@ -62,7 +64,7 @@ CASES: dict[str, tuple[dict[str, Any], Any]] = {
         ),
         {"n": 5},
     ),
-}  # fmt: skip
+}
 INNER = chain(A=adds(1), B=adds(2))
 
 

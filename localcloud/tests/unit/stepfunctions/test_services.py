@@ -47,17 +47,42 @@ def test_an_optimised_integration_adds_what_http_said(bench: Bench) -> None:
     [
         ("dynamodb:getItem", {"TableName": "t", "Key": {}}, "ThrottlingException", "DynamoDB.ThrottlingException"),
         ("dynamodb:getItem", {"TableName": "t", "Key": {}}, "ValidationException", "DynamoDB.AmazonDynamoDBException"),
-        ("sqs:sendMessage", {"QueueUrl": "q", "MessageBody": "m"}, "QueueDoesNotExist", "SQS.QueueDoesNotExistException"),
+        (
+            "sqs:sendMessage",
+            {"QueueUrl": "q", "MessageBody": "m"},
+            "QueueDoesNotExist",
+            "SQS.QueueDoesNotExistException",
+        ),
         ("sqs:sendMessage", {"QueueUrl": "q", "MessageBody": "m"}, "AccessDenied", "SQS.AmazonSQSException"),
         ("states:startExecution", {"StateMachineArn": "a"}, "InvalidArn", "StepFunctions.InvalidArnException"),
-        ("states:startExecution", {"StateMachineArn": "a"}, "AccessDeniedException", "StepFunctions.AWSStepFunctionsException"),
-        ("aws-sdk:sqs:sendMessage", {"QueueUrl": "q", "MessageBody": "m"}, "QueueDoesNotExist", "Sqs.QueueDoesNotExistException"),
+        (
+            "states:startExecution",
+            {"StateMachineArn": "a"},
+            "AccessDeniedException",
+            "StepFunctions.AWSStepFunctionsException",
+        ),
+        (
+            "aws-sdk:sqs:sendMessage",
+            {"QueueUrl": "q", "MessageBody": "m"},
+            "QueueDoesNotExist",
+            "Sqs.QueueDoesNotExistException",
+        ),
         ("aws-sdk:s3:getObject", {"Bucket": "b", "Key": "k"}, "NoSuchKey", "S3.NoSuchKeyException"),
         ("aws-sdk:s3:getObject", {"Bucket": "b", "Key": "k"}, "SlowDown", "S3.S3Exception"),
-        ("aws-sdk:dynamodb:getItem", {"TableName": "t", "Key": {}}, "ResourceNotFoundException", "DynamoDb.ResourceNotFoundException"),
-        ("aws-sdk:cloudwatchlogs:createLogGroup", {"LogGroupName": "g"}, "Odd", "CloudWatchLogs.CloudWatchLogsException"),
+        (
+            "aws-sdk:dynamodb:getItem",
+            {"TableName": "t", "Key": {}},
+            "ResourceNotFoundException",
+            "DynamoDb.ResourceNotFoundException",
+        ),
+        (
+            "aws-sdk:cloudwatchlogs:createLogGroup",
+            {"LogGroupName": "g"},
+            "Odd",
+            "CloudWatchLogs.CloudWatchLogsException",
+        ),
     ],
-)  # fmt: skip
+)
 def test_errors(bench: Bench, resource: str, parameters: dict[str, Any], code: str, error: str) -> None:
     def refuses(_: Any) -> Any:
         raise ServiceError(code, "It is so.", status_code=418)

@@ -45,9 +45,13 @@ def test_a_history_is_numbered_and_linked(bench: Bench) -> None:
         ({"OutputPath": None}, {"a": 1}, {}),
         ({"OutputPath": "$.a[*].b"}, {"a": [{"b": 1}, {}]}, [1]),
         ({"Parameters": {"x.$": "$.a", "y": 1}}, {"a": 2}, {"x": 2, "y": 1}),
-        ({"InputPath": "$.a", "Parameters": {"x.$": "$.b"}, "ResultPath": "$.r", "OutputPath": "$.r.x"}, {"a": {"b": 9}}, 9),
+        (
+            {"InputPath": "$.a", "Parameters": {"x.$": "$.b"}, "ResultPath": "$.r", "OutputPath": "$.r.x"},
+            {"a": {"b": 9}},
+            9,
+        ),
     ],
-)  # fmt: skip
+)
 def test_pass_moves_its_data(bench: Bench, fields: dict[str, Any], given: Any, output: Any) -> None:
     outcome = bench.run(one_state(Type="Pass", **fields), given)
     assert (outcome.status, outcome.output) == ("SUCCEEDED", output), outcome.cause

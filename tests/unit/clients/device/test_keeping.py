@@ -1,4 +1,6 @@
-"""`device run --keep`: doubtful images stay on the device, and `device train` reads those that their owner has moved."""
+"""`device run --keep`: doubtful images stay on the device,
+and `device train` reads those that their owner has moved.
+"""
 
 import shutil
 from dataclasses import dataclass, field, replace

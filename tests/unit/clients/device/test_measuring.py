@@ -1,4 +1,6 @@
-"""A device measures the models that it gets on examples that it does not train on, if the run asks and its owner agrees."""
+"""A device measures the models that it gets on examples that it does not train on,
+if the run asks and its owner agrees.
+"""
 
 import base64
 import os

@@ -1,4 +1,6 @@
-"""A round on a device: despite network errors, an update is counted once, late or rejected, and the program continues."""
+"""A round on a device: despite network errors, an update is counted once, late or rejected,
+and the program continues.
+"""
 
 import threading
 from collections.abc import Callable

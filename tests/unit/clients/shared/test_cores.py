@@ -30,7 +30,9 @@ LIMITS = [
 
 @pytest.fixture
 def used(monkeypatch) -> set[tuple[int, str | None]]:
-    """Return the threads that programs get on a machine with four cores, each with the variable that a trainer would see."""
+    """Return the threads that programs get on a machine with four cores,
+    each with the variable that a trainer would see.
+    """
     seen = set()
     has_cores(monkeypatch, 4)
     monkeypatch.delenv("OMP_NUM_THREADS", raising=False)

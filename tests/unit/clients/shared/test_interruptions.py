@@ -48,7 +48,10 @@ def watch(client: Client, patch: pytest.MonkeyPatch, step: Callable[[str], None]
 
 
 def killed_at(client: Client, options: dict, number: int) -> str | None:
-    """Work on the open round in a process that is killed at a step. Return the step's name; None if there are not so many."""
+    """Work on the open round in a process that is killed at a step.
+
+    Return the step's name; None if there are not so many.
+    """
     cloud = client.cloud
     steps = itertools.count()
     file = client.folder / "cloud"

@@ -181,7 +181,9 @@ def test_a_deleted_log_stops_a_device_whose_totals_are_only_there(client: Client
 
 @pytest.fixture
 def earlier(client: Client) -> dict[Path, str]:
-    """Restore an earlier version's files: a device's rounds with options, `policy` and `other`; and a site's in `server`."""
+    """Restore an earlier version's files: a device's rounds with options, `policy` and `other`;
+    and a site's in `server`.
+    """
     stored = json.loads(Path(__file__).with_name("two_ledgers.json").read_text())
     files = {client.folder / name: text for name, text in stored.items()}
     for file, text in files.items():

@@ -147,7 +147,8 @@ class TestWithAPolicy:
     def test_a_larger_client_trains_on_a_sample(self, client: Client, kind: type) -> None:
         work = Work(
             client,
-            "train = lambda weights, data, batches: {'mean': np.full(1, len({data[n] for rows in batches for n in rows}) / 100)}\n",
+            "train = lambda weights, data, batches: {'mean': "
+            "np.full(1, len({data[n] for rows in batches for n in rows}) / 100)}\n",
         )
         assert work.owner(kind, 'order = "secret"\n').turn(**work.terms(max_examples=35))
         assert work.sent() == (35, 35)
@@ -211,7 +212,10 @@ def test_site_check_runs_only_the_allowed_code(client: Client) -> None:
 
 
 def test_clients_of_the_first_trainers_get_no_work_that_they_would_misread(tmp_path: Path) -> None:
-    arrays = "example_shape, labels = (3,), range(2)\nevaluate = lambda weights, x, y: {}\ntrain = lambda weights, x, y, %s: 0\n"
+    arrays = (
+        "example_shape, labels = (3,), range(2)\nevaluate = lambda weights, x, y: {}\n"
+        "train = lambda weights, x, y, %s: 0\n"
+    )
     features = [
         list_program_features(built_reader(tmp_path, more).spec) for more in ("", arrays % "round", arrays % "seed")
     ]

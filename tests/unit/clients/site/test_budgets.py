@@ -50,7 +50,9 @@ def spent_by(site: PlayedSite) -> float:
 
 
 def recomputed(site: PlayedSite) -> float:
-    """Return the epsilon of all that has left a site, by Google's accountant and from the log's records, not from its totals."""
+    """Return the epsilon of all that has left a site, by Google's accountant and from the log's records,
+    not from its totals.
+    """
     accountant = dp_accounting.pld.PLDAccountant(value_discretization_interval=1e-3)
     for record in site.records("sent"):
         if record.output.update is not None:

@@ -152,7 +152,9 @@ def test_without_room_in_the_budget_the_answer_does_not_say_how_the_work_has_end
 
 @pytest.mark.parametrize(("epsilon", "paid"), [(8, 2), (2.5, 1)])
 def test_a_failure_is_charged_although_another_attempt_has_a_result(north: PlayedSite, epsilon, paid):
-    """Otherwise waking a site twice would choose, for the price of one training, the noise with which an update keeps a limit."""
+    """Otherwise waking a site twice would choose, for the price of one training,
+    the noise with which an update keeps a limit.
+    """
     north.allow({"max_example_epsilon": epsilon})
     opened(north)
     failing, other = (north.courier.ask(north.policy, RUN).attempt for _ in range(2))

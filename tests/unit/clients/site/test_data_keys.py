@@ -1,4 +1,6 @@
-"""Data under an owner's KMS keys: `site new` names the keys, `site check` refuses others, and a denial has its cause and remedy."""
+"""Data under an owner's KMS keys: `site new` names the keys, `site check` refuses others,
+and a denial has its cause and remedy.
+"""
 
 import io
 import json

@@ -167,8 +167,8 @@ def test_columns_that_differ_between_sites(tmp_path):
         "The column age is left out, because only 1 of 2 sites have it.",
         "The column pressure is left out, because its kind or its unit differs between the sites.",
         "The column weight is left out, because its kind or its unit differs between the sites.",
-        "The model is a network. Boosted trees often learn more from a table, in less time: try `--model trees` for another task, "
-        "if the sites may share sums.",
+        "The model is a network. Boosted trees often learn more from a table, in less time: "
+        "try `--model trees` for another task, if the sites may share sums.",
     ]
 
 

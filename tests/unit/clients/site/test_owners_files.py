@@ -1,4 +1,7 @@
-"""Invitations, policies and data folders as owners get and write them. A wrong one gets a sentence, and changes nothing."""
+"""Invitations, policies and data folders as owners get and write them.
+
+A wrong one gets a sentence, and changes nothing.
+"""
 
 import json
 import math

@@ -1,4 +1,6 @@
-"""Sites that mask against each other: what the operator can read, what the sites refuse, and what happens when one drops out."""
+"""Sites that mask against each other: what the operator can read, what the sites refuse,
+and what happens when one drops out.
+"""
 
 import base64
 from collections.abc import Mapping
@@ -56,7 +58,9 @@ def change_work(operator: Operator, site: str, terms: Mapping = {}, training: Ma
 
 
 def ask_again(operator: Operator, site: str) -> None:
-    """Hand out the same work with a new ticket, as a run does that is resumed after the rows of its work have expired."""
+    """Hand out the same work with a new ticket, as a run does that is resumed after the rows of its
+    work have expired.
+    """
     change_work(operator, site, ticket="x" * 43, outcome=operator.outcome(site).model_copy(update={"result": None}))
     operator.sites[site].restart()
     operator.sites[site].run()
@@ -77,7 +81,10 @@ def tally_numbers(operator: Operator, site: str) -> np.ndarray:
 
 
 def is_noise(numbers: np.ndarray, size: int = 8) -> bool:
-    """Return whether some number is larger than any of these small updates and tallies. Eight random ones are, but for 2^-40."""
+    """Return whether some number is larger than any of these small updates and tallies.
+
+    Eight random ones are, but for 2^-40.
+    """
     return np.abs(sign_extend(numbers.copy(), size)).max() > 2 ** (8 * size - 6)
 
 
@@ -111,7 +118,9 @@ def test_model_and_metrics_are_those_with_a_keeper_and_verify_recomputes_them(op
 
 @pytest.mark.parametrize("strategy", ["fedavg", "fedadam"])
 def test_earlier_sites_and_those_that_know_the_local_step_mask_against_each_other(peers, monkeypatch, strategy):
-    """An earlier site gets other terms for the last evaluation, and the masks of its tally have to cancel all the same."""
+    """An earlier site gets other terms for the last evaluation,
+    and the masks of its tally have to cancel all the same.
+    """
 
     def make(_program, shared, *_given, **_options):
         return SimpleNamespace(weights=shared, choice="continued", reason=None)

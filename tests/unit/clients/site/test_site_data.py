@@ -31,7 +31,9 @@ IMAGES = edited(("cat", "dog"), x=TensorSpec(name="x", shape=(6, 6, 3)))
 
 
 def imported(task, model=None, **options):
-    """Import data, and return the task's description and what is stored for each client: its training examples and its test set."""
+    """Import data, and return the task's description and what is stored for each client:
+    its training examples and its test set.
+    """
     federation = memory_federation()
     source = DataOptions(**options).data(task, 0)
     task = source.fit(task, model)

@@ -415,7 +415,8 @@ def test_the_reports_command_starts_the_same_run(operator: Operator):
     operator.begin(secure_aggregation=True, min_clients=2)
     given = read_run_record(operator.stores.runs, RUN).input
     assert federate_command(given) == (
-        f"edgetrain federate --task toy --rounds 10 --sites north,south,west --secure-aggregation --min-clients 2 --seed 0 --run-id {RUN}"
+        "edgetrain federate --task toy --rounds 10 --sites north,south,west --secure-aggregation --min-clients 2 "
+        f"--seed 0 --run-id {RUN}"
     )
     typed = compose(
         "toy",

@@ -1,4 +1,7 @@
-"""Sites measure a version by its own thresholds, without approving another program. Earlier ones train, and are named."""
+"""Sites measure a version by its own thresholds, without approving another program.
+
+Earlier ones train, and are named.
+"""
 
 import hashlib
 

@@ -1,4 +1,7 @@
-"""The task that is generated for a forecast, and its examples. Each reading is its row's number, so a window shows its rows."""
+"""The task that is generated for a forecast, and its examples.
+
+Each reading is its row's number, so a window shows its rows.
+"""
 
 from datetime import timedelta
 
@@ -23,7 +26,9 @@ def make_log(rows=111, step="h"):
 
 @pytest.fixture
 def generate(tmp_path):
-    """Return a function from logs by their paths, and data options, to their new task and a function that opens them."""
+    """Return a function from logs by their paths, and data options,
+    to their new task and a function that opens them.
+    """
 
     def run(logs, **given):
         for name, log in logs.items():

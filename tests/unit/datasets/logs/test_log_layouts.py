@@ -163,7 +163,10 @@ def test_logs_in_a_folder_for_testing_are_the_test_set(tmp_path):
     [
         (
             {"anna": BARE},
-            "has only measurements, and no column of classes: expected --label-column; or --ahead 1h, .* without labels$",
+            (
+                "has only measurements, and no column of classes: expected --label-column; "
+                "or --ahead 1h, .* without labels$"
+            ),
         ),
         (dict.fromkeys(("anna", "ben"), BARE.assign(wear=VALUES[:, 2])), "--label-column, or --labels-from"),
         (dict.fromkeys(("anna", "ben"), ACC.assign(mode=3)[["time", "mode", "x", "y"]]), "labels may be in mode"),

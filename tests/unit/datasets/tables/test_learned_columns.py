@@ -54,7 +54,10 @@ def test_a_number_that_is_learned(tmp_path, text):
 
 
 def test_a_person_called_max_is_no_total(tmp_path):
-    rows = "owner,area,rooms,price\nMax,50,2,1200\nAnna,80,3,1900\nMin,20,1,700\nPaul,30,1,800\nMean,45,1.75,1150\nMax,80,3,1900\n"
+    rows = (
+        "owner,area,rooms,price\nMax,50,2,1200\nAnna,80,3,1900\nMin,20,1,700\nPaul,30,1,800\nMean,45,1.75,1150\n"
+        "Max,80,3,1900\n"
+    )
     part, notes = read(tmp_path, rows, Prices())
     assert part.y.ravel().tolist() == [1200, 1900, 700, 800]
     assert "Skipped rows with totals: a.csv, lines 6-7" in notes

@@ -1,5 +1,5 @@
-"""Golden events: the state machine's input for each function, as files. (tests/infrastructure/test_events.py compares them with the
-state machine.)
+"""Golden events: the state machine's input for each function, as files.
+(tests/infrastructure/test_events.py compares them with the state machine.)
 """
 
 import ast

@@ -64,7 +64,8 @@ class Raw(io.BytesIO):
 
 
 def test_a_step_is_called_with_its_request(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
-    # A logger keeps the standard output that existed when the first one of its service was created, so this service is new.
+    # A logger keeps the standard output that existed when the first one of its service was created,
+    # so this service is new.
     monkeypatch.setenv("POWERTOOLS_SERVICE_NAME", "a_step_is_called")
     asked = []
 

@@ -289,7 +289,9 @@ def test_changed_classes_do_not_let_hidden_ones_stand_for_any_answer(added, remo
 
 
 def office(answers, light, previous=None):
-    """Return answers with a column that is all in the bin `light`, and with the previous version's answers for that input."""
+    """Return answers with a column that is all in the bin `light`,
+    and with the previous version's answers for that input.
+    """
     column = Histogram(subject="column", name="light", bins={light: answers.answers})
     shadow = rename_subject(previous, "answer", "previous") if previous else ()
     return Counts(answers=answers.answers, histograms=(*answers.histograms, column, *shadow))

@@ -1,4 +1,6 @@
-"""Input is judged by the rows that devices have trained on, and not by the sample from which the task has its scales."""
+"""Input is judged by the rows that devices have trained on,
+and not by the sample from which the task has its scales.
+"""
 
 import numpy as np
 import pytest

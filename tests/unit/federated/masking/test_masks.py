@@ -31,7 +31,9 @@ def test_numbers_come_back_from_their_bytes(numbers, size):
 
 
 def test_a_mask_is_aes_256_in_counter_mode():
-    """Return two blocks from McGrew and Viega's test case 13 for GCM, whose key is zeros: H is block 0, and the tag is block 1."""
+    """Return two blocks from McGrew and Viega's test case 13 for GCM, whose key is zeros:
+    H is block 0, and the tag is block 1.
+    """
     blocks = "dc95c078a2408989ad48a21492842087530f8afbc74536b9a963b4f1c4cb738b"
     assert expand_seed(bytes(32), 0, 4, 8).tobytes().hex() == blocks
     assert pack_elements(expand_seed(bytes(32), 0, 5, 6), 6).tobytes().hex() == blocks[:60]

@@ -1,4 +1,6 @@
-"""One wrong time stamp, or one dip of a running total, costs one row: the windows are those of the same log without that row."""
+"""One wrong time stamp, or one dip of a running total, costs one row:
+the windows are those of the same log without that row.
+"""
 
 import io
 

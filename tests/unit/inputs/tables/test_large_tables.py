@@ -1,4 +1,7 @@
-"""NumPy reads large files in pieces. Whatever is asked of such a table, the answer is that of `csv` and Python's `float`."""
+"""NumPy reads large files in pieces.
+
+Whatever is asked of such a table, the answer is that of `csv` and Python's `float`.
+"""
 
 import errno
 import random

@@ -1,4 +1,6 @@
-"""A table in the formats of users, Windows and spreadsheet programs gives the same result, or an error with the cause."""
+"""A table in the formats of users, Windows and spreadsheet programs gives the same result,
+or an error with the cause.
+"""
 
 import datetime
 import random
@@ -181,16 +183,22 @@ REFUSED = {
     "a point with two readings": ("temp;wind;pressure;label\n18;4;1.013;low\n", "'1.013' may be 1.013 or 1013"),
     "thousands with the decimal mark": (
         "temp;wind;lux;label\n18,5;4;734;low\n7,5;3;1,285;mild\n",
-        "lux has whole numbers and '1,285', which may have a separator between thousands: expected '1,2850' if it is a fraction",
+        (
+            "lux has whole numbers and '1,285', which may have a separator between thousands: "
+            "expected '1,2850' if it is a fraction"
+        ),
     ),
     "one more column": (
         more(["weight", "4", "5.5", "7"], more(["note", "a", "b", "c"])),
-        "4 input columns with numbers (temp, wind, pressure, weight; there are none in note): expected 3, as examples of task weather have "
-        "this many numbers. --ignore-column leaves one out",
+        "4 input columns with numbers (temp, wind, pressure, weight; there are none in note): "
+        "expected 3, as examples of task weather have this many numbers. --ignore-column leaves one out",
     ),
     "an index in the place of a column": (
         "".join(f"{n},{line.partition(',')[2]}\n" for n, line in zip(["", 0, 1, 2], CLEAN.splitlines(), strict=True)),
-        "column 1 (without a name) would be an input, but it counts the rows: expected 3 columns besides it, or a name for it",
+        (
+            "column 1 (without a name) would be an input, but it counts the rows: expected 3 columns besides it, "
+            "or a name for it"
+        ),
     ),
     "an index of shuffled rows in the place of a column": (
         "".join(f"{n},{line.partition(',')[2]}\n" for n, line in zip(["", 7, 0, 2], CLEAN.splitlines(), strict=True)),
@@ -218,7 +226,10 @@ REFUSED = {
     ),
     "no column of labels": (
         CLEAN.replace("label", "class"),
-        "there is no column label: expected one, or another name with --label-column; found temp, wind, pressure, class",
+        (
+            "there is no column label: expected one, or another name with --label-column; "
+            "found temp, wind, pressure, class"
+        ),
     ),
     "no names": (
         CLEAN.partition("\n")[2],
@@ -240,8 +251,8 @@ REFUSED = {
     ),
     "a wrong byte": (
         CLEAN.replace("mild", "gr\u00fcn").encode("windows-1252"),
-        "line 4 has label 'grün': expected one of low, mild, heiß, or 0 to 2 (line 3 is not UTF-8: read as windows-1252; "
-        "use --encoding to change it)",
+        "line 4 has label 'grün': expected one of low, mild, heiß, or 0 to 2 (line 3 is not UTF-8: "
+        "read as windows-1252; use --encoding to change it)",
     ),
     "a unit that opens a quote": (
         CLEAN.replace("label\n", 'label\n",m/s,hPa,\n'),

@@ -14,7 +14,10 @@ ANCHORS = ssd_anchors(SMALL.decoder.anchors, 20, 20)
 
 
 def outputs(**scores):
-    """Return outputs with undisplaced boxes. `a3=(label, score)` sets the class of the fourth anchor, and the others have none."""
+    """Return outputs with undisplaced boxes.
+
+    `a3=(label, score)` sets the class of the fourth anchor, and the others have none.
+    """
     logits = np.full((15, 3), -20, np.float32)
     for name, (label, score) in scores.items():
         logits[int(name[1:]), 1 + label] = math.log(score / (1 - score))

@@ -1,4 +1,6 @@
-"""The same two objects in the outputs of Ultralytics, torchvision and `transformers`, and outputs that fit none of them."""
+"""The same two objects in the outputs of Ultralytics, torchvision and `transformers`,
+and outputs that fit none of them.
+"""
 
 import numpy as np
 import pytest

@@ -113,16 +113,17 @@ def test_a_poor_detector_that_fails_on_its_training_images_too():
     verdict = said(AQUARIUM)
     assert verdict.sentences() == [
         (
-            "This is a poor detector. At the threshold 0.27 it finds 36 % of the objects; 65 % of its boxes are wrong (AP50 0.200). "
+            "This is a poor detector. At the threshold 0.27 it finds 36 % of the objects; "
+            "65 % of its boxes are wrong (AP50 0.200). "
             "That is on 63 test images; the threshold was chosen on other images."
         ),
         (
-            "It fails on its training images, too: on 63 of them it finds 45 % of the objects; 55 % of its boxes are wrong "
-            "(AP50 0.340)."
+            "It fails on its training images, too: on 63 of them it finds 45 % of the objects; "
+            "55 % of its boxes are wrong (AP50 0.340)."
         ),
         (
-            "More images will not help yet. Try the larger model (import or build with `--model mobilenet-large`) and more epochs "
-            "(`--epochs`), and check that every object has a label, with the right class and a tight box."
+            "More images will not help yet. Try the larger model (import or build with `--model mobilenet-large`) and "
+            "more epochs (`--epochs`), and check that every object has a label, with the right class and a tight box."
         ),
         *suggest_stronger_model(AQUARIUM),
     ]

@@ -34,10 +34,15 @@ def test_a_model_that_finds_no_fault_gets_a_warning_and_advice_also_from_its_man
     verdict = verdict_of(metrics, found, is_federated=True)
     assert verdict.is_poor
     assert verdict.sentences() == [
-        'Its accuracy is 97.6 % on 2,000 test examples (96.8 to 98.2 % with 95 % confidence); always answering "fine" gives 97.6 %. '
+        "Its accuracy is 97.6 % on 2,000 test examples (96.8 to 98.2 % with 95 % confidence); "
+        'always answering "fine" gives 97.6 %. '
         'The weakest class is "fault": it finds 0 of 48.',
-        'Warning: this model is no better than always answering "fine" (accuracy 97.6 % and 97.6 %), and never answers fault.',
-        'Give the rare classes lower thresholds, as by `class_thresholds = {"fault": 0.024}` in the task\'s file, or try more rounds '
+        (
+            'Warning: this model is no better than always answering "fine" (accuracy 97.6 % and 97.6 %), '
+            "and never answers fault."
+        ),
+        'Give the rare classes lower thresholds, as by `class_thresholds = {"fault": 0.024}` in the task\'s file, '
+        "or try more rounds "
         "(`--rounds`) or another `--learning-rate`.",
     ]
     assert verdict_on(version(1, metrics, **found.to_lineage())).sentences() == verdict.sentences()

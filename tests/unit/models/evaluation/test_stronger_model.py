@@ -47,8 +47,9 @@ def test_a_weak_classifier_gets_the_option_with_both_prices():
     size, time = CLASSIFIERS["dinov2"]
     own_size, own_time = CLASSIFIERS["efficientnet"]
     assert judge_classifier().sentences()[-1] == (
-        f"For a model that is often more accurate, generate a new task with `--model dinov2`. It takes about {time} ms for an image "
-        f"on one core instead of {own_time}, and has {size} MB instead of {own_size} (docs/central.md#which-model)."
+        "For a model that is often more accurate, generate a new task with `--model dinov2`. "
+        f"It takes about {time} ms for an image on one core instead of {own_time}, "
+        f"and has {size} MB instead of {own_size} (docs/central.md#which-model)."
     )
 
 

@@ -99,7 +99,10 @@ def test_a_note_ignores_the_extremes_in_an_earlier_reference(load, tmp_path):
 def test_without_a_reference_only_stated_deviations_give_notes(load):
     columns = Columns(Number("wet", 0.5, 0.011), Number("bare"), Number("filled", 5), Date("day", ["year"], 14, 0.1))
     assert ask(load(describe_table(columns)), "wet,bare,filled,day\n0,900,900,2090-01-01\n").notes == (
-        "wet is far outside the task's usual values (0.46 to 0.54 is within 3 standard deviations of their mean): the body, line 2",
+        (
+            "wet is far outside the task's usual values (0.46 to 0.54 is within 3 standard deviations of their mean): "
+            "the body, line 2"
+        ),
     )
 
 

@@ -56,10 +56,16 @@ DATES = [
     "",
 ]
 KINDS = {
-    "number": (NUMBERS, [{}, {"mean": 0.5}, {"mean": 1300.0, "deviation": 200.0, "decimal": ","}, {"mean": 9.0, "thousands": "."}]),
-    "word": (WORDS, [{"values": ["1", "2", "3+", "None"]}, {"values": ["007", "7", "average"]}, {"values": ["no", "yes"]}]),
+    "number": (
+        NUMBERS,
+        [{}, {"mean": 0.5}, {"mean": 1300.0, "deviation": 200.0, "decimal": ","}, {"mean": 9.0, "thousands": "."}],
+    ),
+    "word": (
+        WORDS,
+        [{"values": ["1", "2", "3+", "None"]}, {"values": ["007", "7", "average"]}, {"values": ["no", "yes"]}],
+    ),
     "date": (DATES, [{}, {"day_first": True, "zone": "+09:00"}, {"day_first": False, "zone": "local"}]),
-}  # fmt: skip
+}
 
 
 @pytest.fixture(autouse=True)

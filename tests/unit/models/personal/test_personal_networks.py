@@ -28,7 +28,9 @@ def build(model, shape):
 
 @pytest.fixture(scope="module", params=["frozen", "heads"])
 def network(request):
-    """Return a program, its first and its shared weights, and a function that draws examples with the usual or the opposite rule."""
+    """Return a program, its first and its shared weights,
+    and a function that draws examples with the usual or the opposite rule.
+    """
     import keras
 
     keras.utils.set_random_seed(0)
@@ -105,7 +107,9 @@ def test_a_deadline_in_the_training_keeps_the_shared_network(network):
 
 @pytest.fixture(scope="module", params=["classes", "masked classes", "numbers", "masked numbers"])
 def tagger(request):
-    """Return a program with a label for each word, its shared weights, and a function that draws sentences with shifted labels."""
+    """Return a program with a label for each word, its shared weights,
+    and a function that draws sentences with shifted labels.
+    """
     import keras
 
     keras.utils.set_random_seed(0)

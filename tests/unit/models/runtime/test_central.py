@@ -13,7 +13,9 @@ SETTINGS = ClientSettings(epochs=1)
 
 
 def test_four_times_the_batch_is_four_times_the_rate_by_hand() -> None:
-    """40 examples in batches of 8 are 5 steps per epoch, so the warm-up has 10 steps, from 0.1 to 0.4 in increments of 0.03."""
+    """40 examples in batches of 8 are 5 steps per epoch, so the warm-up has 10 steps,
+    from 0.1 to 0.4 in increments of 0.03.
+    """
     plan = large_batch(plain(2, 0.1), times=4, warm_up_epochs=2)
     assert (plan.batch_size, plan.learning_rate) == (8, pytest.approx(0.4))
     rates = [plan.rate(step, 40) for step in (0, 1, 5, 10, 11, 100)]
@@ -91,7 +93,9 @@ def curve(program, network, data, plan, marks, settings=SETTINGS):
 @pytest.mark.tensorflow
 @pytest.mark.parametrize("optimizer", ["sgd", "adam"])
 def test_it_is_the_clients_own_arithmetic(program, network, examples, optimizer) -> None:
-    """Two epochs of a client with all examples and the same random generator produce the same model, and identical metrics."""
+    """Two epochs of a client with all examples and the same random generator produce the same model,
+    and identical metrics.
+    """
     x, y = examples(26)
     settings = ClientSettings(epochs=2, batch_size=4, learning_rate=0.05, clip_norm=1.0, optimizer=optimizer)
     outcome = program.train(network.weights, x, y, settings, np.random.default_rng(5), deadline=None)

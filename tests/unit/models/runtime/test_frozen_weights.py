@@ -28,7 +28,7 @@ def train(weights, x, y):
     weights["kernel"] += 1
     weights["bias"] += weights["body.step"]
     return weights
-"""
+"""  # noqa: E501
 FROZEN = 'frozen = ["body.*"]\n'
 #: Stands for a module of PyTorch.
 MODULE = """class Parameter(np.ndarray):

@@ -103,7 +103,10 @@ def test_a_simulation_composes_the_rounds_and_says_whose_word_that_is(tmp_path: 
     given = {"data": {"a": (X, Y)}, "test": (X, Y), "processes": 1, "progress": False, "folder": tmp_path / "run"}
     run = edgetrain.simulate(noisy_trainer(tmp_path), **noise, **given).run
 
-    words = f"epsilon {compute_tight_epsilon([(STEP, 24)], 1e-5):.3g} per example at delta 1e-05, as declared by the trainer"
+    words = (
+        f"epsilon {compute_tight_epsilon([(STEP, 24)], 1e-5):.3g} per example at delta 1e-05, "
+        "as declared by the trainer"
+    )
     assert spent_privacy(run).startswith(words)
     (report,) = (tmp_path / "run").rglob("report.html")
     assert words in report.read_text()

@@ -15,7 +15,10 @@ def evaluations(*of_clients: tuple[int, float, float]) -> list[ClientEvaluation]
 
 
 def test_by_hand() -> None:
-    """There are three clients with 1, 1 and 8 examples. The 10th percentile is a fifth of the way from the first value to the second."""
+    """There are three clients with 1, 1 and 8 examples.
+
+    The 10th percentile is a fifth of the way from the first value to the second.
+    """
     found = spread_of(evaluations((1, 0.5, 2.0), (1, 0.0, 4.0), (8, 1.0, 1.0)))
     accuracy = found["accuracy"]
     loss = found["loss"]

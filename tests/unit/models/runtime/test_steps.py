@@ -112,7 +112,9 @@ def test_adam_compared_with_keras() -> None:
 
 
 def tensorflow_run(network, x, y, settings, seed=1):
-    """Return the weights after training with TensorFlow's gradients on the same batches, with the papers' equations in float64."""
+    """Return the weights after training with TensorFlow's gradients on the same batches,
+    with the papers' equations in float64.
+    """
     model = network.model.__class__.from_config(network.model.get_config())
     model.set_weights(network.model.get_weights())
     origin = [variable.numpy() for variable in model.trainable_variables]
@@ -185,7 +187,9 @@ def test_fedprox_stays_nearer_to_the_global_model(network, program, examples):
 
 
 def test_fedsgd_over_clients_is_one_step_over_all_their_examples(network, program, examples):
-    """sum_k (n_k / M) (w_k - g), with one full-batch step for each client, equals one full-batch step on all examples."""
+    """sum_k (n_k / M) (w_k - g), with one full-batch step for each client,
+    equals one full-batch step on all examples.
+    """
     x, y = examples(17)
     settings = ClientSettings(full_batch=True, learning_rate=RATE)
     parts = (slice(0, 3), slice(3, 10), slice(10, 17))

@@ -1,4 +1,6 @@
-"""The files that a trainer names: what they are, their hash, their upload, and the folder in which the code finds them."""
+"""The files that a trainer names: what they are, their hash, their upload,
+and the folder in which the code finds them.
+"""
 
 import hashlib
 import os
@@ -203,7 +205,10 @@ def test_what_the_code_changes_in_its_folder_is_undone(tmp_path: Path) -> None:
 
 
 def test_the_folder_of_a_killed_process_is_removed_and_that_of_a_running_one_stays(tmp_path: Path) -> None:
-    lines = "import os, sys; from edgetrain.models.runtime.trainers.own_folder import OwnFolder as F; f = F(sys.argv[1]); os._exit(0)"
+    lines = (
+        "import os, sys; from edgetrain.models.runtime.trainers.own_folder import OwnFolder as F; "
+        "f = F(sys.argv[1]); os._exit(0)"
+    )
     running = OwnFolder(tmp_path)
     (users := tmp_path / "edgetrain-trainer-notes").mkdir()
     subprocess.run([sys.executable, "-c", lines, tmp_path], check=True)

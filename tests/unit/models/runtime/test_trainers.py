@@ -152,7 +152,10 @@ def test_two_trainers_in_one_process_each_get_their_own_module(tmp_path: Path) -
 @pytest.mark.parametrize(
     "body",
     [
-        "weights\ndef train(weights, x, y, round):\n    return {name: 2 * old + round for name, old in weights.items()}",
+        (
+            "weights\ndef train(weights, x, y, round):\n"
+            "    return {name: 2 * old + round for name, old in weights.items()}"
+        ),
         FLOWER.replace("array + ", "2 * array + ")
         .replace("np.ones(2)]", "np.zeros(2)]")
         .replace('{"by": 3}', 'lambda server_round: {"by": server_round}')

@@ -118,7 +118,8 @@ def test_a_private_run_gets_no_figure(tmp_path: Path):
         ("", set()),
         (
             "uses_sgd = True\n"
-            "def train(weights, x, y, learning_rate, step=0.25, times=1, way='up', twice=False): return weights, {'steps': 1}",
+            "def train(weights, x, y, learning_rate, step=0.25, times=1, way='up', twice=False): "
+            "return weights, {'steps': 1}",
             {"optimizer", "learning_rate"},
         ),
     ],

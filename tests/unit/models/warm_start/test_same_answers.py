@@ -1,4 +1,6 @@
-"""Before any training, a Keras model with carried weights answers as the old one does on the classes and columns that remain."""
+"""Before any training, a Keras model with carried weights answers as the old one does on the classes and
+columns that remain.
+"""
 
 import keras
 import numpy as np

@@ -1,4 +1,7 @@
-"""Trainers and early versions have no plan, so only unambiguous shapes show their layers. Runs begin with the carried weights."""
+"""Trainers and early versions have no plan, so only unambiguous shapes show their layers.
+
+Runs begin with the carried weights.
+"""
 
 import os
 

@@ -41,7 +41,10 @@ def test_each_score_of_the_shared_model_stands_once_below_its_test_examples():
         "    the shared model                               5.59",
         "    a model trained on all data in one place       5.59",
         "    each client's model, trained alone             5.37  better for 5 clients, worse for 3",
-        "    personal models                                6.07  3 tested clients have a personal model, and 5 keep the shared one",
+        (
+            "    personal models                                6.07  3 tested clients have a personal model, "
+            "and 5 keep the shared one"
+        ),
         "  Tested on 28 examples of 4 of the 8 clients:",
         "    the shared model                               4.25",
         "    the shared model if the client had not joined  6.18",

@@ -78,7 +78,8 @@ def refused(call: Callable[[], object]) -> str:
     return caught.value.code
 
 
-# --- tickets -----------------------------------------------------------------------------------------------------------
+# --- tickets
+# -----------------------------------------------------------------------------------------------------------
 
 
 def test_a_ticket_has_all_that_a_client_needs(cloud: Cloud) -> None:
@@ -316,7 +317,8 @@ def test_a_run_that_was_stopped_gives_no_work(cloud: Cloud) -> None:
     assert cloud.ticket("d-1").ticket == ticket.ticket
 
 
-# --- updates -------------------------------------------------------------------------------------------------------------
+# --- updates
+# -------------------------------------------------------------------------------------------------------------
 
 
 def test_the_goal_wakes_the_state_machine(cloud: Cloud) -> None:
@@ -475,7 +477,8 @@ def test_the_golden_events_lead_from_a_task_to_an_upload(cloud: Cloud) -> None:
         Draft202012Validator(schema).validate(json.loads(answer["body"]))
 
 
-# --- features ----------------------------------------------------------------------------------------------------------
+# --- features
+# ----------------------------------------------------------------------------------------------------------
 
 MASKS = Masks(keeper="A" * 87 + "=", nonce="ab" * 16, fewest=2, weighting="examples")
 

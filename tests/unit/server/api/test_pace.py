@@ -30,7 +30,8 @@ from tests.helpers.fakes.stores import MemoryTickets
 from tests.helpers.rounds.invitations import START, opened
 
 PROMISED = limits.CHECK_INS_A_SECOND
-#: Makes a request, and returns the pause. Clients wait exactly that long, which is the worst case: real devices add jitter.
+#: Makes a request, and returns the pause. Clients wait exactly that long, which is the worst case:
+#: real devices add jitter.
 Poll = Callable[[], float]
 
 

@@ -1,4 +1,7 @@
-"""Only administrators and operators learn which sites a version came from. The stored manifests have their names, as ever."""
+"""Only administrators and operators learn which sites a version came from.
+
+The stored manifests have their names, as ever.
+"""
 
 import json
 

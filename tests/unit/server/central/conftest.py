@@ -23,7 +23,9 @@ DIGITS = get_task("digits")
 
 @pytest.fixture(scope="session")
 def models() -> dict[str, dict[str, bytes]]:
-    """Return two frozen models for digits in the format of a job's result: one with little training, and one without any."""
+    """Return two frozen models for digits in the format of a job's result: one with little training,
+    and one without any.
+    """
     from edgetrain.tasks.compiler import exporting, variables
     from edgetrain.tasks.compiler.freezing import freeze
     from edgetrain.tasks.compiler.losses import KERAS_LOSSES

@@ -1,7 +1,7 @@
 """Half a year of weekly retraining with faults, in which no person ever promotes a version.
 
-A nearest-centroid classifier learns from four devices, of which only the last has the last class. Untouched examples judge the
-live model. The decision, the yardstick, the pause and the fate of a release are those of RunSchedules.
+A nearest-centroid classifier learns from four devices, of which only the last has the last class. Untouched examples
+judge the live model. The decision, the yardstick, the pause and the fate of a release are those of RunSchedules.
 """
 
 from typing import NamedTuple
@@ -73,7 +73,10 @@ class Fleet:
         return Model(centroids, measure(centroids, *test).model_copy(update={"training": training})), test
 
     def retrain(self, fault):
-        """Decide on a new version, and let RunSchedules release it. Return whether it beat the live one and was still refused."""
+        """Decide on a new version, and let RunSchedules release it.
+
+        Return whether it beat the live one and was still refused.
+        """
         cloud = self.cloud
         live = cloud.served
         new, test = self.train("rollback" if fault == "halt" else fault, self.rng.integers(DEVICES))

@@ -16,7 +16,9 @@ def federation() -> Federation:
 
 @pytest.fixture
 def started(federation: Federation) -> Federation:
-    """Return a federation whose first round has selected clients: six of ten, with a quorum of five and at least two tiles."""
+    """Return a federation whose first round has selected clients:
+    six of ten, with a quorum of five and at least two tiles.
+    """
     federation.start(updates_per_tile=3)
     federation.select()
     return federation

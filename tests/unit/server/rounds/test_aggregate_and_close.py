@@ -1,4 +1,6 @@
-"""AggregateTile and CloseRound: from the sealed list to the next model, also with repetitions and concurrent changes."""
+"""AggregateTile and CloseRound: from the sealed list to the next model,
+also with repetitions and concurrent changes.
+"""
 
 import itertools
 import json

@@ -1,4 +1,6 @@
-"""Strategies with a client side, in whole rounds: beside their papers' algorithms in float64, and with all that can go wrong."""
+"""Strategies with a client side, in whole rounds: beside their papers' algorithms in float64,
+and with all that can go wrong.
+"""
 
 import hashlib
 from dataclasses import dataclass, field

@@ -70,7 +70,8 @@ def test_later_roll_outs_show_that_comparison_in_both_directions(cloud):
     first, second = (read_manifest(cloud.models, "toy", version) for version in (1, 2))
     cloud.rollouts.roll_out(first, 100)
     assert cloud.rollouts.roll_out(second, 10).warning.startswith(
-        "Warning: version 2 is worse than version 1: its accuracy is 70.0 %, compared with 80.0 % on the same test examples. "
+        "Warning: version 2 is worse than version 1: its accuracy is 70.0 %, "
+        "compared with 80.0 % on the same test examples. "
         "Both were measured on the devices, with 100 examples."
     )
     back = read_comparison(cloud.models.get, first, second)

@@ -66,7 +66,8 @@ def test_updates_of_functions_and_devices_are_one_sum(mixed: Mixed) -> None:
     accepted = mixed.sealed().accepted
     assert [(update.client, update.kind) for update in accepted[4:]] == [("d-a", "device"), ("d-b", "device")]
     assert {update.kind for update in accepted[:4]} == {"lambda"}
-    # The same mean in one piece, without tiles and in float64, differs by less than a unit in the last place of float32.
+    # The same mean in one piece, without tiles and in float64,
+    # differs by less than a unit in the last place of float32.
     total = sum(update.num_examples for update in accepted)
     base = weights.decode(mixed.runs.get(mixed.cohort_record().base.key))
     updates = [(update.num_examples / total, weights.decode(mixed.runs.get(update.key))) for update in accepted]
@@ -78,7 +79,10 @@ def test_updates_of_functions_and_devices_are_one_sum(mixed: Mixed) -> None:
 
 
 def test_masked_updates_of_devices_are_in_the_same_sum(dynamodb: Any) -> None:
-    """One device sends its plain update, which does not count. The others' model has the same bytes as without masks."""
+    """One device sends its plain update, which does not count.
+
+    The others' model has the same bytes as without masks.
+    """
     models = []
     for secure in (False, True):
         mixed = make_mixed(dynamodb, f"ledger-{secure}")

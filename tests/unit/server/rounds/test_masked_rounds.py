@@ -124,7 +124,9 @@ def test_updates_without_a_seed_for_the_keeper_are_refused(masked):
 
 @pytest.mark.parametrize(("error", "is_sealed"), [("UpdateTruncated", False), ("UpdateForAnotherRound", True)])
 def test_a_refused_update_is_in_neither_sum(masked, error, is_sealed):
-    """Its seed is valid, but its bytes are not: the seal or the tile refuses it, and the keeper is not asked for its mask."""
+    """Its seed is valid, but its bytes are not: the seal or the tile refuses it,
+    and the keeper is not asked for its mask.
+    """
     masked.start(secure_aggregation=True, min_clients=3)
     masked.select()
     bad, *others = masked.cohort()

@@ -97,8 +97,9 @@ def test_a_hundred_million_parameters_fit_with_sgd_and_not_with_adam() -> None:
     with pytest.raises(InvalidRunInput) as refused:
         check(spec_of(100_000_000), client={"optimizer": "adam"})
     assert str(refused.value) == (
-        "the model of task 'toy' has 100,000,000 parameters: training it with client.optimizer adam needs at least 1,988 MB, and "
-        "client_memory_size is 1,769: use a smaller model, or deploy with -c client_memory_size=2496 (docs/runs.md#large-models)"
+        "the model of task 'toy' has 100,000,000 parameters: "
+        "training it with client.optimizer adam needs at least 1,988 MB, and client_memory_size is 1,769: "
+        "use a smaller model, or deploy with -c client_memory_size=2496 (docs/runs.md#large-models)"
     )
     check(spec_of(100_000_000), FunctionMemory(client_mb=2496), client={"optimizer": "adam"})
 

@@ -39,7 +39,10 @@ def reserved(world, number=1, run_id=RUN):
 
 @pytest.mark.parametrize(("rounds", "clip_norm"), [(1, 0.5), (2, 0.5), (1, 1e-6)])
 def test_a_round_is_the_clipped_sum_with_noise_by_the_expected_number(federation, rounds, clip_norm):
-    """Recompute the model from its objects and the secret. With a tiny norm, the noise that covers the rounding is visible."""
+    """Recompute the model from its objects and the secret.
+
+    With a tiny norm, the noise that covers the rounding is visible.
+    """
     plant(federation)
     position = federation.start(privacy={**PRIVATE, "clip_norm": clip_norm}, rounds=2)
     assert position.is_private
@@ -112,7 +115,9 @@ def test_each_round_draws_the_functions_share_of_the_clients_with_the_secret(fed
 
 
 def test_the_count_that_moves_the_clip_norm_gets_secret_noise_in_each_round(federation):
-    """All updates are longer than the norm, so the count without noise is minus half of their number (Andrew et al. 2021)."""
+    """All updates are longer than the norm, so the count without noise is minus half of their number
+    (Andrew et al. 2021).
+    """
     plant(federation)
     federation.start(privacy={**PRIVATE, "clip_norm": "adaptive"}, rounds=2, client={"learning_rate": 5})
     for number in (1, 2):

@@ -1,4 +1,6 @@
-"""Robust rules in the steps of a round: tiles are ranges of the parameters, and an invalid update is refused in all of them."""
+"""Robust rules in the steps of a round: tiles are ranges of the parameters,
+and an invalid update is refused in all of them.
+"""
 
 import numpy as np
 import pytest

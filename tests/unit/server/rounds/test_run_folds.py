@@ -29,7 +29,10 @@ IS_TEST = np.arange(1000) % 10 == 0
 
 
 def make_patients(common=1.5):
-    """Return inputs and labels. The illness shows by `common` in the last input, and clearly in each patient's own one."""
+    """Return inputs and labels.
+
+    The illness shows by `common` in the last input, and clearly in each patient's own one.
+    """
     rng = np.random.default_rng(3)
     y = np.int32(rng.random(1000) < 0.4)
     signs = np.hstack([5 * np.eye(5)[OWNERS], np.full((1000, 1), common)])

@@ -167,8 +167,8 @@ def test_data_and_a_program_of_other_labels_start_no_run(federation: Federation)
     with pytest.raises(TaskChanged) as caught:
         federation.start()
     assert str(caught.value) == (
-        "the data of task 'toy' were imported for the labels yes, no, and its program has no, yes: import them again with "
-        "`edgetrain data import --task toy --csv DIR` (for a task of your own, give its file)"
+        "the data of task 'toy' were imported for the labels yes, no, and its program has no, yes: "
+        "import them again with `edgetrain data import --task toy --csv DIR` (for a task of your own, give its file)"
     )
     assert (len(federation.runs), federation.state_table.runs()) == (0, [])
 

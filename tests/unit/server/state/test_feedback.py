@@ -32,7 +32,10 @@ def test_what_is_added_twice_is_there_once() -> None:
 
 
 def test_the_image_is_there_before_its_row() -> None:
-    """If the process is killed in between, an image without a row remains, which the next attempt uses. A row always has its image."""
+    """If the process is killed in between, an image without a row remains, which the next attempt uses.
+
+    A row always has its image.
+    """
 
     class Killed(FakeTable):
         def put_item(self, **_: Any) -> dict[str, Any]:

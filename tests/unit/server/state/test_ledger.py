@@ -151,7 +151,10 @@ def batch(keys: list[dict[str, Any]]) -> dict[str, Any]:
 
 
 def test_receipts_and_refusals_are_read_client_by_client(state_table: DynamoStateTable, dynamodb: Stubber) -> None:
-    """The result is in the order of the clients, independently of the order of the responses. Clients without a row are omitted."""
+    """The result is in the order of the clients, independently of the order of the responses.
+
+    Clients without a row are omitted.
+    """
     for sort, row, read in ((RECEIPT_ROW, RECEIPT, state_table.receipts), (REFUSAL_ROW, REFUSAL, state_table.refusals)):
         other = row.model_copy(update={"client": "a"})
         partitions = [f"RUN#r#CLIENT#{client}" for client in ("a", "b", "c")]

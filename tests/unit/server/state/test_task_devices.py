@@ -182,7 +182,9 @@ def measure_reads(size):
 
 
 def test_no_job_reads_more_rows_of_a_larger_fleet(monkeypatch):
-    """The fake table returns a query without a limit whole, so the searches that end early get pages, as DynamoDB gives them."""
+    """The fake table returns a query without a limit whole, so the searches that end early get pages,
+    as DynamoDB gives them.
+    """
 
     def paginate(table, **asked):
         start = {}

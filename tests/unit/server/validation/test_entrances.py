@@ -1,4 +1,7 @@
-"""The start, `plan`, the console and `simulate` refuse the same inputs with the same words. Stored runs meet no rule."""
+"""The start, `plan`, the console and `simulate` refuse the same inputs with the same words.
+
+Stored runs meet no rule.
+"""
 
 import json
 from dataclasses import replace

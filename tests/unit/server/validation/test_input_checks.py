@@ -1,4 +1,6 @@
-"""A run's input: numbers may be written in the style of any program, and errors name the field and the likely intention."""
+"""A run's input: numbers may be written in the style of any program,
+and errors name the field and the likely intention.
+"""
 
 import pytest
 
@@ -35,10 +37,19 @@ def test_a_number_in_quotes_is_refused():
 @pytest.mark.parametrize(
     ("given", "meant"),
     [
-        ({"client": {"lr": 0.1}}, "client.lr is not a field of client (did you mean client.learning_rate?): expected one of momentum,"),
-        ({"client": {"schedule": {"gama": 1}}}, "client.schedule (did you mean client.schedule.gamma?): expected one of name, final,"),
+        (
+            {"client": {"lr": 0.1}},
+            "client.lr is not a field of client (did you mean client.learning_rate?): expected one of momentum,",
+        ),
+        (
+            {"client": {"schedule": {"gama": 1}}},
+            "client.schedule (did you mean client.schedule.gamma?): expected one of name, final,",
+        ),
         ({"task": " digits "}, "task is ' digits ': expected 1 to 64 of A-Z a-z 0-9 - _"),
-        ({"cohort": {"lamda": 1}}, "cohort.lamda is not a field of cohort (did you mean cohort.lambda?): expected one of lambda, device"),
+        (
+            {"cohort": {"lamda": 1}},
+            "cohort.lamda is not a field of cohort (did you mean cohort.lambda?): expected one of lambda, device",
+        ),
         ({"clientsPerRound": 5}, "the input (did you mean clients_per_round?): expected one of task, rounds,"),
         ({"round_timeout": 5}, "(did you mean round_timeout_seconds?)"),
         ({"rouns": 5}, "(did you mean rounds?)"),
@@ -49,7 +60,7 @@ def test_a_number_in_quotes_is_refused():
         ({"": 1}, " is not a field of the input: expected one of task, rounds,"),
         ({"strategy": "fedadam"}, "strategy is 'fedadam': expected an object with name, server_learning_rate,"),
     ],
-)  # fmt: skip
+)
 def test_the_fields_that_there_are_and_the_one_that_was_meant(given, meant):
     assert meant in refusal(**given)
 
@@ -69,7 +80,10 @@ def test_a_misspelt_field_is_named_before_a_missing_one():
         (
             "Accuracy",
             0.9,
-            "target.metric is 'Accuracy': expected loss or a metric of the task, such as accuracy or mean_absolute_error",
+            (
+                "target.metric is 'Accuracy': expected loss or a metric of the task, "
+                "such as accuracy or mean_absolute_error"
+            ),
         ),
     ],
 )

@@ -30,7 +30,10 @@ def ask_for_work(console: Console, device: str, task: str = "toy") -> None:
 
 @pytest.fixture
 def console() -> Console:
-    """Return a deployment without an import. Two devices train its task, one is suspended, and one trains another task."""
+    """Return a deployment without an import.
+
+    Two devices train its task, one is suspended, and one trains another task.
+    """
     made = Console(memory_stores())
     made.stores = replace(made.stores, devices=made.cloud.devices, tickets=made.tickets)
     made.world = Federation(made.stores)

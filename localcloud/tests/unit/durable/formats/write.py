@@ -1,4 +1,5 @@
-"""Write the data directory `release-0.1.tar.xz`: `PYTHONPATH=CHECKOUT python write.py FOLDER`, with a checkout of that release.
+"""Write the data directory `release-0.1.tar.xz`: `PYTHONPATH=CHECKOUT python write.py FOLDER`,
+with a checkout of that release.
 
 It uses the embedded cloud as that release has it, and ends like `kill -9` does.
 """

@@ -1,4 +1,7 @@
-"""The engine in C: its matrices, invalid plans, and when it is chosen. `tests/unit/models/runtime/native/` checks what it computes."""
+"""The engine in C: its matrices, invalid plans, and when it is chosen.
+
+`tests/unit/models/runtime/native/` checks what it computes.
+"""
 
 import re
 from fractions import Fraction

@@ -1,4 +1,7 @@
-"""A plan from outside is refused, or it runs. `test_sanitizers.py` tries more of them, and also finds errors that do not crash."""
+"""A plan from outside is refused, or it runs.
+
+`test_sanitizers.py` tries more of them, and also finds errors that do not crash.
+"""
 
 from edgetrain.models.runtime.native.layout import LOSSES
 from edgetrain.models.runtime.native.library import library_file

@@ -105,7 +105,10 @@ def assert_fits(observed, expected):
 
 
 def test_the_stream_is_that_of_rfc_8439():
-    """Appendix A.1, vectors 1 and 2. The first block's words become the numbers 0, 16, 32, ..., and the second's 1, 17, 33, ..."""
+    """Appendix A.1, vectors 1 and 2.
+
+    The first block's words become the numbers 0, 16, 32, ..., and the second's 1, 17, 33, ...
+    """
     blocks = [
         "76b8e0ada0f13d90405d6ae55386bd28bdd219b8a08ded1aa836efcc8b770dc7"
         "da41597c5157488d7724e03fb8d84a376a43b8f41518a11cc387b669b2ee6586",
@@ -137,7 +140,9 @@ def test_each_section_has_its_own_part_of_the_stream(threads):
 
 @pytest.mark.parametrize("sigma", [2.0**24, 2.0**50 - 1])
 def test_a_point_is_accepted_from_the_exact_unit_on(sigma):
-    """Draws would never show an error of a few units in 2^64, so a cap is moved to the point that is proposed last and used first."""
+    """Draws would never show an error of a few units in 2^64,
+    so a cap is moved to the point that is proposed last and used first.
+    """
     tables = Tables.from_buffer_copy(tables_of(sigma))
     out = np.empty(1, np.int64)
     tables.columns[:] = [REST] * COLUMNS

@@ -1,4 +1,6 @@
-"""The optimisers and DP-SGD in C equal those in NumPy, which other tests compare with Keras and with examples computed by hand."""
+"""The optimisers and DP-SGD in C equal those in NumPy, which other tests compare with Keras and with examples
+computed by hand.
+"""
 
 from dataclasses import replace
 

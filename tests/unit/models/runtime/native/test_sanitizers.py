@@ -1,4 +1,6 @@
-"""The table and the fuzzer under gcc's address and undefined-behaviour sanitizers, for each processor's vector length."""
+"""The table and the fuzzer under gcc's address and undefined-behaviour sanitizers,
+for each processor's vector length.
+"""
 
 import os
 import platform

@@ -22,7 +22,8 @@ from tests.helpers.project import ROOT
 pytestmark = pytest.mark.tensorflow
 
 THREADS = (2, 3, 4, 6, 16)
-#: With this many examples, pieces have several groups, convolutions are split by examples, and DP-SGD adds in two rounds.
+#: With this many examples, pieces have several groups, convolutions are split by examples,
+#: and DP-SGD adds in two rounds.
 LARGE = 70
 
 

@@ -1,4 +1,7 @@
-"""Models that the engine in C cannot train have no plan, and the reason is reported. A plan that omits a part of them would be wrong."""
+"""Models that the engine in C cannot train have no plan, and the reason is reported.
+
+A plan that omits a part of them would be wrong.
+"""
 
 import pytest
 import tensorflow as tf
