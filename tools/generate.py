@@ -3,6 +3,7 @@
 Lock files need a package registry (`make lock`), and tables of measured figures their benchmark (`--write`).
 """
 
+import subprocess
 import sys
 from collections.abc import Callable
 from typing import Final
@@ -24,6 +25,7 @@ from tools import (
     grants,
     matrix,
     metrics,
+    options,
     postman,
     python_reference,
     ticket_schema,
@@ -68,6 +70,11 @@ WRITERS: Final[dict[str, Callable[[], None]]] = {
 
 def main() -> None:
     """Run all writers, and name each."""
+    if options.write():
+        # The other writers describe these classes, of which this process has imported the earlier versions.
+        sys.stdout.write("edgetrain: generated the classes of the options\n")
+        sys.stdout.flush()
+        sys.exit(subprocess.call([sys.executable, "-m", "tools.generate"]))
     for name, write in WRITERS.items():
         sys.stdout.write(f"edgetrain: generating {name}\n")
         with quiet():

@@ -47,7 +47,7 @@ from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.importing import import_task
 from edgetrain.sdk.data.task_data import make_current
 from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stores
-from edgetrain.sdk.simulation.simulate import wrap_as_federation
+from edgetrain.sdk.simulation.federation import wrap_as_federation
 from edgetrain.server.rounds.run_loop import execute_round
 from edgetrain.server.rounds.shared import RoundStores
 from edgetrain.server.rounds.start_run import start_run

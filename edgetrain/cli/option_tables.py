@@ -1,18 +1,24 @@
-"""Give a command the options of a table that the Python API has, too (`edgetrain.common.options`)."""
+"""Give a command the options that are declared for the Python API, so that both have the same ones.
+
+Typer reads a command's options from its signature. Each decorator here replaces one parameter of that signature with a
+group of options, and passes their values to the command as one object. `edgetrain.common.options` says how an option is
+declared.
+"""
 
 import inspect
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from enum import Enum
 from functools import wraps
 from pathlib import Path
-from typing import Annotated, Any, Literal, get_args
+from typing import Annotated, Any, Literal
 
 import typer
 
 from edgetrain.cli.numbers import parse_version, share
-from edgetrain.common.options import flag, option_of
-from edgetrain.common.text.option_groups import DESCRIBING, NOTATION
-from edgetrain.datasets.options import MEASURING, PREDICTING, DataOptions
+from edgetrain.common.options import flag, list_types, option_of
+from edgetrain.common.text.option_groups import DESCRIBING, MEASURING, NOTATION, PREDICTING
+from edgetrain.datasets.option_fields import DATA_ANNOTATIONS, DATA_OPTIONS
+from edgetrain.datasets.options import DataOptions
 from edgetrain.server.validation.run_options import OPTIONS, RUN, RunOptions
 
 Command = Callable[..., None]
@@ -21,10 +27,8 @@ InputFile = Annotated[
     typer.Option(
         "--input",
         metavar="FILE",
-        help=(
-            "JSON file with the run's input (docs/reference/run-input.md), or `-` for standard input. "
-            "Options override its fields."
-        ),
+        help="JSON file with the run's input (docs/reference/run-input.md), or `-` for standard input. Options "
+        "override its fields.",
         rich_help_panel=RUN,
     ),
 ]
@@ -38,65 +42,86 @@ TaskName = Annotated[
 
 def with_data_options(command: Command) -> Command:
     """Give a command all data options in place of its parameter `options`, which receives `DataOptions`."""
-    return _expanded(command, "options", DataOptions.__annotations__, DataOptions)
+    return _add_data_options(command, DATA_OPTIONS)
 
 
 def with_reading_options(command: Command) -> Command:
-    """Do the same with only the options that say how the file of a table or a log is read."""
-    return _expanded(command, "options", {name: DataOptions.__annotations__[name] for name in PREDICTING}, DataOptions)
+    """Give a command, as its `options`, those that say how the file of a table or a log is read."""
+    return _add_data_options(command, PREDICTING)
 
 
 def with_notation_options(command: Command) -> Command:
-    """Do the same with the options that say how a table's cells are written."""
-    return _expanded(command, "options", {name: DataOptions.__annotations__[name] for name in NOTATION}, DataOptions)
+    """Give a command, as its `options`, those that say how a table's cells are written."""
+    return _add_data_options(command, NOTATION)
 
 
 def with_describing_options(command: Command) -> Command:
-    """Do the same with the options that describe the data of a new task, or say how its sample is read."""
-    return _expanded(command, "options", {name: DataOptions.__annotations__[name] for name in DESCRIBING}, DataOptions)
+    """Give a command, as its `options`, those that describe the data of a new task, or say how its sample is read."""
+    return _add_data_options(command, DESCRIBING)
 
 
 def with_measuring_options(command: Command) -> Command:
-    """Do the same with the options that name labelled files for an existing model."""
-    table = DataOptions.__annotations__
-    paths = [name for name, annotation in table.items() if Path in get_args(get_args(annotation)[0])]
-    names = [name for name in (*paths, *MEASURING) if name not in ("files", "public_test")]
-    return _expanded(command, "options", {name: table[name] for name in names}, DataOptions)
+    """Give a command, as its `options`, those that name and read labelled files for an existing model."""
+    paths = [name for name, annotation in DATA_ANNOTATIONS.items() if Path in list_types(annotation)]
+    # Such a command declares `--data` itself, and measures on all examples, so it needs no other test set.
+    formats = [name for name in paths if name not in ("files", "public_test")]
+    return _add_data_options(command, (*formats, *MEASURING))
 
 
 def with_run_options(*names: str) -> Callable[[Command], Command]:
-    """Give a command these run options, or all, in place of its parameter `run_options`,
-    which receives those that are set.
+    """Give a command run options in place of its parameter `run_options`, which receives those that are set.
+
+    Args:
+        *names: The options' names in Python. Default: all.
     """
-    table = {name: RunOptions.__annotations__[name] for name in names or OPTIONS}
+    annotations = {name: RunOptions.__annotations__[name] for name in names or OPTIONS}
 
-    def given(**values: Any) -> dict[str, Any]:
-        return {
-            name: value
-            for name, value in values.items()
-            if value is not None and (value is not False or _has_opposite(table[name]))
-        }
+    def is_set(name: str, value: Any) -> bool:
+        if value is False:  # a plain flag is also false if it is not given
+            return _has_opposite(annotations[name])
+        return value is not None
 
-    return lambda command: _expanded(command, "run_options", table, given)
+    def select_set(**values: Any) -> dict[str, Any]:
+        return {name: value for name, value in values.items() if is_set(name, value)}
+
+    return lambda command: _replace_parameter(command, "run_options", annotations, select_set)
 
 
 def read_input(file: Path | None) -> dict[str, Any]:
-    """Return the document of `--input`."""
+    """Return the JSON document in the file of `--input`, or an empty one if that option is not given."""
     from edgetrain.sdk.runs.inputs import read_json_object
 
     return {} if file is None else read_json_object(file)
 
 
-def _expanded(command: Command, whole: str, table: Mapping[str, Any], combine: Callable[..., Any]) -> Command:
-    signature = inspect.signature(command)
-    added = [_parameter(name, annotation) for name, annotation in table.items()]
+def _add_data_options(command: Command, names: Iterable[str]) -> Command:
+    return _replace_parameter(command, "options", {name: DATA_ANNOTATIONS[name] for name in names}, DataOptions)
+
+
+def _replace_parameter(
+    command: Command, replaced: str, annotations: Mapping[str, Any], combine: Callable[..., Any]
+) -> Command:
+    """Return the command with one option for each of the `annotations`, in place of one of its parameters.
+
+    Args:
+        command: The command's function.
+        replaced: The name of that parameter.
+        annotations: The declaration of each option, by its name in Python.
+        combine: Gets the options' values as keywords, and returns the value of the replaced parameter.
+    """
 
     @wraps(command)
     def run(**values: Any) -> None:
-        combined = combine(**{name: values.pop(name, None) for name in table})
-        command(**{whole: combined}, **values)
+        combined = combine(**{name: values.pop(name, None) for name in annotations})
+        command(**{replaced: combined}, **values)
 
-    parameters = [one for own in signature.parameters.values() for one in (added if own.name == whole else [own])]
+    signature = inspect.signature(command)
+    parameters = []
+    for parameter in signature.parameters.values():
+        if parameter.name == replaced:
+            parameters += [_make_parameter(name, annotation) for name, annotation in annotations.items()]
+        else:
+            parameters.append(parameter)
     run.__signature__ = signature.replace(parameters=parameters)  # type: ignore[attr-defined]  # Typer reads it
     run.__annotations__ = {parameter.name: parameter.annotation for parameter in parameters}
     return run
@@ -108,18 +133,18 @@ def _has_opposite(annotation: Any) -> bool:
     return option is not None and any("/" in name for name in option.flags)
 
 
-def _parameter(name: str, annotation: Any) -> inspect.Parameter:
-    """Return Typer's form of an option.
-
-    Its type is the first that Python takes, or text if a command line has no such values.
-    """
+def _make_parameter(name: str, annotation: Any) -> inspect.Parameter:
+    """Return a declared option in the form that Typer reads."""
     option = option_of(annotation)
-    first = get_args(get_args(annotation)[0])[0]
     assert option is not None, name  # noqa: S101
-    is_typed = first in (int, float, bool, Path, list[str]) or (isinstance(first, type) and issubclass(first, Enum))
-    settings: dict[str, Any] = {"parser": share} if option.is_share else {"min": option.least}
-    if Literal["live"] in get_args(get_args(annotation)[0]):
+    types = list_types(annotation)
+    settings: dict[str, Any]
+    if Literal["live"] in types:
         settings = {"parser": parse_version}
+    elif option.is_share:
+        settings = {"parser": share}
+    else:
+        settings = {"min": option.least}
     info = typer.Option(
         *(option.flags or (flag(name),)),
         help=option.help,
@@ -128,6 +153,14 @@ def _parameter(name: str, annotation: Any) -> inspect.Parameter:
         rich_help_panel=option.panel,
         **settings,
     )
-    is_flag = first is bool and not _has_opposite(annotation)
-    kind, default = (bool, False) if is_flag else ((first if is_typed else str) | None, None)
-    return inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY, default=default, annotation=Annotated[kind, info])
+    # Python may take several types, but a command line has only the first.
+    kind = types[0] if _can_be_typed(types[0]) else str
+    keyword = inspect.Parameter.KEYWORD_ONLY
+    if kind is bool and not _has_opposite(annotation):
+        return inspect.Parameter(name, keyword, default=False, annotation=Annotated[bool, info])
+    return inspect.Parameter(name, keyword, default=None, annotation=Annotated[kind | None, info])
+
+
+def _can_be_typed(kind: Any) -> bool:
+    """Return whether Typer converts words to this type. Other options arrive as text, which the Python API parses."""
+    return kind in (int, float, bool, Path, list[str]) or (isinstance(kind, type) and issubclass(kind, Enum))

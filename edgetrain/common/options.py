@@ -3,7 +3,7 @@
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from difflib import get_close_matches
-from typing import Final, get_args
+from typing import Any, Final, Literal, get_args, get_origin
 
 #: Keywords of Keras's `fit` and of Flower, each with the keyword that does its job here, or None.
 FOREIGN_KEYWORDS: Final = {
@@ -69,6 +69,16 @@ class Option:
 def option_of(annotation: object) -> Option | None:
     """Return the `Option` in an annotation, or None if it has none."""
     return next((part for part in get_args(annotation) if isinstance(part, Option)), None)
+
+
+def list_types(annotation: object) -> tuple[Any, ...]:
+    """Return the types that an option takes: `(int, NoneType)` for `Annotated[int | None, Option(...)]`."""
+    return get_args(get_args(annotation)[0])
+
+
+def list_choices(annotation: object) -> tuple[str, ...]:
+    """Return the words of the `Literal` among an option's types; none if it has no fixed choices."""
+    return tuple(choice for one in list_types(annotation) if get_origin(one) is Literal for choice in get_args(one))
 
 
 def flag(name: str) -> str:

@@ -14,11 +14,12 @@ from edgetrain.common.memory import usable_memory
 from edgetrain.common.text.classes import Classes, note_other_classes
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.class_layout import ClassFiles, Sorted, find_layout
+from edgetrain.datasets.growth import Growth, compare_labels
 from edgetrain.datasets.holdout.known_sides import UNKNOWN
 from edgetrain.datasets.holdout.new_clients import ClientClasses, RecordingSource
 from edgetrain.datasets.holdout.sides import Sides
 from edgetrain.datasets.holdout.train_test_split import ImportHoldOut, own_test_set
-from edgetrain.datasets.opening import FolderOptions
+from edgetrain.datasets.opening import Folder, FolderOptions
 from edgetrain.datasets.source_counts import SourceCounts
 from edgetrain.datasets.sources import ClientPart, checked_examples
 from edgetrain.datasets.splits import Split
@@ -205,3 +206,13 @@ def _describe_file(file: Sorted) -> list[str]:
     """Return a file's class, its hash, and its split if it has one."""
     described = [file.label, hashlib.sha256(file.path.read_bytes()).hexdigest()]
     return described if file.split is None else [*described, str(file.split)]
+
+
+def find_class_growth(task: Task, folder: Folder, files: ClassFiles) -> Growth:
+    """Return the new classes among folders of classes."""
+    if task.kind != "classification":
+        return Growth()
+    layout = find_layout(
+        folder.path, files, folder.options.clients, classes=Classes(task.labels), options=folder.options.labels
+    )
+    return compare_labels(task, Counter(one.label for one in layout.files))

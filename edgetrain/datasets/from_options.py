@@ -15,22 +15,22 @@ from edgetrain.common.text.paths import from_home
 from edgetrain.datasets.formats import check_kind_options, find_format
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut, own_test_set
 from edgetrain.datasets.holdout.whole_clients import ClientChoice
+from edgetrain.datasets.option_fields import OptionFields
 from edgetrain.datasets.public_values import parse_classes
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.declarations import find_settings, is_forecast
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.registry import list_formats
+from edgetrain.inputs.tables.reading import Reading
 from edgetrain.tasks.base import Task, advise_generating
 
 if TYPE_CHECKING:
     from edgetrain.datasets.boxes.annotated_folder import AnnotatedFolder
     from edgetrain.datasets.opening import Folder, FolderOptions
-    from edgetrain.datasets.options import DataOptions
     from edgetrain.datasets.public.catalogue import PublicDataset
     from edgetrain.datasets.public.files import PublicFiles
     from edgetrain.datasets.tables.files import TableOptions, Tables
-    from edgetrain.inputs.tables.reading import Reading
 
 TEST_SHARE: Final = 0.1
 #: If `TEST_SHARE` would give fewer test examples, a fifth is held out.
@@ -38,7 +38,7 @@ TESTED: Final = 100
 
 
 def choose_source(
-    options: "DataOptions", task: Task, seed: int, reporter: Reporter, frames: Mapping[str, Any] | None = None
+    options: OptionFields, task: Task, seed: int, reporter: Reporter, frames: Mapping[str, Any] | None = None
 ) -> ClientSource:
     """Return the source that the options name, or that of these DataFrames. See `DataOptions.data` for the errors."""
     hold_out = choose_hold_out(options, seed)
@@ -61,7 +61,7 @@ def choose_source(
     return _with_public_test(task, open_source(folder, options, task), options)
 
 
-def open_source(folder: "Folder", options: "DataOptions", task: Task) -> ClientSource:
+def open_source(folder: "Folder", options: OptionFields, task: Task) -> ClientSource:
     """Return the examples of a folder that was opened with these options.
 
     Raises `UsageError` if they do not fit the task.
@@ -71,7 +71,7 @@ def open_source(folder: "Folder", options: "DataOptions", task: Task) -> ClientS
 
 
 def open_named_data(
-    options: "DataOptions",
+    options: OptionFields,
     seed: int = 0,
     owner: str | None = None,
     task: Task | None = None,
@@ -98,7 +98,7 @@ def open_named_data(
     return Folder(path, chosen, frames)
 
 
-def open_sample(sample: Any, format_name: str, options: "DataOptions") -> "Folder":
+def open_sample(sample: Any, format_name: str, options: OptionFields) -> "Folder":
     """Open a file, a folder or a DataFrame in a known format, as one owner's data of which nothing is held out."""
     from edgetrain.datasets.opening import Folder
     from edgetrain.datasets.samples import OWNER
@@ -111,7 +111,7 @@ def open_sample(sample: Any, format_name: str, options: "DataOptions") -> "Folde
 
 
 def _make_folder_options(
-    options: "DataOptions", format_name: str, hold_out: HoldOut, owner: str | None
+    options: OptionFields, format_name: str, hold_out: HoldOut, owner: str | None
 ) -> "FolderOptions":
     from edgetrain.datasets.opening import FolderOptions
 
@@ -132,7 +132,7 @@ def wants_forecast(ahead: object, task: Task | None) -> bool:
     return ahead is not None or (task is not None and is_forecast(task))
 
 
-def _expose_times(frame: Any, options: "DataOptions", task: Task | None) -> Any:
+def _expose_times(frame: Any, options: OptionFields, task: Task | None) -> Any:
     """Return a DataFrame with the times of its index in a column, if it is a log that needs them as its clock."""
     from edgetrain.datasets.clock_finder import find_log_clock
     from edgetrain.datasets.tables.frames import convert_to_log, convert_to_table, is_frame
@@ -163,7 +163,7 @@ def _format_input(value: object) -> str:
     return ",".join(map(str, value)) if isinstance(value, list | tuple) else str(value)
 
 
-def _find_path(options: "DataOptions") -> tuple[str, Path]:
+def _find_path(options: OptionFields) -> tuple[str, Path]:
     """Return the format and the existing path that the options name."""
     if (found := find_format(options)) is None:
         raise UsageError(f"the options name no files: expected one of {', '.join(map(flag, list_formats()))}")
@@ -173,7 +173,7 @@ def _find_path(options: "DataOptions") -> tuple[str, Path]:
     return found.name, _require_path(flag(name), getattr(options, name), found.expected)
 
 
-def find_public_files(options: "DataOptions") -> "PublicFiles | None":
+def find_public_files(options: OptionFields) -> "PublicFiles | None":
     """Return the data set of `--dataset`, unless there is none or it is one for detectors.
 
     Raises:
@@ -187,7 +187,7 @@ def find_public_files(options: "DataOptions") -> "PublicFiles | None":
 
 
 def _public_arrays(
-    dataset: "PublicFiles", options: "DataOptions", task: Task, seed: int, reporter: Reporter
+    dataset: "PublicFiles", options: OptionFields, task: Task, seed: int, reporter: Reporter
 ) -> ClientSource:
     from edgetrain.datasets.public.loading import Division, fetch_and_read
     from edgetrain.datasets.public.source import DividedSource, PublicSource, check_task
@@ -200,7 +200,7 @@ def _public_arrays(
     return PublicSource(task, data) if dataset.owners else DividedSource(task, data, division)
 
 
-def _with_public_test(task: Task, source: ClientSource, options: "DataOptions") -> ClientSource:
+def _with_public_test(task: Task, source: ClientSource, options: OptionFields) -> ClientSource:
     from edgetrain.datasets.arrays.in_memory import WithTestSet
     from edgetrain.datasets.tables.rows import TableSource
     from edgetrain.inputs.arrays.examples import read_arrays
@@ -227,7 +227,7 @@ def with_test_clients(source: ClientSource, test_clients: object, seed: int) -> 
     return source
 
 
-def choose_hold_out(options: "DataOptions", seed: int, task: Task | None = None) -> HoldOut:
+def choose_hold_out(options: OptionFields, seed: int, task: Task | None = None) -> HoldOut:
     """Return the choice of test examples."""
     has_other_test = options.public_test is not None or options.test_clients is not None
     share = 0 if options.test_share is None and has_other_test else options.test_share
@@ -246,7 +246,7 @@ def _by_position(hold_out: HoldOut) -> HoldOut:
     return HoldOut(hold_out.share, hold_out.seed, last=hold_out.last)
 
 
-def open_named_tables(options: "DataOptions", frames: Mapping[str, Any] | None = None) -> "Tables":
+def open_named_tables(options: OptionFields, frames: Mapping[str, Any] | None = None) -> "Tables":
     """Return the tables of `--csv`, or these DataFrames.
 
     Raises:
@@ -256,34 +256,16 @@ def open_named_tables(options: "DataOptions", frames: Mapping[str, Any] | None =
     return open_named_data(options, frames=frames).tables
 
 
-def _table_options(options: "DataOptions") -> "TableOptions":
+def _table_options(options: OptionFields) -> "TableOptions":
     from edgetrain.datasets.tables.files import TableOptions
 
     columns = options.label_column, options.client_column, options.clients, options.alpha
     return TableOptions(
-        parse_table_options(options),
+        Reading.from_options(options),
         *columns,
         list_texts(options.ignore_column),
         list_texts(options.keep_column),
         texts=list_texts(options.text_column),
-    )
-
-
-def parse_table_options(options: "DataOptions") -> "Reading":
-    """Return what the options say about the files of tables."""
-    from edgetrain.inputs.tables.reading import DATE_ORDERS, DECIMAL_MARKS, Reading
-
-    header = False if options.no_header else options.header or None
-    totals = None if options.totals is None else _check_choice("totals", options.totals, ("skip", "keep"))
-    order = options.date_order and _check_choice("date_order", options.date_order, ("day-first", "month-first"))
-    mark = options.decimal_mark and _check_choice("decimal_mark", options.decimal_mark, ("point", "comma"))
-    return Reading(
-        encoding=options.encoding,
-        header=header,
-        totals=totals,
-        missing=list_texts(options.missing),
-        day_first=DATE_ORDERS.get(order),
-        decimal=DECIMAL_MARKS.get(mark),
     )
 
 
@@ -320,7 +302,7 @@ def _writers(task: Task, count: int, seed: int, hold_out: HoldOut) -> ClientSour
     return GeneratedWriters(task, count, seed, hold_out)
 
 
-def _images(options: "DataOptions", task: Task, seed: int, hold_out: HoldOut, reporter: Reporter) -> ClientSource:
+def _images(options: OptionFields, task: Task, seed: int, hold_out: HoldOut, reporter: Reporter) -> ClientSource:
     """Return generated scenes, or a public data set with boxes."""
     from edgetrain.datasets.boxes.images import ImageSource, open_box_source
     from edgetrain.datasets.synthetic.scenes import GeneratedScenes
@@ -332,7 +314,7 @@ def _images(options: "DataOptions", task: Task, seed: int, hold_out: HoldOut, re
     )
 
 
-def _images_of_coco(path: Path, options: "DataOptions") -> Path | None:
+def _images_of_coco(path: Path, options: OptionFields) -> Path | None:
     from edgetrain.datasets.boxes.formats import COCO, other_format
 
     if (
@@ -346,7 +328,7 @@ def _images_of_coco(path: Path, options: "DataOptions") -> Path | None:
     return None if options.images is None else require_folder("--images", options.images)
 
 
-def _public(options: "DataOptions", reporter: Reporter, classes: tuple[str, ...]) -> "AnnotatedFolder":
+def _public(options: OptionFields, reporter: Reporter, classes: tuple[str, ...]) -> "AnnotatedFolder":
     """Open a public data set: the pinned files, or the user's own copy in any of the three formats."""
     from edgetrain.datasets.opening import BOXES, FolderOptions, open_folder
     from edgetrain.datasets.public.catalogue import format_credit, public_dataset, users_copy

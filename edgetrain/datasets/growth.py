@@ -12,8 +12,6 @@ from edgetrain.common.text.names import merge_spellings, plain
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.contracts.learners import Trees
-from edgetrain.datasets.class_layout import ClassFiles, find_layout
-from edgetrain.datasets.opening import Folder
 from edgetrain.datasets.tables.files import Tables
 from edgetrain.datasets.tables.survey import MIN_COPIED_ROWS, have_equal_cells
 from edgetrain.errors import DataFileInvalid
@@ -48,16 +46,6 @@ class Growth:
     counts: Mapping[str, int] = field(default_factory=dict)
 
 
-def find_class_growth(task: Task, folder: Folder, files: ClassFiles) -> Growth:
-    """Return the new classes among folders of classes."""
-    if task.kind != "classification":
-        return Growth()
-    layout = find_layout(
-        folder.path, files, folder.options.clients, classes=Classes(task.labels), options=folder.options.labels
-    )
-    return _compare_labels(task, Counter(one.label for one in layout.files))
-
-
 def find_array_growth(task: Task, labels: Iterable[Array]) -> Growth:
     """Return the new classes in arrays of labels."""
     counts = Counter[str]()
@@ -66,10 +54,11 @@ def find_array_growth(task: Task, labels: Iterable[Array]) -> Growth:
         alike[y.dtype.kind, y.shape[1:]].append(np.atleast_1d(y))
     for arrays in alike.values():  # only all clients together show where their numbers begin
         counts.update(name_labels(np.concatenate(arrays), task.labels).tolist())
-    return _compare_labels(task, counts)
+    return compare_labels(task, counts)
 
 
-def _compare_labels(task: Task, counts: Mapping[str, int]) -> Growth:
+def compare_labels(task: Task, counts: Mapping[str, int]) -> Growth:
+    """Sort the `counts` of examples by label into those of the task's classes, and those of new ones."""
     classes = Classes(task.labels)
     known = Counter[str]()
     for label, count in counts.items():
@@ -129,7 +118,7 @@ def find_table_growth(task: Task, tables: Tables, known_columns: Collection[str]
     if not rows or (inputs and not present):
         raise DataFileInvalid(f"no table has rows with a column of task {task.name}: expected data of this task")
     return replace(
-        new.propose(_compare_labels(task, labels), rows, has_trees=isinstance(task.learner, Trees)),
+        new.propose(compare_labels(task, labels), rows, has_trees=isinstance(task.learner, Trees)),
         categories={name: [*merge_counts(counts)] for name, counts in categories.items() if counts},
         gone=tuple(one.name for one in inputs if one.name not in present),
         incomplete=tuple(name for name, count in present.items() if count < rows and own and name not in own.added),

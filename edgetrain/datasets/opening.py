@@ -11,8 +11,9 @@ from collections.abc import Mapping, Sequence
 from copy import copy
 from dataclasses import dataclass, field, replace
 from functools import cached_property
+from importlib import import_module
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
 from edgetrain.common.text.folders import files_below, refuse_pipe
 from edgetrain.common.text.names import plain
@@ -22,7 +23,6 @@ from edgetrain.datasets.arrays.client_files import LIKE_A_TEST_SET, NPZ, ArrayFi
 from edgetrain.datasets.boxes.formats import COCO, LOOKED_AT, VOC, YOLO, Format, find_formats, other_format
 from edgetrain.datasets.decoded import Decoded
 from edgetrain.datasets.holdout.train_test_split import HoldOut
-from edgetrain.datasets.kinds import load_source_module
 from edgetrain.datasets.labels.base import LabelOptions
 from edgetrain.datasets.labels.tables import FileFinder, name_most_files, read_file_tables
 from edgetrain.datasets.sources import MAX_EXAMPLES, ClientSource
@@ -38,6 +38,7 @@ from edgetrain.tasks.base import Task, advise_generating
 
 if TYPE_CHECKING:
     from edgetrain.datasets.boxes.annotated_folder import AnnotatedFolder
+    from edgetrain.datasets.growth import Growth
 
 BOXES: Final[Mapping[str, Format]] = {"coco": COCO, "voc": VOC, "yolo": YOLO}
 #: Dimensions of an image: height, width, colours.
@@ -328,6 +329,29 @@ class Folder:
         return any(one.has_endings for one in tables) or name_most_files(
             [one for one in tables if not one.names_by_chance], len(files)
         )
+
+
+class SourceModule(Protocol):
+    """A kind's `source.py`. Sites and devices run it, so it imports neither TensorFlow nor `sdk`.
+
+    If its first format is folders of classes, `FILES` are their `ClassFiles`. It may have
+    `count_examples(folder, tell)`, with which a device checks its data before it knows the task.
+    """
+
+    def open_source(self, task: Task, folder: Folder, /) -> ClientSource:
+        """Return the clients' examples in a folder.
+
+        Raises:
+            UsageError: the data or the options do not fit the task.
+        """
+
+    def find_growth(self, task: Task, folder: Folder, /) -> "Growth":
+        """Return what the data have and the task lacks, for `edgetrain tasks update`. Raises as `open_source` does."""
+
+
+def load_source_module(kind: InputKind) -> SourceModule:
+    """Import the module that reads a kind's labelled files as clients' data."""
+    return cast("SourceModule", import_module(f"edgetrain.datasets.{kind.name}.source"))
 
 
 def _may_list_files(table: Path, finder: FileFinder) -> bool:

@@ -2,20 +2,18 @@
 
 import csv
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from edgetrain.common.options import flag, list_texts
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.values import number_of
+from edgetrain.datasets.option_fields import OptionFields
 from edgetrain.datasets.tables.public_columns import Bounds, PublicValues
 from edgetrain.errors import UsageError
 from edgetrain.inputs.tables.survey import WITH_UNIT
 
-if TYPE_CHECKING:
-    from edgetrain.datasets.options import DataOptions
 
-
-def parse_classes(options: "DataOptions") -> tuple[str, ...]:
+def parse_classes(options: OptionFields) -> tuple[str, ...]:
     """Return the names of `--classes`, or none.
 
     Raises:
@@ -24,7 +22,7 @@ def parse_classes(options: "DataOptions") -> tuple[str, ...]:
     return () if options.classes is None else parse_names("--classes", options.classes)
 
 
-def list_text_columns(options: "DataOptions") -> tuple[str, ...]:
+def list_text_columns(options: OptionFields) -> tuple[str, ...]:
     """Return the names of `--text-column`.
 
     Raises:
@@ -39,7 +37,7 @@ def list_text_columns(options: "DataOptions") -> tuple[str, ...]:
     return names
 
 
-def parse_public_values(options: "DataOptions") -> PublicValues | None:
+def parse_public_values(options: OptionFields) -> PublicValues | None:
     """Return what the options say about the columns of tables, or None if they have no bounds, categories,
     or text with classes.
 

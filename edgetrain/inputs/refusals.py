@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
+from edgetrain.common.text.option_groups import QUERY_READING
 from edgetrain.common.text.option_words import as_flag
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import DataFileInvalid, InputInvalid, PictureInvalid
@@ -16,9 +17,9 @@ from edgetrain.inputs.tables.line_limits import TooWide
 
 TOO_LARGE: Final = "input_too_large"
 WRONG_INPUT_TYPE: Final = "input_type"
-#: The table-reading options that a request sets in its query string, and what a request uses in place of other options.
-QUERY_OPTIONS: Final = ("date_order", "decimal_mark")
+#: The options for a log that a request sets in its query.
 LOG_OPTIONS: Final = ("rate", "time_column")
+#: What a request uses in place of reading options that its query lacks.
 REQUEST_ALTERNATIVES: Final = {"missing": "null in place of a cell", "encoding": "a charset in Content-Type"}
 IMAGE_CODES: Final = {"picture_too_large": TOO_LARGE, "picture_dimensions": TOO_LARGE}
 
@@ -40,7 +41,7 @@ def as_input_invalid(image: str = "the image") -> Iterator[None]:
 
 def name_request_option(name: str, value: str) -> str:
     """Return how the sender of an HTTP request would set a table-reading option, for an error message."""
-    if name in QUERY_OPTIONS:
+    if name in QUERY_READING:
         return f"the query {name}={value}"
     if name in LOG_OPTIONS:
         return f"the query {name}={value or '...'}"

@@ -7,7 +7,8 @@ from typing import Any, TypeAlias
 
 import numpy.typing as npt
 
-from edgetrain.datasets.options import DataOptions, Frame, Frames
+from edgetrain.datasets.option_fields import Frame, Frames
+from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.partition import Split

@@ -11,9 +11,11 @@ from urllib.parse import unquote
 from werkzeug.wrappers import Request
 
 from edgetrain import limits
+from edgetrain.common.reading_options import CHOICES, ReadingOptions
+from edgetrain.common.text.option_groups import QUERY_READING
 from edgetrain.ids import is_id
 from edgetrain.inputs.refusals import LOG_OPTIONS
-from edgetrain.inputs.tables.reading import DATE_ORDERS, DECIMAL_MARKS, Reading
+from edgetrain.inputs.tables.reading import Reading
 
 IMAGES: Final = frozenset({"image/jpeg", "image/png", "application/x-image"})
 JSON: Final = "application/json"
@@ -23,8 +25,7 @@ ATTRIBUTES_IN_CONTENT_TYPE: Final = re.compile(r'; *attributes="([^"]*)"$')
 #: Attributes that take one of a few words.
 ATTRIBUTE_CHOICES: Final = {
     "format": ["detections"],
-    "date_order": ["day-first", "month-first"],
-    "decimal_mark": ["point", "comma"],
+    **{name: [*CHOICES[name]] for name in QUERY_READING},
     "separator": ["semicolon"],
     "count": ["no"],
 }
@@ -139,15 +140,14 @@ def parse_options(attributes: str) -> RequestOptions:
     for name, choices in ATTRIBUTE_CHOICES.items():
         if values.get(name, choices[0]) not in choices:
             raise Refused(400, "invalid_attribute", f"{name} is {values[name]!r}: expected {' or '.join(choices)}")
+    for_tables: dict[str, Any] = {name: values.get(name) for name in QUERY_READING}
     return RequestOptions(
         min_score=_parse_score(values.get("min_score")),
         max_detections=_parse_count("max_detections", values.get("max_detections"), limits.MAX_DETECTIONS),
         task=values.get("task"),
         as_detections="format" in values,
         test=_parse_count("test", values.get("test"), MAX_VERSION),
-        reading=Reading(
-            day_first=DATE_ORDERS.get(values.get("date_order")), decimal=DECIMAL_MARKS.get(values.get("decimal_mark"))
-        ),
+        reading=Reading.from_options(ReadingOptions(**for_tables)),
         separator=";" if "separator" in values else None,
         for_logs={name: unquote(values[name]) for name in LOG_OPTIONS if name in values},
         is_counted="count" not in values,

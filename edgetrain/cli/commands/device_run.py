@@ -224,7 +224,7 @@ def run(
         open_training,
     )
     from edgetrain.common.text.durations import parse_duration
-    from edgetrain.datasets.from_options import parse_table_options
+    from edgetrain.inputs.tables.reading import Reading
 
     if delegate is not None and model is None:
         raise UsageError(
@@ -246,7 +246,7 @@ def run(
         own=home / "tasks" / task,
         stream=_standard_input,
         say=say,
-        reading=parse_table_options(options),
+        reading=Reading.from_options(options),
         options={name: value for name, value in (("rate", rate), ("time_column", time_column)) if value is not None},
         excluded=[home, *([] if keep is None else [keep.expanduser()])],
     )

@@ -18,7 +18,8 @@ from edgetrain.cli.layout import Layout
 from edgetrain.cli.option_tables import InputFile, TaskName, read_input, with_data_options, with_run_options
 from edgetrain.cli.options import Cores
 from edgetrain.cli.repeating import format_changed
-from edgetrain.datasets.options import DATA_TOPICS, FOLDERS, DataOptions
+from edgetrain.common.option_panels import DATA_TOPICS, FOLDERS
+from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
 from edgetrain.server.validation.run_options import RUN, RUN_TOPICS
 from edgetrain.tasks.pretrained.table import describe_choices
@@ -112,24 +113,22 @@ def simulate(
     """Simulate a federated run on this machine, without a cloud. Gives the same model as a deployed run."""
     from edgetrain.sdk.runs.inputs import overridden
     from edgetrain.sdk.simulation.baselines.advice import FORMAT_COMMAND
-    from edgetrain.sdk.simulation.simulate import simulate as run
+    from edgetrain.sdk.simulation.simulate import simulate as simulate_run
 
     document = read_input(input_file)
-    context = copy_context()
-    context.run(FORMAT_COMMAND.set, partial(format_changed, RUNNING.get(), dict(document)))
-    named = document.pop("task", None)
-    if not (task or isinstance(named, str)):
-        raise UsageError("the task is missing: expected --task, or --input FILE with a field `task`")
+    # Advice shows the user's own command with some options changed. The copy still has the field `task`.
+    format_command = partial(format_changed, RUNNING.get(), dict(document))
+    chosen_task = _choose_task(task, document.pop("task", None))
     keywords = overridden(document, run_options)
-    if save is not None and out is not None:
-        raise UsageError("--save cannot be combined with --out, which keeps the same and more: expected one of them")
-    if options.files is None and test is not None:
-        raise UsageError("--test is for a trainer with `read`: expected --data, too; or --public-test for a file")
+    _check_folders(options, test=test, save=save, out=out)
+
     kept = save or out
-    shown = SimulationProgress(None if kept else KEEPS_NOTHING)
+    progress = SimulationProgress(None if kept else KEEPS_NOTHING)
+    context = copy_context()  # so that the variable is set for this simulation only
+    context.run(FORMAT_COMMAND.set, format_command)
     result = context.run(
-        run,
-        task or named,
+        simulate_run,
+        chosen_task,
         model=model,
         data=options,
         test=test,
@@ -137,25 +136,49 @@ def simulate(
         folder=out,
         baselines=baselines,
         cores=cores,
-        progress=shown,
-        on_round=None if as_json else shown.show_round,
+        progress=progress,
+        on_round=None if as_json else progress.show_round,
         **keywords,
     )
+
     if as_json:
         console.emit(result.run)
     else:
         console.result(closing_words(result.run, is_simulated=True))
         note_privacy(result.run)
-    if kept is not None:
-        console.note(f"Report: {kept / 'report.html'}")
     if kept is None:
-        console.note(
-            f"Next, to keep the model: `{context[FORMAT_COMMAND]({'save': _name_folder(result.run.model.task)})}`"
-        )
-    elif any(kept.rglob(keys.MODEL_FILE)) or (kept / keys.ONNX_SPEC_FILE).exists():
-        console.note(f"Next: `edgetrain predict {shlex.quote(str(kept))} NEW_DATA`")
+        console.note(f"Next, to keep the model: `{format_command({'save': _name_folder(result.run.model.task)})}`")
     else:
-        console.note(f"Next: `edgetrain evaluate {shlex.quote(str(kept))} --data NEW_DATA`")
+        _note_saved(kept)
+
+
+def _choose_task(option: str | None, in_input: object) -> str:
+    """Return the value of `--task`, or else the field `task` of `--input`. Raise `UsageError` if both are missing."""
+    if option:
+        return option
+    if isinstance(in_input, str):
+        return in_input
+    raise UsageError("the task is missing: expected --task, or --input FILE with a field `task`")
+
+
+def _check_folders(options: DataOptions, *, test: Path | None, save: Path | None, out: Path | None) -> None:
+    """Refuse wrong combinations of the folders that the command has under other names or rules than Python."""
+    if save is not None and out is not None:
+        raise UsageError("--save cannot be combined with --out, which keeps the same and more: expected one of them")
+    if options.files is None and test is not None:
+        raise UsageError("--test is for a trainer with `read`: expected --data, too; or --public-test for a file")
+
+
+def _note_saved(folder: Path) -> None:
+    """Name the report in a saved model's folder, and the command that uses the model."""
+    console.note(f"Report: {folder / 'report.html'}")
+    quoted = shlex.quote(str(folder))
+    # A trainer that exports no model leaves only weights, which can still be evaluated.
+    can_predict = any(folder.rglob(keys.MODEL_FILE)) or (folder / keys.ONNX_SPEC_FILE).exists()
+    if can_predict:
+        console.note(f"Next: `edgetrain predict {quoted} NEW_DATA`")
+    else:
+        console.note(f"Next: `edgetrain evaluate {quoted} --data NEW_DATA`")
 
 
 def _name_folder(task: str) -> str:

@@ -12,8 +12,9 @@ from edgetrain.cli.groups import new_group
 from edgetrain.cli.option_tables import with_data_options, with_describing_options
 from edgetrain.cli.options import CloudName, TaskOrFileArgument
 from edgetrain.common.whole_files import is_stream
+from edgetrain.datasets.command_words import format_options
 from edgetrain.datasets.formats import find_format
-from edgetrain.datasets.options import DataOptions, format_options
+from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import CloudNotRunning, NotDeployed, TaskInvalid, UsageError
 from edgetrain.tasks.pretrained.table import describe_choices
 

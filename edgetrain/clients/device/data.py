@@ -18,9 +18,8 @@ from edgetrain.common.text.printable import shortened
 from edgetrain.contracts import INPUT_NAMES, SiteData, TaskSpec
 from edgetrain.datasets.decoded import Decoded
 from edgetrain.datasets.holdout.train_test_split import HoldOut, StableHoldOut, own_test_set
-from edgetrain.datasets.kinds import load_source_module
 from edgetrain.datasets.one_client import ClientExamples, for_the_owner, make_reader_task
-from edgetrain.datasets.opening import Folder
+from edgetrain.datasets.opening import Folder, load_source_module
 from edgetrain.errors import DataFileInvalid, TicketDeclined
 from edgetrain.inputs.declarations import find_kind
 from edgetrain.inputs.registry import list_readers

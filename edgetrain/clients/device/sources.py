@@ -17,7 +17,9 @@ from edgetrain.clients.device.frames import Frames
 from edgetrain.clients.device.inputs import LOOK_SECONDS, STANDARD_INPUT, Input, InputImage, Source
 from edgetrain.clients.device.lines import Lines
 from edgetrain.clients.device.recordings import BinaryRecording, check_options, follows_bytes
+from edgetrain.common.options import flag
 from edgetrain.common.text.decoding import LOOKED_AT, decode, is_binary
+from edgetrain.common.text.option_groups import NOTATION
 from edgetrain.common.text.paths import from_home
 from edgetrain.errors import InputInvalid, UsageError
 from edgetrain.inputs.examples import InputOrigin
@@ -122,9 +124,8 @@ def choose_source(
     if camera is not None and input_ is not None:
         raise UsageError("--input and --camera are both given: expected only one")
     if reading not in (None, Reading()) and input_ is None:
-        raise UsageError(
-            "--encoding, --missing, --date-order and --decimal-mark are for the tables of --input: leave them out"
-        )
+        *flags, last = map(flag, NOTATION)
+        raise UsageError(f"{', '.join(flags)} and {last} are for the tables of --input: leave them out")
     if options and input_ is None:
         raise UsageError("--rate and --time-column are for the logs of --input: leave them out")
     if reading is not None and reading.encoding is not None:

@@ -3,11 +3,13 @@ and name the options of `open_folder` as such settings.
 """
 
 from collections.abc import Mapping
+from dataclasses import replace
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
-from edgetrain.common.text.option_groups import INPUT_OPTIONS
+from edgetrain.common.reading_options import ReadingOptions
+from edgetrain.common.text.option_groups import INPUT_OPTIONS, POLICY_READING
 from edgetrain.common.text.option_words import Words, as_flag
 from edgetrain.contracts import SiteData, TaskSpec
 from edgetrain.datasets.holdout.train_test_split import HoldOut, StableHoldOut
@@ -19,7 +21,7 @@ from edgetrain.datasets.tables.files import TableOptions, Tables
 from edgetrain.errors import DataFileInvalid, DataInvalid
 from edgetrain.inputs.base import FileFormat
 from edgetrain.inputs.registry import list_owner_formats, list_readers
-from edgetrain.inputs.tables.reading import DECIMAL_MARKS, Reading
+from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.sheets import is_parquet
 from edgetrain.inputs.tables.spec import ENDINGS
 from edgetrain.models.runtime.own_data import Reader
@@ -56,16 +58,6 @@ def open_owner_folder(path: Path, options: SiteData, client: str) -> Folder:
     Raises:
         DataFileInvalid: it does not exist.
     """
-    reading = Reading(
-        encoding=options.encoding,
-        header=options.header,
-        totals=options.totals,
-        missing=options.missing,
-        day_first=options.day_first,
-        decimal=DECIMAL_MARKS.get(options.decimal_mark),
-        rename_columns=options.rename_columns or {},
-        rename_values=options.rename_values or {},
-    )
     return open_folder(
         path,
         FolderOptions(
@@ -76,12 +68,22 @@ def open_owner_folder(path: Path, options: SiteData, client: str) -> Folder:
             has_share=options.test_share != SiteData().test_share,
             input_options=options.model_dump(include={*INPUT_OPTIONS}),
             tables=TableOptions(
-                reading,
+                _parse_reading(options),
                 options.label_column,
                 ignored=options.ignore_column,
                 person_column=options.person_column,
             ),
         ),
+    )
+
+
+def _parse_reading(settings: SiteData) -> Reading:
+    """Return how an owner's tables are read: with the reading options, and with the renames that only owners have."""
+    options = ReadingOptions(**settings.model_dump(include={*POLICY_READING}), no_header=settings.header is False)
+    return replace(
+        Reading.from_options(options),
+        rename_columns=settings.rename_columns or {},
+        rename_values=settings.rename_values or {},
     )
 
 

@@ -1,22 +1,45 @@
 """Groups of data options, by their names in Python.
 
-The command line needs them before it imports the kinds of input.
+They are here, and not with the kinds of input, because the command line needs them before it imports any of those.
+The order of a group is that of `--help` and of messages.
 """
 
+from collections.abc import Iterable
 from typing import Final
 
-#: Those that choose the test set.
+from edgetrain.common.reading_options import DECLARATIONS
+
+
+def _put_first(first: tuple[str, ...], names: Iterable[str]) -> tuple[str, ...]:
+    """Return the names in `first`, followed by the other `names` in their own order."""
+    return (*first, *(name for name in names if name not in first))
+
+
+#: The options that choose the test set.
 TEST_OPTIONS: Final = ("test_share", "test_clients")
-#: Those that a kind's source gets as text, in `FolderOptions.input_options`.
+#: The options that a kind's source gets as text, in `FolderOptions.input_options`.
 INPUT_OPTIONS: Final = ("window", "hop", "ahead", "rate", "time_column", "sensors", "labels_from")
-#: Those that say how the cells of a table are written, and how its file is read.
-NOTATION: Final = ("encoding", "missing", "date_order", "decimal_mark")
-READING: Final = (*NOTATION, "header", "no_header", "totals")
-#: Those of `tasks new` that say how its sample is read, and all of its data options.
+
+#: The reading options that say how the cells of a table are written.
+NOTATION: Final = _put_first(("encoding",), (name for name, option in DECLARATIONS.items() if option.is_notation))
+#: All reading options.
+READING: Final = _put_first(NOTATION, DECLARATIONS)
+#: The reading options of a site's policy, in the order in which they are stored. It has `header = false` for
+#: `--no-header`.
+POLICY_READING: Final = _put_first(("encoding", "header"), (name for name in DECLARATIONS if name != "no_header"))
+#: The reading options that the query of a prediction takes.
+QUERY_READING: Final = tuple(name for name, option in DECLARATIONS.items() if option.query_help is not None)
+
+#: The options that say how the input of a prediction is read, be it a table or a log.
+PREDICTING: Final = (*READING, "time_column", "rate")
+#: The options that say how labelled files are read for an existing model.
+MEASURING: Final = ("labels_from", "label_column", "client_column", *PREDICTING)
+#: The options of `tasks new` that need a sample. `missing` needs none, because the task's file lists these texts.
 NEEDING_SAMPLE: Final = (
     *("labels_from", "learn", "client_column", "ignore_column", "keep_column"),
     *(name for name in READING if name != "missing"),
 )
+#: All data options of `tasks new`.
 DESCRIBING: Final = (
     *("label_column", "classes", "bounds", "categories", "text_column", "missing"),
     *(name for name in INPUT_OPTIONS if name not in NEEDING_SAMPLE),

@@ -1,29 +1,16 @@
-"""How a site's files are read."""
+"""How the files of a site or a device are read: the table `[tasks.NAME.read]` of a site's policy."""
 
-from typing import Annotated, Any, Literal, Self
+from typing import Literal, Self
 
-from pydantic import BeforeValidator, Field, model_validator
+from pydantic import Field, model_validator
 
 from edgetrain.contracts.base import Contract, optional
+from edgetrain.contracts.reading import ReadingSettings
+from edgetrain.contracts.texts import Text, Texts
 
 
-def _text(given: Any) -> Any:
-    """Return a number as text: columns without a header are called by their numbers, and -999 may stand for a gap."""
-    return str(given) if type(given) in (int, float) else given
-
-
-def _several(given: Any) -> Any:
-    return [given] if isinstance(given, str | int | float) else given
-
-
-Text = Annotated[str, BeforeValidator(_text)]
-Texts = Annotated[tuple[Text, ...], BeforeValidator(_several)]
-
-
-class SiteData(Contract):
-    """The owner's settings for its files. They have the names and the meaning of the data options (docs/data.md,
-    docs/data.md#tables).
-    """
+class _ExampleSettings(Contract):
+    """The settings of `SiteData` that find the examples and their labels, and choose the test set."""
 
     format: str | None = optional(
         "The files' format; `csv` means any table. Default: detected from the task and the files."
@@ -35,9 +22,8 @@ class SiteData(Contract):
     test_by: Literal["content", "position"] = Field(
         default="content",
         exclude_if=lambda by: by == "content",
-        description=(
-            "What decides an example's set: its input or its person; or its position, which new examples change."
-        ),
+        description="What decides an example's set: its input or its person; or its position, which new examples "
+        "change.",
     )
     label_column: Text | None = optional("The label column of tables. Default: the task's.")
     labels_from: str | None = optional(
@@ -49,16 +35,12 @@ class SiteData(Contract):
     )
     time_column: Text | None = optional("The column with the times of logs. Default: the task's.")
     rate: Text | None = optional("The rows per second of logs without times.")
-    encoding: str | None = optional(
-        "The encoding of text that is not Unicode, such as windows-1252. Default: detected."
-    )
-    header: bool | None = optional("Whether the first row of a table has the names of the columns. Default: detected.")
-    missing: Texts = Field(default=(), description="Further texts that stand for a gap in a table, such as -999.")
-    totals: Literal["skip", "keep"] | None = optional("What to do with a last row that may be a total.")
-    date_order: Literal["day-first", "month-first"] | None = optional("The meaning of 01/02/2024. Default: the task's.")
-    decimal_mark: Literal["point", "comma"] | None = optional(
-        "The meaning of 1.250. Default: what the other numbers show."
-    )
+
+
+# Pydantic puts the fields of the last base first. Stored policies have them in that order, and must keep their bytes.
+class SiteData(ReadingSettings, _ExampleSettings):
+    """The owner's settings for its files. They have the names and the meaning of the data options (docs/data.md)."""
+
     ignore_column: Texts = Field(default=(), description="Columns that are neither used nor described.")
     describe_anyway: Texts = Field(
         default=(), description="Columns that are described although they look like names or identifiers."
@@ -79,15 +61,11 @@ class SiteData(Contract):
         return self
 
     def name_counted(self, *, are_grouped: bool) -> str:
-        """Return the word for what the rules count.
+        """Return the word for what a site's rules count: people, recordings or examples.
 
-        Without `person_column`, examples `are_grouped` if one file gives several.
+        Args:
+            are_grouped: Whether one file gives several examples, as a recording does.
         """
         if self.person_column is not None:
             return "people"
         return "recordings" if are_grouped else "examples"
-
-    @property
-    def day_first(self) -> bool | None:
-        """Return whether dates begin with the day; None if the owner does not say."""
-        return None if self.date_order is None else self.date_order == "day-first"

@@ -13,9 +13,9 @@ from edgetrain.common.text.durations import parse_duration
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.audio.augmenting import add_copies
-from edgetrain.datasets.class_folders import ClassFolders
+from edgetrain.datasets.class_folders import ClassFolders, find_class_growth
 from edgetrain.datasets.class_layout import ClassFiles
-from edgetrain.datasets.growth import Growth, find_class_growth
+from edgetrain.datasets.growth import Growth
 from edgetrain.datasets.opening import Folder, FolderOptions
 from edgetrain.errors import DataFileInvalid, InputInvalid, UsageError
 from edgetrain.inputs.audio.decoding import decode_file

@@ -5,8 +5,9 @@ from functools import partial
 from typing import Final
 
 from edgetrain.common.text.names import plain
+from edgetrain.datasets.class_folders import find_class_growth
 from edgetrain.datasets.class_layout import find_layout
-from edgetrain.datasets.growth import Growth, find_class_growth, merge_counts
+from edgetrain.datasets.growth import Growth, merge_counts
 from edgetrain.datasets.images.class_folders import IMAGE_FILES, ImageClassFolders
 from edgetrain.datasets.labels.base import UnclearLabels
 from edgetrain.datasets.opening import BOXES, Folder

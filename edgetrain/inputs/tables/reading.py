@@ -9,11 +9,13 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain, islice, takewhile
 from pathlib import Path
-from typing import Final
+from typing import Final, Self, cast
 
 import numpy as np
 
 from edgetrain.common.array_types import Array
+from edgetrain.common.options import list_texts
+from edgetrain.common.reading_options import ReadingOptions, check_choices
 from edgetrain.common.spool import Spool
 from edgetrain.common.text.answers import EVERY
 from edgetrain.common.text.names import plain
@@ -76,6 +78,30 @@ class Reading:
     texts: Collection[str] = ()
     #: The last line of a log may be cut off. The default is None, because False would change the ids of data sets.
     is_log: bool | None = None
+
+    @classmethod
+    def from_options(cls, options: ReadingOptions) -> Self:
+        """Return the meaning of the user's options, from whichever entrance they come.
+
+        An option that is not given has to become None or empty here. Any other value is part of a data set's id.
+
+        Raises:
+            UsageError: an option has a value that is not one of its choices.
+        """
+        check_choices(options)
+        header = None  # a flag that is not typed is False, which leaves it to the file
+        if options.no_header:
+            header = False
+        elif options.header:
+            header = True
+        return cls(
+            encoding=options.encoding,
+            header=header,
+            totals=cast("Totals", str(options.totals)) if options.totals else None,
+            missing=list_texts(options.missing),
+            day_first=DATE_ORDERS.get(options.date_order),
+            decimal=DECIMAL_MARKS.get(options.decimal_mark),
+        )
 
     def apply(self, table: Table) -> Table:
         """Return the table with what the user says about its gaps, numbers and dates."""

@@ -4,7 +4,7 @@ from typing import ClassVar, Final
 
 from edgetrain import limits
 from edgetrain.common.text.names import listed
-from edgetrain.common.text.option_groups import NOTATION, READING, TEST_OPTIONS
+from edgetrain.common.text.option_groups import POLICY_READING, READING, TEST_OPTIONS
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.inputs.base import FileFormat, InputKind, InputSettings
 
@@ -34,7 +34,7 @@ CSV: Final = FileFormat(
         *("classes", "bounds", "categories", "statistics_epsilon"),
     ),
     policy_settings=(
-        *("test_last", "label_column", "person_column", *NOTATION, "header", "totals"),
+        *("test_last", "label_column", "person_column", *POLICY_READING),
         *("ignore_column", "describe_anyway", "rename_columns", "rename_values"),
     ),
     expected="a table, or a folder with one for each client",

@@ -13,6 +13,7 @@ from edgetrain.common.bounded_reads import read_file_or_pipe
 from edgetrain.common.text.content_types import find_charset
 from edgetrain.common.text.decoding import decode
 from edgetrain.common.text.json_text import JsonInvalid, parse_json
+from edgetrain.common.text.option_groups import QUERY_READING
 from edgetrain.common.text.printable import shortened
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import InputInvalid
@@ -91,8 +92,9 @@ def read_body(
         )
     if unused := [name for name in origin.options if not takes_option(encoder, inputs, name)]:
         raise InputInvalid(f"{unused[0]} is for the rows of a log: leave it out")
-    if (origin.reading != Reading() or separator is not None) and not takes_option(encoder, inputs, "decimal_mark"):
-        raise InputInvalid("date_order, decimal_mark and separator are for the rows of a table: leave them out")
+    has_reading = origin.reading != Reading() or separator is not None
+    if has_reading and not all(takes_option(encoder, inputs, name) for name in QUERY_READING):
+        raise InputInvalid(f"{', '.join(QUERY_READING)} and separator are for the rows of a table: leave them out")
     return encoder.limit_request(encoder.apply_options(inputs, origin) if kind in (JSON, NPY) else inputs)
 
 

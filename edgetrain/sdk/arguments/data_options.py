@@ -7,7 +7,9 @@ from pathlib import Path
 from typing import Any
 
 from edgetrain.common.options import suggest_keyword
-from edgetrain.datasets.options import DATA_OPTIONS, DataOptions, check_pairs, list_combinable
+from edgetrain.datasets.formats import check_pairs, list_combinable
+from edgetrain.datasets.option_fields import DATA_OPTIONS
+from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
 
 

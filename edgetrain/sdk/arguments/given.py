@@ -7,7 +7,9 @@ from typing import Any, Final
 
 from edgetrain.common.options import flag
 from edgetrain.contracts import Kind
-from edgetrain.datasets.options import DATA_OPTIONS, DataOptions, Learned, check_pairs
+from edgetrain.datasets.formats import check_pairs
+from edgetrain.datasets.option_fields import DATA_OPTIONS, Learned
+from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
 from edgetrain.sdk.arguments.data_options import merge_options
 

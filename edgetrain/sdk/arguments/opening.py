@@ -10,6 +10,7 @@ from typing import Any, Final
 from edgetrain.common.reporter import Reporter
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts.learners import Trees
+from edgetrain.datasets.formats import WITHOUT_FILES, list_combinable
 from edgetrain.datasets.from_options import (
     TESTED,
     choose_hold_out,
@@ -17,12 +18,7 @@ from edgetrain.datasets.from_options import (
     with_test_clients,
 )
 from edgetrain.datasets.named_inputs import Inputs, MemorySource
-from edgetrain.datasets.options import (
-    WITHOUT_FILES,
-    DataOptions,
-    detect_format,
-    list_combinable,
-)
+from edgetrain.datasets.options import DataOptions, detect_format
 from edgetrain.datasets.owners import format_client_id
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.errors import UsageError

@@ -16,7 +16,7 @@ def build_sample(model: str | None, say: Callable[[str], None]) -> Sample:
     """Return the sample's data, and the program of one of its task's models; by default of the first."""
     # Imported late, because a deployment that has the sample needs no simulation.
     from edgetrain.sdk.simulation.clients import folder_stores
-    from edgetrain.sdk.simulation.simulate import wrap_as_federation
+    from edgetrain.sdk.simulation.federation import wrap_as_federation
     from edgetrain.server.state.memory_state_table import MemoryStateTable
 
     task = get_task(SAMPLE_TASK)

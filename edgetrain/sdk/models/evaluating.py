@@ -18,6 +18,7 @@ from edgetrain.common.options import flag
 from edgetrain.common.quiet import quiet
 from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.common.text.names import listed
+from edgetrain.common.text.option_groups import MEASURING
 from edgetrain.common.text.paths import from_home
 from edgetrain.contracts import LABEL_COLUMN, Manifest, TaskSpec
 from edgetrain.contracts.drift import Reference
@@ -27,10 +28,9 @@ from edgetrain.contracts.results import ModelResults, add_caveats
 from edgetrain.datasets.formats import check_kind_options
 from edgetrain.datasets.from_options import open_named_data
 from edgetrain.datasets.holdout.train_test_split import HoldOut
-from edgetrain.datasets.kinds import load_source_module
 from edgetrain.datasets.one_client import make_reader_task
-from edgetrain.datasets.opening import Folder, FolderOptions, open_folder
-from edgetrain.datasets.options import MEASURING, detect_format
+from edgetrain.datasets.opening import Folder, FolderOptions, load_source_module, open_folder
+from edgetrain.datasets.options import detect_format
 from edgetrain.datasets.own_reading import read_own
 from edgetrain.datasets.sources import ClientPart
 from edgetrain.datasets.splits import TRAINED_ON

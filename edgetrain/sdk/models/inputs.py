@@ -10,12 +10,11 @@ import numpy as np
 
 from edgetrain.common.text.folders import files_below
 from edgetrain.common.text.names import listed
-from edgetrain.common.text.option_groups import READING
+from edgetrain.common.text.option_groups import PREDICTING, READING
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.text.remarks import Remarks
-from edgetrain.datasets.from_options import parse_table_options
-from edgetrain.datasets.options import PREDICTING, DataOptions
+from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.tables.frames import (
     apply_header_option,
     convert_to_array,
@@ -42,6 +41,7 @@ from edgetrain.inputs.refusals import (
     name_instances,
 )
 from edgetrain.inputs.tables.positions import are_positions, name_by_position
+from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.table import Table
 from edgetrain.models.inference.reading import parse_instances, read_input_file, takes_option
 from edgetrain.sdk.arguments.data_options import check_frame_options, merge_options
@@ -90,7 +90,7 @@ def read_parts(encoder: InputEncoder, data: Any) -> Parts:
     _check_options(encoder, [inputs], options)
     if options.given() and isinstance(inputs, Table):
         check_frame_options(options)
-        reading = parse_table_options(options)
+        reading = Reading.from_options(options)
         origin = InputOrigin(inputs.where, reading, _select_log_options(options))
         inputs = encoder.apply_options(apply_header_option(inputs, reading), origin)
     elif options.given():
@@ -146,7 +146,7 @@ def _read_paths(encoder: InputEncoder, paths: Sequence[Path], options: DataOptio
     is_long = sum(file.stat().st_size for file in files) > MAX_WHOLE_BYTES
     read = [
         read_input_file(
-            encoder.interface, encoder.form, file, parse_table_options(options), for_logs, is_streamed=is_long
+            encoder.interface, encoder.form, file, Reading.from_options(options), for_logs, is_streamed=is_long
         )
         for file in files
     ]

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 from edgetrain.common.options import FOREIGN_KEYWORDS, suggest_keyword
 from edgetrain.common.text.json_files import name_of, read_json
 from edgetrain.common.text.values import number_of, share_of
-from edgetrain.datasets.options import DATA_OPTIONS
+from edgetrain.datasets.option_fields import DATA_OPTIONS
 from edgetrain.errors import InvalidRunInput, UsageError
 from edgetrain.server.validation.run_options import OPTIONS, RunOptions
 

@@ -12,10 +12,12 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.options import list_texts
 from edgetrain.common.text.brevity import condense
 from edgetrain.common.text.classes import OTHER_CLASSES
+from edgetrain.common.text.option_groups import MEASURING
+from edgetrain.datasets.command_words import format_options
 from edgetrain.datasets.from_options import has_public_values, open_named_data
 from edgetrain.datasets.growth import Growth, find_array_growth
-from edgetrain.datasets.kinds import load_source_module
-from edgetrain.datasets.options import MEASURING, DataOptions, detect_format, format_options
+from edgetrain.datasets.opening import load_source_module
+from edgetrain.datasets.options import DataOptions, detect_format
 from edgetrain.datasets.proposals import WIDE_COLUMNS
 from edgetrain.datasets.task_editing import TaskFile
 from edgetrain.errors import DataFileInvalid, TaskInvalid, UsageError

@@ -106,15 +106,15 @@ def open_existing_task(
 
     If the block refuses the data, say what is new in them.
     """
-    from edgetrain.datasets.from_options import parse_table_options
     from edgetrain.datasets.public_values import parse_public_values
     from edgetrain.datasets.tables.contradictions import compare_notation
+    from edgetrain.inputs.tables.reading import Reading
     from edgetrain.sdk.tasks.growth_advice import TaskData
 
     with TaskData(task, options, frames).explain_refusals():
         check_learned(task, options)
         _check_public_values(task, parse_public_values(options))
-        for note in compare_notation(task, parse_table_options(options)):
+        for note in compare_notation(task, Reading.from_options(options)):
             reporter.note(note)
         yield task
 

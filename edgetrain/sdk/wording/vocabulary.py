@@ -4,10 +4,11 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from functools import cache
 from inspect import Parameter
-from typing import Any, Final, Literal, get_args, get_origin
+from typing import Any, Final, Literal
 
-from edgetrain.common.options import flag, option_of
-from edgetrain.datasets.options import PREDICTING, DataOptions
+from edgetrain.common.options import flag, list_choices, list_types, option_of
+from edgetrain.common.text.option_groups import PREDICTING
+from edgetrain.datasets.option_fields import DATA_ANNOTATIONS
 from edgetrain.server.validation.run_options import RunOptions
 
 #: Whose program has made a call. The commands of other people stay commands.
@@ -117,7 +118,7 @@ def choose_vocabulary(role: Role, parameters: Mapping[str, Parameter]) -> Vocabu
 
 @cache
 def _list_operators_keywords() -> dict[str, Keyword]:
-    table = RunOptions.__annotations__ | DataOptions.__annotations__
+    table = {**RunOptions.__annotations__, **DATA_ANNOTATIONS}
     return dict(pair for name, annotation in table.items() for pair in _list_spellings(name, annotation)) | SHARED
 
 
@@ -125,8 +126,8 @@ def _list_spellings(name: str, annotation: Any) -> Iterator[tuple[str, Keyword]]
     """Yield each way to type an option of a table, with its keyword."""
     if (option := option_of(annotation)) is None:
         return
-    types = get_args(get_args(annotation)[0])
-    choices = tuple(choice for one in types if get_origin(one) is Literal for choice in get_args(one))
+    types = list_types(annotation)
+    choices = list_choices(annotation)
     for spelling in option.flags or (flag(name),):
         if bool in types:
             yield from zip(spelling.split("/"), (Keyword(name, "True"), Keyword(name, "False")), strict=False)

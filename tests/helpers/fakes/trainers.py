@@ -11,7 +11,7 @@ import edgetrain
 from edgetrain.common.reporter import Notes
 from edgetrain.sdk.session import Session
 from edgetrain.sdk.simulation.clients import folder_stores
-from edgetrain.sdk.simulation.simulate import wrap_as_federation
+from edgetrain.sdk.simulation.federation import wrap_as_federation
 from edgetrain.server.state.memory_state_table import MemoryStateTable
 from tests.helpers.fakes.box_sets import YOLO, thing, voc, write_files
 

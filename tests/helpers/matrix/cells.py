@@ -7,7 +7,7 @@ from typing import get_args
 from edgetrain.contracts.learners import Trees
 from edgetrain.contracts.rounds import ClientKind
 from edgetrain.datasets.logs.task_files import DESCRIPTIONS
-from edgetrain.datasets.options import Learned
+from edgetrain.datasets.option_fields import Learned
 from edgetrain.inputs.registry import KINDS
 from edgetrain.tasks.pretrained.table import list_networks
 from edgetrain.tasks.registry import get_task

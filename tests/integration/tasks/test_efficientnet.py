@@ -23,7 +23,7 @@ from edgetrain.sdk.arguments.opening import task_and_data
 from edgetrain.sdk.data.importing import import_task
 from edgetrain.sdk.models.registry import find_model
 from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stores, program_loaded, start_workers
-from edgetrain.sdk.simulation.simulate import wrap_as_federation
+from edgetrain.sdk.simulation.federation import wrap_as_federation
 from edgetrain.server.rounds.run_loop import execute_run
 from edgetrain.server.state.memory_state_table import MemoryStateTable
 from edgetrain.tasks.builtin.objects import golden_image

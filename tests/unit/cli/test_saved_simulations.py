@@ -92,9 +92,9 @@ def test_joined_rows_give_the_model_and_the_baselines_of_single_updates(monkeypa
         patched.setattr("edgetrain.sdk.simulation.baselines.training.SideRuns.federate", None)
         joined = simulate(baselines=None)
     monkeypatch.setattr(measuring.FinishedRun, "is_pooled", False)
-    monkeypatch.setattr("edgetrain.sdk.simulation.simulate.MAX_SILENT_BYTES", 0)
+    monkeypatch.setattr("edgetrain.sdk.simulation.preparing.MAX_SILENT_BYTES", 0)
     monkeypatch.setattr(
-        "edgetrain.sdk.simulation.simulate.estimate_kept_bytes", lambda run: 1000 * kept_files.estimate_kept_bytes(run)
+        "edgetrain.sdk.simulation.preparing.estimate_kept_bytes", lambda run: 1000 * kept_files.estimate_kept_bytes(run)
     )
     notes = []
     single = simulate(

@@ -20,9 +20,8 @@ from edgetrain.clients.device.data import DataFolder
 from edgetrain.clients.device.sources import StandardInput
 from edgetrain.clients.shared.data import read_examples
 from edgetrain.contracts import SiteData
-from edgetrain.datasets.class_folders import ClassFolders
+from edgetrain.datasets.class_folders import ClassFolders, find_class_growth
 from edgetrain.datasets.class_layout import ClassFiles, find_layout
-from edgetrain.datasets.growth import find_class_growth
 from edgetrain.datasets.holdout.known_sides import TEST, TRAINING, KnownSides, make_entries
 from edgetrain.datasets.kinds import Proposal
 from edgetrain.errors import DataFileInvalid, TaskChanged

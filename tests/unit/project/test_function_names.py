@@ -15,7 +15,7 @@ VAGUE = re.compile(
 EXCEPTIONS = {
     # The Python API reaches these, or a notebook has shown them.
     "sdk/cloud/connection.py": {"embedded"},
-    "datasets/options.py": {"given"},
+    "datasets/option_fields.py": {"given"},
     "sdk/runs/methods.py": {"training"},
     "sdk/detection/boxes.py": {"annotated", "detected"},
     "sdk/feedback/documents.py": {"of"},

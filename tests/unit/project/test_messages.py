@@ -11,7 +11,7 @@ import pytest
 
 import edgetrain
 from edgetrain.common.reporter import SILENT
-from edgetrain.datasets.options import DATA_OPTIONS
+from edgetrain.datasets.option_fields import DATA_OPTIONS
 from edgetrain.sdk.wording.boundary import MARK
 from edgetrain.sdk.wording.rewording import CODE, OPTION, reword
 from edgetrain.sdk.wording.vocabulary import CALLS, RENAMED, SHARED, choose_vocabulary

@@ -11,7 +11,9 @@ import pytest
 
 import edgetrain
 from edgetrain.common.reporter import SILENT
-from edgetrain.datasets.options import DATA_OPTIONS, MEASURING, PREDICTING, list_combinable
+from edgetrain.common.text.option_groups import MEASURING, PREDICTING
+from edgetrain.datasets.formats import list_combinable
+from edgetrain.datasets.option_fields import DATA_OPTIONS
 from edgetrain.errors import UsageError
 from edgetrain.inputs.registry import list_formats
 from edgetrain.sdk.arguments import keywords

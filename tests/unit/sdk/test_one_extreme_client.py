@@ -22,7 +22,7 @@ from edgetrain.sdk.arguments.opening import task_and_data
 from edgetrain.sdk.data.importing import import_task
 from edgetrain.sdk.privacy.budgets import read_privacy
 from edgetrain.sdk.simulation.clients import SharedStores
-from edgetrain.sdk.simulation.simulate import wrap_as_federation
+from edgetrain.sdk.simulation.federation import wrap_as_federation
 from edgetrain.server.api.http import Request
 from edgetrain.server.api.routes import ROUTES
 from edgetrain.server.api.runs.list_tasks import list_tasks

@@ -23,7 +23,7 @@ from edgetrain.sdk.models.registry import find_model
 from edgetrain.sdk.runs.evaluating import evaluate_versions
 from edgetrain.sdk.session import Session
 from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stores, program_loaded, start_workers
-from edgetrain.sdk.simulation.simulate import wrap_as_federation
+from edgetrain.sdk.simulation.federation import wrap_as_federation
 from edgetrain.server.rounds.run_loop import execute_run
 from edgetrain.server.state.memory_state_table import MemoryStateTable
 from tests.helpers.fakes.noise import LABELS, OF_NUMBERS, TRAINERS, draw_examples, write_examples

@@ -5,6 +5,7 @@ from typing import Final
 from urllib.parse import quote
 
 from edgetrain import limits
+from edgetrain.common.text.option_groups import QUERY_READING
 from edgetrain.errors import RequestRefused
 from edgetrain.inputs.images.structure import JPEG, PNG, media_type
 from edgetrain.inputs.registry import describe_media_types, list_media_types
@@ -45,7 +46,7 @@ def make_predictions(endpoints: Endpoints, request: Request) -> Response:
     kind = _media_type(request)
     if not body:
         raise RequestRefused("the body is empty: expected JSON, a CSV file, an image or a sound", code="input_invalid")
-    notation = query.model_dump(include={"date_order", "decimal_mark", "separator", "count"}, exclude_none=True)
+    notation = query.model_dump(include={*QUERY_READING, "separator", "count"}, exclude_none=True)
     if query.rate is not None:
         notation["rate"] = repr(query.rate)
     if query.time_column is not None:

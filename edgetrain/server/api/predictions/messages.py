@@ -7,24 +7,25 @@ from pydantic import Field
 from edgetrain import limits
 from edgetrain.contracts import Contract, Identifier
 from edgetrain.contracts.predictions import ModelInterface, Takes
+from edgetrain.contracts.reading import ReadingQuery
 from edgetrain.contracts.tasks import Kind
 from edgetrain.server.api.queries import TaskName
 
 
-class PredictionQuery(Contract):
-    """`POST /predictions`."""
+class _ModelQuery(Contract):
+    """The part of `PredictionQuery` that chooses the model, and sets a detector's limits."""
 
     task: TaskName = Field(description="The task whose live version answers", examples=["objects"])
     min_score: float | None = Field(default=None, ge=0, le=1, description="Only for detectors: minimum score")
     max_detections: int | None = Field(
         default=None, ge=1, le=limits.MAX_DETECTIONS, description="Only for detectors: maximum number in an image"
     )
-    date_order: Literal["day-first", "month-first"] | None = Field(
-        default=None, description="Only for rows: the meaning of 01/02/2024, in place of the task's"
-    )
-    decimal_mark: Literal["point", "comma"] | None = Field(
-        default=None, description="Only for rows: the meaning of 1.250 in text, in place of the task's"
-    )
+
+
+# Pydantic puts the fields of the last base first, so the API's description begins with `task`.
+class PredictionQuery(ReadingQuery, _ModelQuery):
+    """`POST /predictions`."""
+
     separator: Literal["semicolon"] | None = Field(
         default=None,
         description="Only for rows in JSON: their texts are the cells of a file with semicolons, and are read alike",

@@ -18,7 +18,7 @@ from edgetrain.models.evaluation.verdicts import CHOSEN_THRESHOLDS, UNMEASURED_T
 from edgetrain.sdk.models.choosing_thresholds import publish_thresholds
 from edgetrain.sdk.models.registry import verify_model
 from edgetrain.sdk.privacy.budgets import read_privacy
-from edgetrain.sdk.simulation.simulate import wrap_as_federation
+from edgetrain.sdk.simulation.federation import wrap_as_federation
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.reports.page import report
 from edgetrain.server.rounds.evaluate_model import evaluate_model

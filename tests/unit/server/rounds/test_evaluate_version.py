@@ -23,7 +23,7 @@ from edgetrain.inputs import Windows
 from edgetrain.sdk.privacy.budgets import read_privacy
 from edgetrain.sdk.privacy.evaluations import warn_of_evaluation
 from edgetrain.sdk.runs import comparing
-from edgetrain.sdk.simulation.simulate import wrap_as_federation
+from edgetrain.sdk.simulation.federation import wrap_as_federation
 from edgetrain.sdk.tasks.programs import current_program
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.reports.page import report

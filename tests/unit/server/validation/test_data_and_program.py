@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from edgetrain.contracts import DataIndex, Encoding, FileEntry, TensorSpec
-from edgetrain.datasets.options import DataOptions
+from edgetrain.datasets.option_fields import DATA_OPTIONS
 from edgetrain.errors import TaskChanged
 from edgetrain.inputs.registry import list_formats
 from edgetrain.sdk.tasks.changes import task_of_data
@@ -83,7 +83,7 @@ def test_data_are_imported_again_as_they_were(source: dict[str, Any], options: s
 def test_every_source_is_named_by_its_option() -> None:
     for name, one in list_formats().items():
         assert import_command("t", {"kind": one.stored_as or name}).split()[5] == f"--{name}"
-        assert name in DataOptions.__annotations__
+        assert name in DATA_OPTIONS
 
 
 def test_a_detector_is_told_to_import_again_if_the_data_are_a_classifiers():

@@ -15,7 +15,7 @@ from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.sdk.runs.inputs import compose
 from edgetrain.sdk.runs.planning import settle_masks
 from edgetrain.sdk.runs.starting import complete_input
-from edgetrain.sdk.simulation.simulate import wrap_as_federation
+from edgetrain.sdk.simulation.federation import wrap_as_federation
 from edgetrain.server.central.start_training import _of_program
 from edgetrain.server.reports.reproduce import federate_command, nested
 from edgetrain.server.state.current_task import read_index

@@ -1,0 +1,31 @@
+"""Let a simulation's stores stand in for a deployment, so that it imports data and reads runs with the same code."""
+
+from typing import Any, Final, cast
+
+from edgetrain.sdk.cloud.federation import Federation
+from edgetrain.sdk.cloud.outputs import Outputs
+from edgetrain.server.rounds.shared import RoundStores
+
+#: Placeholders for the names that a deployment has.
+OUTPUTS: Final = Outputs("data", "runs", "models", "ledger", "simulation")
+
+
+class _NoExecutions:
+    """Stands in for Step Functions: a simulation has no executions."""
+
+    def describe(self, _arn: str) -> None:
+        """See `Executions`."""
+
+
+def wrap_as_federation(stores: RoundStores) -> Federation:
+    """Return the stores in the form that an import and a reader of runs need."""
+    return Federation(
+        outputs=OUTPUTS,
+        data=stores.data,
+        runs=stores.runs,
+        models=stores.models,
+        state_table=stores.state_table,
+        tickets=stores.tickets,
+        executions=cast("Any", _NoExecutions()),
+        is_local=True,
+    )

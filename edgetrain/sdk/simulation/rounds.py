@@ -1,0 +1,54 @@
+"""The third step of a simulation: execute the rounds with the steps of a deployed run, and report each."""
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+from edgetrain.common.reporter import Reporter
+from edgetrain.contracts import EvaluatedRound, PublishedModel
+from edgetrain.sdk.runs.documents import RoundDocument
+from edgetrain.sdk.runs.records import round_document
+from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, start_workers
+from edgetrain.sdk.simulation.preparing import PreparedRun
+from edgetrain.server.history.rounds import FinishedRound, RunHistory
+from edgetrain.server.rounds.run_loop import execute_run
+from edgetrain.server.state.run_history import read_run_record
+
+
+@contextmanager
+def execute_rounds(
+    run: PreparedRun, processes: int | None, on_round: Callable[[RoundDocument], None] | None, reporter: Reporter
+) -> Iterator[PublishedModel]:
+    """Execute all rounds, and yield the published model. The workers and the progress bar end with the block.
+
+    Args:
+        run: The prepared simulation.
+        processes: The most processes that train clients, or None to choose by the work.
+        on_round: Called with each finished round.
+        reporter: Shows the progress, and the notes of a trainer or a learner.
+    """
+    workspace = run.workspace
+    stores = workspace.stores
+    workers = start_workers(
+        workspace.path,
+        stores,
+        processes,
+        reporter.note if run.task.is_trainer or run.task.learner else None,
+        has_trainer=run.task.is_trainer,
+        needs_updates=workspace.keeps_records or run.is_named,
+    )
+    with workers as (train, measure), reporter.counting("rounds") as count:
+
+        def report_round(evaluated: EvaluatedRound) -> None:
+            record = read_run_record(stores.runs, run.run_id)
+            number = evaluated.closed.round
+            count(number, record.input.rounds)
+            if on_round is not None:
+                cohort = RunHistory(stores.runs, stores.state_table, stores.tickets).cohort(run.run_id, number)
+                on_round(round_document(record, cohort, FinishedRound.of(evaluated)))
+            if workspace.tidy is not None:
+                best = None if evaluated.best is None else evaluated.best.round
+                workspace.tidy.after_round(run.run_id, number, best)
+
+        yield execute_run(
+            stores, SharedStores(stores), PROGRAMS, run.run_id, run.run_input, train, report_round, measure
+        )
