@@ -5,7 +5,7 @@ from aws_cdk import aws_kms as kms
 from constructs import Construct
 
 from edgetrain.deployment.constructs.encryption_key import EncryptionKey
-from edgetrain.deployment.constructs.storage import Stores
+from edgetrain.deployment.constructs.storage import StorageResources
 
 
 class StorageStack(Stack):
@@ -19,7 +19,7 @@ class StorageStack(Stack):
         super().__init__(scope, construct_id, description="Edgetrain: data, runs, models and the ledger")
         key = EncryptionKey(self, "Encryption").key if own_key else None
         # The id `Default` does not become part of logical ids.
-        self.storage = Stores(self, "Default", key=key, recovery_days=recovery_days).storage
+        self.storage = StorageResources(self, "Default", key=key, recovery_days=recovery_days).storage
         #: Signs published versions and roll-outs. Devices store its public key permanently:
         #: with a new key they would have to enrol again.
         self.publisher = kms.Key(

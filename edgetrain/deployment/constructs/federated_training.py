@@ -19,7 +19,7 @@ from edgetrain.deployment.constructs.encryption_key import ensure_grantable_key,
 from edgetrain.deployment.constructs.network import Network
 from edgetrain.deployment.constructs.rounds import ONE_VCPU_MB, Rounds
 from edgetrain.deployment.constructs.served_endpoint import DEFAULT_MEMORY_MB, TARGET, Capacity, ServedEndpoint
-from edgetrain.deployment.constructs.storage import Stores
+from edgetrain.deployment.constructs.storage import StorageResources
 from edgetrain.deployment.constructs.targets import resolve_target
 from edgetrain.deployment.naming import NEXT_STEP, OUTPUT_PREFIX, SHARED_ENDPOINT
 from edgetrain.deployment.packaging.contexts import serving_context
@@ -100,7 +100,7 @@ class FederatedTraining(Construct):
                 "its policy has to admit CloudWatch Logs and DynamoDB (docs/deploying.md#the-cdk-construct)",
             )
         data = None if data_bucket is None else ensure_grantable_key(self, data_bucket)
-        storage = Stores(self, "Storage", key=encryption_key, data=data).storage
+        storage = StorageResources(self, "Storage", key=encryption_key, data=data).storage
         network = None if vpc is None else self._create_network(vpc, vpc_subnets)
         # The id `Default` does not become part of logical ids.
         rounds = Rounds(

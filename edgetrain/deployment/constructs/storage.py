@@ -79,7 +79,7 @@ class Storage:
         }
 
 
-class Stores(Construct):
+class StorageResources(Construct):
     """DataBucket, RunsBucket, ModelsBucket and LedgerTable, encrypted with `key` if there is one.
     `data` replaces DataBucket.
 

@@ -37,7 +37,7 @@ from edgetrain.server.state.state_table import StateTable
 from edgetrain.storage.base import ObjectStore, find_record, read_digested, read_record
 
 
-class Stores(Protocol):
+class RunRecordStores(Protocol):
     """The stores with a run's records."""
 
     @property
@@ -63,7 +63,7 @@ class _ReadRound:
     sealed: SealedRound | None
 
 
-def read_facts(stores: Stores, run_id: str) -> RunFacts:
+def read_facts(stores: RunRecordStores, run_id: str) -> RunFacts:
     """Collect all facts for a report. The run's status is the state table's.
 
     Raises:
@@ -112,7 +112,7 @@ def read_facts(stores: Stores, run_id: str) -> RunFacts:
     )
 
 
-def read_current_facts(stores: Stores, state: RunState) -> RunFacts:
+def read_current_facts(stores: RunRecordStores, state: RunState) -> RunFacts:
     """Collect the facts of a run with this status, which the state table lacks if the run was stopped.
 
     Raises as `read_facts` does.
@@ -135,7 +135,7 @@ def read_evaluation(runs: ObjectStore, run: RunRecord, spec: TaskSpec) -> Evalua
     return describe_run_evaluation(run, spec, reported, read_quality(runs, run.run_id, EVALUATION_ROUND))
 
 
-def read_last_rounds(stores: Stores, run_id: str, most: int) -> tuple[RunRecord, list[RoundFacts]]:
+def read_last_rounds(stores: RunRecordStores, run_id: str, most: int) -> tuple[RunRecord, list[RoundFacts]]:
     """Return a run's record and its last closed rounds, at most `most`.
 
     Raises:
@@ -151,13 +151,13 @@ def read_last_rounds(stores: Stores, run_id: str, most: int) -> tuple[RunRecord,
     return record, [read.facts for read in rounds]
 
 
-def read_round(stores: Stores, record: RunRecord, number: int) -> RoundFacts | None:
+def read_round(stores: RunRecordStores, record: RunRecord, number: int) -> RoundFacts | None:
     """Return a closed round, or None."""
     read = _read_round(stores, RunHistory(stores.runs, stores.state_table, stores.tickets), record, number)
     return None if read is None else read.facts
 
 
-def _read_round(stores: Stores, history: RunHistory, record: RunRecord, number: int) -> _ReadRound | None:
+def _read_round(stores: RunRecordStores, history: RunHistory, record: RunRecord, number: int) -> _ReadRound | None:
     finished = history.closed(record.run_id, number)
     if finished is None:
         return None

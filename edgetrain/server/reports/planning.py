@@ -28,7 +28,7 @@ from edgetrain.models.runtime.programs import load_built
 from edgetrain.models.runtime.steps import examples_trained
 from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.server.history.facts import CountedRound, RoundFacts
-from edgetrain.server.history.reading import Stores, read_last_rounds
+from edgetrain.server.history.reading import RunRecordStores, read_last_rounds
 from edgetrain.server.reports import prices
 from edgetrain.server.reports.capacity import Capacity, Training, capacity_warnings
 from edgetrain.server.reports.costs import MAX_STEP_SECONDS, kept_bytes, lines_of
@@ -156,7 +156,7 @@ def _work(run: RunInput, clients: int, capacity: Capacity, client_seconds: float
     )
 
 
-def estimate(stores: Stores, platform: Platform, planned: PlannedRun) -> PlanDocument:
+def estimate(stores: RunRecordStores, platform: Platform, planned: PlannedRun) -> PlanDocument:
     """Estimate the time, data transfer and cost of a run that `check_plan` has accepted."""
     checked = planned.run
     wanted = checked.input
@@ -285,7 +285,7 @@ def durations(rounds: Sequence[RoundFacts]) -> list[Duration]:
     ]
 
 
-def _recorded(stores: Stores) -> Iterator[_Recorded]:
+def _recorded(stores: RunRecordStores) -> Iterator[_Recorded]:
     """Read the newest runs with finished rounds, except runs with devices, whose rounds include waiting times."""
     rows = (row for row in stores.state_table.runs() if row.rounds_done)
     for row in islice(rows, RUNS):
@@ -320,7 +320,7 @@ def _update_bytes(alike: Sequence[_Recorded], wanted: RunInput, exchanged: TaskS
 
 
 def _measured(
-    stores: Stores,
+    stores: RunRecordStores,
     test: FileEntry | None,
     program: ProgramPointer,
     spec: TaskSpec,

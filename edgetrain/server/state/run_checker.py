@@ -16,7 +16,7 @@ from edgetrain.server.validation.places import FindSite
 from edgetrain.server.validation.run import CheckedRun
 
 
-class Stores(default_devices.Stores, Protocol):
+class RunCheckStores(default_devices.TaskStores, Protocol):
     """Where a task's data, program and devices are recorded, and who asks for its work."""
 
     @property
@@ -27,7 +27,7 @@ class Stores(default_devices.Stores, Protocol):
 class RunChecker:
     """A deployment as a command or a route sees it. `check` is `check_run` with that caller's rights."""
 
-    stores: Stores
+    stores: RunCheckStores
     check: Callable[[Mapping[str, Any]], CheckedRun]
     enrolled: Enrolled
     find_site: FindSite

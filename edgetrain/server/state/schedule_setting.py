@@ -20,7 +20,7 @@ from edgetrain.server.state.current_task import find_current_spec
 from edgetrain.server.state.fleet.default_devices import falls_to_devices
 from edgetrain.server.state.fleet.monitoring import MonitoringStore
 from edgetrain.server.state.live_version import choose_base, find_live_version
-from edgetrain.server.state.run_checker import RunChecker, Stores, settle_default_masks
+from edgetrain.server.state.run_checker import RunChecker, RunCheckStores, settle_default_masks
 from edgetrain.server.state.schedule_attention import update_attention
 from edgetrain.server.state.schedules import ScheduleStore, get_epsilon
 from edgetrain.server.validation import places
@@ -192,7 +192,7 @@ def _describe_attempts(checked: CheckedRun, find_site: places.FindSite) -> list[
 
 
 def make_schedule(
-    stores: Stores,
+    stores: RunCheckStores,
     terms: ScheduleTerms,
     given: dict[str, Any],
     rollout: StagePlan | None,

@@ -24,7 +24,7 @@ from edgetrain.server.api.runs.messages import ReportLink, RunCost, RunDetails
 from edgetrain.server.api.runs.report_links import link_to
 from edgetrain.server.api.runs.watched_rounds import AT_ONCE, READING_SECONDS
 from edgetrain.server.history.facts import CountedRound
-from edgetrain.server.history.reading import Stores, read_evaluation, read_quality, read_round
+from edgetrain.server.history.reading import RunRecordStores, read_evaluation, read_quality, read_round
 from edgetrain.server.history.redaction import redact_round
 from edgetrain.server.reports import prices
 from edgetrain.server.reports.costs import lines_of
@@ -38,7 +38,7 @@ REMEMBERED: Final = 16
 class RunCosts:
     """The costs of runs. Finished rounds never change, so each is read once, and a long run over several requests."""
 
-    def __init__(self, stores: Stores, clock: Callable[[], float] = time.time) -> None:
+    def __init__(self, stores: RunRecordStores, clock: Callable[[], float] = time.time) -> None:
         self._stores = stores
         self._clock = clock
         self._counted: Callable[[str, str], list[CountedRound]] = lru_cache(REMEMBERED)(lambda *_: [])
@@ -59,7 +59,7 @@ class RunCosts:
 
 
 def get_run_details(
-    stores: Stores, reports: Uploads, costs: RunCosts, now: Callable[[], float], request: Request
+    stores: RunRecordStores, reports: Uploads, costs: RunCosts, now: Callable[[], float], request: Request
 ) -> Response:
     """Return the details. The cost of a private run depends on who was drawn, so only the readers of its report get it.
 
@@ -95,7 +95,7 @@ def get_run_details(
     )
 
 
-def _verdict(stores: Stores, row: RunRow, *, is_admin: bool) -> Verdict | None:
+def _verdict(stores: RunRecordStores, row: RunRow, *, is_admin: bool) -> Verdict | None:
     """Return the verdict of the run's version. Administrators also get its results by client and single answers."""
     if row.model_version is None:
         return None

@@ -31,7 +31,7 @@ from edgetrain.server.api.runs.plan_messages import (
     TaskDefaults,
 )
 from edgetrain.server.api.runs.task_data import describe_task_data
-from edgetrain.server.history.reading import Stores
+from edgetrain.server.history.reading import RunRecordStores
 from edgetrain.server.reports.reproduce import flat, nested, stated_fields
 from edgetrain.server.state.current_task import find_current_spec, find_index
 from edgetrain.server.state.fleet.default_devices import choose_round_size
@@ -48,7 +48,7 @@ TASKS_AT_ONCE: Final = 8
 
 
 def get_plan_options(
-    stores: Stores,
+    stores: RunRecordStores,
     sites: SiteStore,
     request: Request,
     *,
@@ -89,7 +89,7 @@ def get_plan_options(
     )
 
 
-def _task(stores: Stores, task: str, spec: TaskSpec, sites: list[SiteRow], devices: int) -> StartableTask:
+def _task(stores: RunRecordStores, task: str, spec: TaskSpec, sites: list[SiteRow], devices: int) -> StartableTask:
     index = find_index(stores.data, task)
     budget = stores.state_table.privacy_budget(task)
     limit = None
@@ -141,7 +141,7 @@ def _defaults(spec: TaskSpec) -> TaskDefaults:
     )
 
 
-def _input_like(stores: Stores, run_id: str, specs: dict[str, TaskSpec]) -> dict[str, Any]:
+def _input_like(stores: RunRecordStores, run_id: str, specs: dict[str, TaskSpec]) -> dict[str, Any]:
     """Return an input with a run's settings.
     It also states those that came from the task, if the task has changed them since.
     """

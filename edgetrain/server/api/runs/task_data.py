@@ -10,14 +10,14 @@ from edgetrain.common.at_once import map_at_once
 from edgetrain.contracts import DataIndex, RunRecord
 from edgetrain.server.api.http import page_after
 from edgetrain.server.api.runs.plan_messages import DataClient, DataCounts, TaskData
-from edgetrain.server.history.reading import Stores
+from edgetrain.server.history.reading import RunRecordStores
 from edgetrain.server.state.current_task import find_index
 from edgetrain.storage.base import find_record
 
 RECORDS_AT_ONCE: Final = 10
 
 
-def describe_task_data(stores: Stores, task: str, after: str | None) -> TaskData | None:
+def describe_task_data(stores: RunRecordStores, task: str, after: str | None) -> TaskData | None:
     """Return the task's current data with the page of clients that follows the client `after`;
     None if it has no import.
 
@@ -44,7 +44,7 @@ def describe_task_data(stores: Stores, task: str, after: str | None) -> TaskData
     )
 
 
-def _has_run_with_example_privacy(stores: Stores, task: str) -> bool:
+def _has_run_with_example_privacy(stores: RunRecordStores, task: str) -> bool:
     def protects_examples(run_id: str) -> bool:
         record = find_record(stores.runs, keys.run_record(run_id), RunRecord)
         return record is not None and record.input.example_privacy is not None

@@ -11,12 +11,17 @@ from edgetrain.server.api.http import Request, Response, fresh, parameters, show
 from edgetrain.server.api.ports import Uploads
 from edgetrain.server.api.runs.report_links import link_to
 from edgetrain.server.api.runs.status import Runs
-from edgetrain.server.history.reading import Stores, read_current_facts
+from edgetrain.server.history.reading import RunRecordStores, read_current_facts
 from edgetrain.server.reports.page import HTML, report
 
 
 def write_run_report(
-    stores: Stores, runs: Runs, reports: Uploads, deadline: Deadline, now: Callable[[], float], request: Request
+    stores: RunRecordStores,
+    runs: Runs,
+    reports: Uploads,
+    deadline: Deadline,
+    now: Callable[[], float],
+    request: Request,
 ) -> Response:
     """Store the report, and return a link to it. An unchanged report is stored once.
 

@@ -22,7 +22,7 @@ from edgetrain.server.state.central.jobs import Jobs, JobUsage
 from edgetrain.storage.base import ObjectStore, find_record, read_record
 
 
-class Stores(Protocol):
+class TrainingRecordStores(Protocol):
     """The stores with a training's records, data and version."""
 
     @property
@@ -94,7 +94,7 @@ class TrainingFacts:
         return None if scored is None else judge_training(scored)
 
 
-def read_training_facts(stores: Stores, jobs: Jobs, training_id: str) -> TrainingFacts:
+def read_training_facts(stores: TrainingRecordStores, jobs: Jobs, training_id: str) -> TrainingFacts:
     """Collect all facts for a report; the training may still be running.
 
     Raises:

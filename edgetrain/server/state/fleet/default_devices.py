@@ -16,7 +16,7 @@ from edgetrain.storage.base import ObjectStore
 USUAL_DEVICES: Final = limits.MAX_COMPARING_DEVICES
 
 
-class Stores(Protocol):
+class TaskStores(Protocol):
     """Where a task's data, program and devices are recorded. A simulation has no `devices`."""
 
     @property
@@ -27,7 +27,7 @@ class Stores(Protocol):
     def devices(self) -> DeviceStore | None: ...
 
 
-def falls_to_devices(stores: Stores, wanted: RunInput) -> bool:
+def falls_to_devices(stores: TaskStores, wanted: RunInput) -> bool:
     """Return whether only its task's devices could train in a run, although its input does not name them."""
     return not wanted.names_clients and stores.data.find(keys.dataset_pointer(wanted.task)) is None
 
@@ -37,7 +37,7 @@ def choose_round_size(devices: int, spec: TaskSpec | None) -> int:
     return min(devices, USUAL_DEVICES if spec is None or spec.learner is None else limits.MAX_COHORT)
 
 
-def add_task_devices(stores: Stores, given: Mapping[str, Any], now: float) -> dict[str, Any]:
+def add_task_devices(stores: TaskStores, given: Mapping[str, Any], now: float) -> dict[str, Any]:
     """Return a run's input, with the `cohort` of its task's devices if it falls to them.
 
     Raises:
