@@ -397,6 +397,11 @@ class StoreUnreadable(UsageError):
 class NotDeployed(UsageError):
     """The cloud responds, but the application is not deployed there."""
 
+    def __init__(self, missing: str, *, remedy: str = "") -> None:
+        super().__init__(f"{missing}: {remedy}" if remedy else missing)
+        self.missing = missing
+        self.remedy = remedy
+
 
 class UserExists(UsageError):
     """A person or a machine user already has this name."""

@@ -1,13 +1,16 @@
 """The records of an import: its clients' examples, its test set and their encoding."""
 
+from collections.abc import Sequence
 from typing import Annotated, Any, Final, Self
 
 from pydantic import Field
 
 from edgetrain.contracts.assessment import Caveats
 from edgetrain.contracts.base import Contract, FileEntry, Identifier, Sha256, optional
+from edgetrain.contracts.note_codes import NoteCodes, collect_codes, restore_codes
 from edgetrain.contracts.single_examples import SINGLE_EXAMPLES
 from edgetrain.contracts.tasks import Kind, TensorSpec
+from edgetrain.notes import Note
 
 #: In place of a data set's id, if the operator has no data.
 AT_SITES: Final = "at-sites"
@@ -18,9 +21,10 @@ CLIENT_FOLDS: Final = "client_folds"
 FORECASTS: Final = "forecasts"
 RECURRING_INPUTS: Final = "recurring_inputs"
 #: The caveat of every result on such data that has no folds.
-KNOWN_CLIENTS: Final = (
+KNOWN_CLIENTS: Final = Note(
     "The test examples are those of clients that also train, so new clients may do much worse: "
-    "for a test on whole clients, import or simulate with `--test-clients 0.2`."
+    "for a test on whole clients, import or simulate with `--test-clients 0.2`.",
+    "known_clients",
 )
 
 
@@ -98,6 +102,8 @@ class DataIndex(Contract):
     encoding: Encoding | None = None
     examples_per_label: tuple[int, ...] = ()
     notes: tuple[str, ...] = ()
+    #: Use `read_notes` and `with_notes`, which keep the two fields in step.
+    note_codes: NoteCodes = Field(default_factory=dict)
     columns: tuple[str, ...] = ()
     validation: FileEntry | None = Field(default=None, exclude_if=lambda entry: entry is None)
     validation_examples: int = Field(default=0, ge=0, exclude_if=lambda count: not count)
@@ -147,6 +153,14 @@ class DataIndex(Contract):
     def has_recurring_inputs(self) -> bool:
         """Return whether equal inputs occur at different times, so that they are no sign of a copy."""
         return FORECASTS in self.source or RECURRING_INPUTS in self.source
+
+    def read_notes(self) -> tuple[str, ...]:
+        """Return the notes with their codes."""
+        return restore_codes(self.notes, self.note_codes)
+
+    def with_notes(self, notes: Sequence[str]) -> Self:
+        """Return a copy with these notes and their codes."""
+        return self.model_copy(update={"notes": tuple(map(str, notes)), "note_codes": collect_codes(notes)})
 
     def list_caveats(self, base_version: int | None) -> tuple[str, ...]:
         """Return the caveats for a model that is this version or continues it; with None, for one that starts anew."""

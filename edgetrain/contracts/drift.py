@@ -242,6 +242,7 @@ class DriftPoint(Contract):
     sources: int
     changed: int = Field(description="Number of sources that have changed.")
     devices: tuple[str, ...] = Field(description="The names of the first of them.")
+    only_device: str | None = optional("If only one device has counts: its name, which the summary has.")
     is_alarming: bool
     summary: str
 

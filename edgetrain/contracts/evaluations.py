@@ -9,11 +9,13 @@ from edgetrain.contracts.base import Document, optional
 from edgetrain.contracts.quality import BoxCounts
 from edgetrain.contracts.round_metrics import ClientEvaluation
 from edgetrain.contracts.verdicts import Comparison, Verdict
+from edgetrain.notes import Note
 
 #: A run without rounds is measured as after this round. Sites, devices and the mask keeper know no round 0.
 EVALUATION_ROUND: Final = 1
-OWN_TEST_SET: Final = (
-    "Owners chose test examples for an earlier version's columns and classes, so they may differ between versions."
+OWN_TEST_SET: Final = Note(
+    "Owners chose test examples for an earlier version's columns and classes, so they may differ between versions.",
+    "own_test_set",
 )
 
 
@@ -35,6 +37,11 @@ class Evaluation(Document):
     clients: tuple[ClientEvaluation, ...] = Field(default=(), description="The sites that share their own metrics.")
     verdict: Verdict
     notes: tuple[str, ...] = Field(default=(), description="The rows, files, sites and devices that were left out.")
+    has_own_test_set: bool = Field(
+        default=False,
+        exclude_if=lambda has_own: not has_own,
+        description="True if owners chose its test examples for this version, so that another one may get others.",
+    )
 
 
 class EvaluationDocument(Evaluation):

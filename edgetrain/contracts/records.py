@@ -9,6 +9,7 @@ from edgetrain.contracts.assessment import Caveats, PublishedResult
 from edgetrain.contracts.base import LIVE_VERSION, Contract, Identifier, RoundNumber, Sha256, optional
 from edgetrain.contracts.datasets import AT_SITES
 from edgetrain.contracts.learners import LearnerSpec, Trees
+from edgetrain.contracts.note_codes import NoteCodes, restore_codes
 from edgetrain.contracts.privacy.examples import ExampleUses
 from edgetrain.contracts.privacy.masks import Masks
 from edgetrain.contracts.privacy.peers import PeerMasks
@@ -85,6 +86,11 @@ class MeasuredAs(Contract):
 
     model: Literal["export", "carried", "own_program"]
     caveats: Caveats = ()
+    caveat_codes: NoteCodes = Field(default_factory=dict)
+
+    def read_caveats(self) -> tuple[str, ...]:
+        """Return the caveats with their codes."""
+        return restore_codes(self.caveats, self.caveat_codes)
 
 
 class RunRecord(Contract):

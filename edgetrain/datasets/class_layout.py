@@ -256,7 +256,7 @@ def _skip_damaged(
 
 def _explain_no_files(wanted: ClassFiles, remarks: Remarks, owner: str | None) -> str:
     reasons = (*wanted.unsupported.values(), wanted.unreadable)
-    if skipped := [note for note in remarks.sentences() if note.startswith(reasons)]:
+    if skipped := remarks.sentences(only=reasons):
         return ". ".join([f"no {wanted.noun} are left", *skipped])
     expected = f"CLASS/{wanted.example}: expected one folder per class"
     if owner is None:

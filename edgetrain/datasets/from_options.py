@@ -23,7 +23,7 @@ from edgetrain.inputs.declarations import find_settings, is_forecast
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.registry import list_formats
 from edgetrain.inputs.tables.reading import Reading
-from edgetrain.tasks.base import Task, advise_generating
+from edgetrain.tasks.base import Task, refuse_option_of_new_task
 
 if TYPE_CHECKING:
     from edgetrain.datasets.boxes.annotated_folder import AnnotatedFolder
@@ -44,10 +44,10 @@ def choose_source(
     hold_out = choose_hold_out(options, seed)
     classes = parse_classes(options)
     if classes and not task.takes_labels() and {*classes} != {*task.labels}:
-        raise UsageError(
+        raise refuse_option_of_new_task(
+            task,
             f"--classes is {listed(classes)}, but task {task.name} has {listed(task.labels)}: "
-            "expected the same, or none. "
-            f"{advise_generating(task)}"
+            "expected the same, or none",
         )
     if classes and not task.takes_labels():  # an update appends classes, wherever the user lists them
         options = replace(options, classes=task.labels)

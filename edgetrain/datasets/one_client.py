@@ -13,7 +13,6 @@ import numpy.typing as npt
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.classes import OTHER_CLASSES
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_words import Words, worded
 from edgetrain.contracts import INPUT_NAMES, SAMPLE_WEIGHT, TABLE_COLUMNS, X_RANGE, TaskSpec
@@ -23,6 +22,7 @@ from edgetrain.datasets.source_counts import SourceCounts
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.tables.columns import Columns
 from edgetrain.models.runtime.own_data import Inputs
+from edgetrain.notes import has_code
 from edgetrain.tasks.base import Examples, Task
 
 
@@ -131,7 +131,7 @@ def read_client(folder: Folder, spec: TaskSpec, words: Words) -> ClientExamples:
         parts = {part.split: part for part in source}
         notes = [*source.notes, *(caveat.removesuffix(".") for caveat in source.caveats)]
         if "train" not in parts or not len(parts["train"].y):
-            if any(OTHER_CLASSES in note for note in notes):
+            if any(has_code(note, "other_classes") for note in notes):
                 notes.append(f"The classes of task {spec.task} are {listed(spec.labels)}")
             raise DataFileInvalid(
                 ". ".join([f"{folder.path} has no examples to train on: expected at least one", *notes])

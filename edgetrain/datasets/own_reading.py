@@ -14,6 +14,7 @@ from edgetrain.datasets.splits import NO_TEST, SPLIT_NAMES, TRAINED_ON, Split, r
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.models.runtime.own_data import OwnData, Reader
 from edgetrain.models.runtime.programs import SelfTrainingProgram
+from edgetrain.notes import keep_code
 
 FOR_METRICS: Final = "give read the parameter `split`, or the folder only the subfolders train and test"
 
@@ -72,7 +73,9 @@ def _split_folders(folder: Path) -> tuple[tuple[Path, Path] | None, list[str]]:
     folders = [one for one in folders_in(folder) if one.name not in METADATA]
     named = {SPLIT_NAMES[one.name.lower()]: one for one in folders if one.name.lower() in SPLIT_NAMES}
     if Split.TRAINING not in named or len(named) == 1:
-        return None, [f"{TRAINED_ON}: {one.name}" for one in folders if resembles_held_out(one.name)]
+        return None, [
+            keep_code(f"{TRAINED_ON}: {one.name}", TRAINED_ON) for one in folders if resembles_held_out(one.name)
+        ]
     if others := sorted({*folders, *shown_in(folder)} - {*named.values()}):
         return None, [f"The subfolders of {folder} are not taken as splits, because it also has {others[0].name}"]
     if Split.TEST not in named:

@@ -23,7 +23,8 @@ from edgetrain.inputs.images.spec import is_like_image
 from edgetrain.inputs.tables.cells import is_number
 from edgetrain.inputs.tables.columns import TREND, Category, Column, Date, Text, describe_column
 from edgetrain.inputs.tables.dates import START
-from edgetrain.inputs.tables.survey import HAS_NO_NAME, Spread, describe_wide_column, explain_left_out
+from edgetrain.inputs.tables.survey import MAX_CATEGORIES, Spread, explain_left_out
+from edgetrain.notes import find_note
 
 if TYPE_CHECKING:
     from edgetrain.datasets.public.files import PublicFiles
@@ -169,7 +170,9 @@ columns = Columns(
 
 def _format_wide_columns(survey: TableSurvey) -> str:
     """Return the lines that name the columns with too many categories for a network, if there are any."""
-    names = [name for name in survey.unused if survey.left_out.get(name) == describe_wide_column()]
+    reasons = {name: find_note(survey.left_out.get(name), "many_categories") for name in survey.unused}
+    # Trees have a higher limit than networks. A column beyond that one is of no use to either.
+    names = [name for name, reason in reasons.items() if reason and reason.amount == MAX_CATEGORIES]
     if not names:
         return ""
     remark = "# These have too many categories for the network. The advice on a weak model names them."
@@ -319,10 +322,8 @@ def explain_settings(survey: TableSurvey, *, can_learn: bool, can_keep: bool) ->
     )
     for name, reason in survey.left_out.items():
         explanation = explain_left_out(name, reason) if can_keep else reason
-        reasons.append(
-            f"The column {name.removeprefix('column ') if reason == HAS_NO_NAME else name} is left out, "
-            f"because {explanation}."
-        )
+        unnamed = find_note(reason, "unnamed_column")
+        reasons.append(f"The column {unnamed.subject if unnamed else name} is left out, because {explanation}.")
     return reasons
 
 

@@ -12,6 +12,7 @@ from edgetrain.common.text.folders import folders_in
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.errors import DataFileInvalid
+from edgetrain.notes import Note
 
 Words = tuple[str, ...]
 
@@ -39,7 +40,7 @@ SPLIT_NAMES: Final = {**WORDS, "dev": Split.VALIDATION, "eval": Split.VALIDATION
 FILLERS: Final = frozenset({"annotations", "data", "dataset", "images", "img", "imgs", "labels", "obj", "set", "split"})
 HELD_OUT_SET: Final = re.compile(r"(test(ing)?|val(id(ation)?)?)[ _-]?(set|data|dataset|split)")
 IN_TWO: Final = "Removed images from the {earlier} split that are also in the {later} split"
-TRAINED_ON: Final = "Used for training, although they are named like a test set"
+TRAINED_ON: Final = Note("Used for training, although they are named like a test set", "trained_on_test_names")
 HAS_ALL: Final = "The {split} split contains all training images: they are used only for training"
 NO_TEST: Final = "The data have no test split: their validation split is the test set"
 

@@ -15,6 +15,7 @@ from edgetrain.contracts.learners import LearnerSettings
 from edgetrain.contracts.scaling import LabelScale
 from edgetrain.errors import UsageError
 from edgetrain.inputs.tables.columns import Columns
+from edgetrain.notes import Note
 from edgetrain.tasks import kinds
 
 if TYPE_CHECKING:
@@ -73,6 +74,14 @@ def find_label_scale(task: object) -> LabelScale | None:
     """Return a task's attribute `label_scale`, if that is a `LabelScale`."""
     label_scale = getattr(task, "label_scale", None)
     return label_scale if isinstance(label_scale, LabelScale) else None
+
+
+def refuse_option_of_new_task(task: "Task", reason: str) -> UsageError:
+    """Return the refusal of an option that names classes, columns or values which an existing task lacks.
+
+    A caller that can read the data may replace the advice by how to update the task (`TaskData.explain_refusals`).
+    """
+    return UsageError(Note(f"{reason}. {advise_generating(task)}", "option_of_new_task", subject=reason))
 
 
 def advise_generating(task: "Task") -> str:

@@ -11,6 +11,7 @@ import numpy.typing as npt
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.common.text.values import ANSWERS
+from edgetrain.notes import Note
 
 #: How many characters of a label an error message shows.
 MAX_SHOWN_LENGTH: Final = 40
@@ -127,7 +128,11 @@ def advise_on_fraction(label: object) -> str:
 def note_other_classes(counts: Mapping[str, int], remarks: Remarks, what: str = "examples") -> None:
     """Add the remark about the skipped examples of each class."""
     for name, count in counts.items():
-        remarks.add(f"Skipped {what} {OTHER_CLASSES}", f"{name}: {count:,}" if len(counts) > 1 else name, count)
+        remarks.add(
+            Note(f"Skipped {what} {OTHER_CLASSES}", "other_classes"),
+            f"{name}: {count:,}" if len(counts) > 1 else name,
+            count,
+        )
 
 
 def _value(text: str) -> float | None:

@@ -1,6 +1,9 @@
 """Collect what an import leaves out or changes, for the messages at its end."""
 
 from collections import Counter
+from collections.abc import Collection
+
+from edgetrain.notes import keep_code
 
 
 class Remarks:
@@ -37,13 +40,15 @@ class Remarks:
         if name is None or not names:
             self._names.pop(remark, None)
 
-    def sentences(self) -> list[str]:
-        """Return the remarks in the order in which they first occurred, each with all its names."""
-        return [
-            f"{remark}: {self._counts[remark]:,} ({', '.join(names)})"
-            if remark in self._counts
-            else f"{remark}: {', '.join(names)}"
-            if names
-            else remark
-            for remark, names in self._names.items()
-        ]
+    def sentences(self, only: Collection[str] | None = None) -> list[str]:
+        """Return the remarks, or `only` some, in the order in which they first occurred.
+
+        Each has all its names, and keeps its code.
+        """
+        return [keep_code(self._describe(remark), remark) for remark in self._names if only is None or remark in only]
+
+    def _describe(self, remark: str) -> str:
+        names = ", ".join(self._names[remark])
+        if remark in self._counts:
+            return f"{remark}: {self._counts[remark]:,} ({names})"
+        return f"{remark}: {names}" if self._names[remark] else remark

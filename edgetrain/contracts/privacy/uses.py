@@ -166,3 +166,8 @@ class PrivacyCondition(Contract):
     name: Literal["task", "metrics", "base", "counts", "noise"]
     state: Literal["holds", "unknown", "broken"]
     why: str
+    is_surprising: bool = Field(
+        default=False,
+        exclude_if=lambda is_surprising: not is_surprising,
+        description="True if it holds, but not in the way that a user would expect.",
+    )

@@ -140,6 +140,15 @@ class SiteOutcome(Contract):
         return "UpdateMissing", "it did not ask for its work in time"
 
 
+def names_refusal(cause: str, code: RefusalCode) -> bool:
+    """Return whether the cause of a failed execution has a site's refusal with this code.
+
+    Step Functions passes on only an error's name and a text, so the code travels in that text, between colons
+    and before its sentence (`SiteOutcome.failure`).
+    """
+    return f": {code}: " in cause
+
+
 def by_cause(failures: Iterable[tuple[str, str]]) -> str:
     """Name every site that has failed, with each cause once. The operator has to call their owners."""
     sites: dict[str, list[str]] = {}

@@ -21,6 +21,7 @@ from edgetrain.inputs.logs.dips import DIPS
 from edgetrain.inputs.logs.places import Places
 from edgetrain.inputs.logs.reader import explain_no_window
 from edgetrain.inputs.logs.rows import RowParser
+from edgetrain.notes import has_code
 
 #: The default share of a client's windows that test.
 TEST_SHARE: Final = 0.2
@@ -91,10 +92,11 @@ class ForecastSource(LogSource):
                     self.origins["train"].append((log.origin, cut[client] - before))
                 for remark, count in (+counts).items():
                     totals[remark, log.name] += count
-                    concerned[remark, log.name].append((remark == DIPS and log.dips) or series or "")
+                    dips = log.dips if has_code(remark, "dips") else ""
+                    concerned[remark, log.name].append(dips or series or "")
         for (remark, name), parts in concerned.items():
             where = ", ".join(filter(None, [name, listed([*filter(None, parts)])]))
-            if remark == WITHOUT_WINDOW:
+            if has_code(remark, "without_window"):
                 remarks.name(remark, where)
             else:
                 remarks.add(remark, where, totals[remark, name])

@@ -53,15 +53,16 @@ from edgetrain.inputs.logs.series import split_series
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.units import parse_length, parse_rate
 from edgetrain.inputs.tables.columns import Columns, Number
-from edgetrain.inputs.tables.examples import SKIPPED_COLUMN, Form, note_unused
+from edgetrain.inputs.tables.examples import Form, note_unused
 from edgetrain.inputs.tables.labels import WITHOUT_LABEL, label_remedy, skip_new_classes
 from edgetrain.inputs.tables.persons import person_keys
 from edgetrain.inputs.tables.table import Table
+from edgetrain.notes import Note, has_code
 from edgetrain.tasks.base import Task, advise_generating
 from edgetrain.tasks.example_identity import hash_rows
 
 BESIDE_TEST: Final = "Skipped windows that share rows with a test window"
-WITHOUT_WINDOW: Final = "Skipped, because they have no whole window with a label"
+WITHOUT_WINDOW: Final = Note("Skipped, because they have no whole window with a label", "without_window")
 WITH_ONE_LABEL: Final = ", with one label; or a task with a shorter window"
 
 
@@ -280,7 +281,7 @@ class LogSource(RecordingSource):
         for remark, count in (+counts).items():
             remarks.add(remark, ", ".join(filter(None, [table.name, places.describe(remark)])), count)
         for remark, what in table.notes:
-            is_repeated = remark.startswith(SKIPPED_COLUMN) and first_files.setdefault(remark, what) != what
+            is_repeated = has_code(remark, "skipped_column") and first_files.setdefault(remark, what) != what
             remarks.name(remark, "and further logs" if is_repeated else what)
 
     def _check_size(self, name: str, windows: int) -> None:
@@ -380,7 +381,7 @@ class LogSource(RecordingSource):
         labelled, y, weights, places = self._form.extract_labels(known)
         if weights is not None:
             raise DataFileInvalid(f"{log.where} has the column {SAMPLE_WEIGHT}, but windows take no weights: rename it")
-        log.notes.extend(note for note in known.notes if note[0] != WITHOUT_LABEL)
+        log.notes.extend(note for note in known.notes if not has_code(note[0], "without_label"))
         labels = np.full((len(log), len(places)), np.nan)
         labels[np.asarray(labelled.columns[-1])] = y.reshape(-1, len(places))
         return labels, places

@@ -11,7 +11,7 @@ from edgetrain.inputs.tables.columns import TREND, Category, Date, Number, Text
 from edgetrain.inputs.tables.examples import Form
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.table import Table
-from edgetrain.tasks.base import Task, advise_generating, columns_of
+from edgetrain.tasks.base import Task, advise_generating, columns_of, refuse_option_of_new_task
 
 
 def check_columns(task: Task, form: Form, options: TableOptions) -> None:
@@ -37,9 +37,10 @@ def check_columns(task: Task, form: Form, options: TableOptions) -> None:
             )
     for name in options.texts:
         if not isinstance(inputs.get(plain(name)), Text):
-            raise UsageError(
-                f"--text-column {shlex.quote(name)} is for a new task: "
-                f"task {task.name} has no such column of text{again}"
+            raise _refuse_new_column(
+                task,
+                options,
+                f"--text-column {shlex.quote(name)} is for a new task: task {task.name} has no such column of text",
             )
     for name in options.kept:
         column = inputs.get(plain(name))
@@ -49,9 +50,14 @@ def check_columns(task: Task, form: Form, options: TableOptions) -> None:
             )
         if inputs and (column is None or (isinstance(column, Date) and TREND not in column.parts)):
             what = "the column to those" if column is None else "the year to its parts in the file"
-            raise UsageError(
-                f"--keep-column {shlex.quote(name)} is for a new task: add {what} of task {task.name}{again}"
+            raise _refuse_new_column(
+                task, options, f"--keep-column {shlex.quote(name)} is for a new task: add {what} of task {task.name}"
             )
+
+
+def _refuse_new_column(task: Task, options: TableOptions, reason: str) -> UsageError:
+    """Return the refusal of a column that the task lacks. An owner of data gets no advice on changing the task."""
+    return refuse_option_of_new_task(task, reason) if options.owner is None else UsageError(reason)
 
 
 def check_label_column(task: Task, table: Table, name: str) -> None:

@@ -26,7 +26,6 @@ from edgetrain.inputs.tables.labels import USUAL, label_column, label_remedy
 from edgetrain.inputs.tables.survey import (
     HAS_NO_NAME,
     REMEMBERED,
-    TOO_MANY_VALUES,
     ColumnSurvey,
     Spread,
     choose_buckets,
@@ -35,6 +34,7 @@ from edgetrain.inputs.tables.survey import (
 )
 from edgetrain.inputs.tables.table import Table, index_words
 from edgetrain.inputs.tables.values import for_gaps
+from edgetrain.notes import Note, has_code
 
 Learned = Literal["classes", "numbers"]
 #: Whole numbers are classes if there are at most this many different ones.
@@ -133,7 +133,7 @@ def survey_tables(
             is_logged = _resembles_log(table.rows(slice(MAX_LOGGED_ROWS)), inputs, place)
             surveys = [ColumnSurvey(table.names[at], at in kept, at in free, is_sample) for at in inputs]
             left_out = {
-                table.describe_column(at): HAS_NO_NAME
+                table.describe_column(at): Note(HAS_NO_NAME, "unnamed_column", subject=table.name_column(at))
                 for at in places
                 if not table.names[at] and not table.numbers(at).gaps.all()
             }
@@ -232,7 +232,7 @@ def _propose_column(survey: ColumnSurvey, buckets: int, max_categories: int) -> 
     proposal = survey.proposal(buckets, max_categories)
     if isinstance(proposal, Number):
         survey.check_sizes()
-    if survey.is_kept and proposal == TOO_MANY_VALUES:
+    if survey.is_kept and has_code(proposal, "too_many_values"):
         raise DataFileInvalid(
             f"--keep-column {shlex.quote(survey.name)} has too many categories: expected at most {REMEMBERED:,}; "
             "merge the rare ones, or use --text-column to learn from its words"

@@ -9,6 +9,7 @@ from edgetrain.contracts.devices import DeviceHealth, DeviceProblem, DeviceState
 from edgetrain.contracts.drift import DriftState, SourceRow
 from edgetrain.federated.fleet.drift_words import describe_drift
 from edgetrain.federated.fleet.rollouts import LACKS, version_for
+from edgetrain.notes import Note, has_code
 
 #: A report within this time after a roll-out's change may follow a poll from before it.
 #: A tick dates its changes by its start.
@@ -23,7 +24,7 @@ PROBLEMS: Final[dict[DeviceProblem, str]] = {
     "rollout_invalid": (
         "it rejects the roll-out, which its publisher has not signed for it: after a change of key, enrol it again"
     ),
-    "own_model": "its owner runs another version with `device run --model`",
+    "own_model": Note("its owner runs another version with `device run --model`", "own_model"),
 }
 CAUSES: Final[dict[RefusalCause, str]] = {
     "missing_columns": "missing columns",
@@ -97,7 +98,7 @@ def list_causes(row: ReportRow, rollout: Rollout | None) -> list[str]:
 
     An owner's own model is a choice, and no such cause.
     """
-    causes = [fault for fault in _list_faults(row, rollout) if fault != PROBLEMS["own_model"]]
+    causes = [fault for fault in _list_faults(row, rollout) if not has_code(fault, "own_model")]
     if (refused := row.report.refused) is not None and is_serious(refused):
         causes.append(f"it refuses input: {describe_cause(refused.cause, refused.columns)}")
     return causes

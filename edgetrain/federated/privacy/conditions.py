@@ -97,9 +97,11 @@ def _list_example_conditions(uses: ExampleUses, *, has_noise: bool, is_declared:
     """
     return (
         PrivacyCondition(name="task", state="holds", why=EXAMPLE_TASK),
-        PrivacyCondition(name="metrics", state="holds", why=NOISY_METRICS if has_noise else EXAMPLE_METRICS),
+        PrivacyCondition(
+            name="metrics", state="holds", why=NOISY_METRICS if has_noise else EXAMPLE_METRICS, is_surprising=True
+        ),
         _assess_base(uses.unprotected),
-        PrivacyCondition(name="counts", state="holds", why=EXAMPLE_COUNTS),
+        PrivacyCondition(name="counts", state="holds", why=EXAMPLE_COUNTS, is_surprising=True),
         *([DECLARED] if is_declared else []),
     )
 
@@ -109,8 +111,10 @@ def _list_client_conditions(origins: RunOrigins) -> tuple[PrivacyCondition, ...]
     the base version and the published counts.
     """
     return (
-        PrivacyCondition(name="task", state="holds", why=TASK[origins.task]),
-        PrivacyCondition(name="metrics", state="holds", why=METRICS[origins.metrics]),
+        PrivacyCondition(name="task", state="holds", why=TASK[origins.task], is_surprising=origins.task != "public"),
+        PrivacyCondition(
+            name="metrics", state="holds", why=METRICS[origins.metrics], is_surprising=origins.metrics != "public"
+        ),
         _assess_base(origins.unprotected),
         PrivacyCondition(
             name="counts",
@@ -175,11 +179,4 @@ def list_run_conditions(
 
 def list_caveats(conditions: Iterable[PrivacyCondition]) -> list[str]:
     """Return the reasons of the conditions that a user would not expect."""
-    usual = (TASK["public"], METRICS["public"], EXAMPLE_TASK)
-    return [
-        one.why
-        for one in conditions
-        if one.state != "holds"
-        or (one.name in ("task", "metrics") and one.why not in usual)
-        or one.why == EXAMPLE_COUNTS
-    ]
+    return [one.why for one in conditions if one.state != "holds" or one.is_surprising]

@@ -10,12 +10,13 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
+from edgetrain.notes import Note
 
 #: After so many low readings in a row, the total counts as reset, even if it has not risen again.
 MAX_DIP_READINGS: Final = 3
 
-DIPS: Final = (
-    "Skipped rows in which the running total falls, which give no forecast (a glitch, or the start of a reset)"
+DIPS: Final = Note(
+    "Skipped rows in which the running total falls, which give no forecast (a glitch, or the start of a reset)", "dips"
 )
 
 

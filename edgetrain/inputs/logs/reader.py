@@ -21,6 +21,7 @@ from edgetrain.inputs.logs.strays import StrayFilter
 from edgetrain.inputs.logs.times import measure_steps
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.table import Table
+from edgetrain.notes import Note
 
 #: About as many numbers of windows are cut at once from a whole table.
 BATCH_NUMBERS: Final = 2**19
@@ -172,7 +173,10 @@ def describe_irregularities(counts: Counter[str], places: Places) -> list[str]:
     sentences = []
     for remark, count in sorted(counts.items()):
         where = places.describe(remark)
-        sentences.append(f"{remark}: {count:,} ({where})" if where else f"{remark}: {count:,}")
+        if where:
+            sentences.append(f"{remark}: {count:,} ({where})")
+        else:  # without places, the counts of several logs can be added up
+            sentences.append(Note(f"{remark}: {count:,}", "irregularity", subject=remark, amount=count))
     return sentences
 
 

@@ -17,6 +17,7 @@ from edgetrain.inputs.tables.dates import DAY, LOCAL, YEAR, parse_zone
 from edgetrain.inputs.tables.marks import MarkRule
 from edgetrain.inputs.tables.table import Table, table_of_frame
 from edgetrain.inputs.tables.values import DateRule, for_gaps, read_categories, read_numbers, read_seconds, read_words
+from edgetrain.notes import Note
 
 #: Parts of a date that repeat -> their length in seconds. Each becomes a sine and a cosine.
 CYCLES: Final = {"hour": DAY, "weekday": 7 * DAY, "season": YEAR}
@@ -301,7 +302,7 @@ class Columns:
         for column, place in pairs if alone else track(f"Encoding {table.name}", pairs, len(places)):
             inputs, gaps = column.encoded(table, place, alone=alone)
             if not column.gaps and not isinstance(column, Text):
-                table.note(f"Gaps in {table.describe_column(place)} {UNMARKED_GAPS}", gaps)
+                table.note(describe_unmarked_gaps(f"Gaps in {table.describe_column(place)}"), gaps)
             parts = (inputs, gaps[:, None]) if column.gaps else (inputs,)
             for part in parts:
                 with np.errstate(over="ignore"):  # values too large for float32 become infinite and are refused
@@ -322,6 +323,11 @@ class Columns:
 def name_category(column: str, value: str) -> str:
     """Return a category as an entry of `Columns.added`."""
     return f"{column}={value}"
+
+
+def describe_unmarked_gaps(gaps: str) -> Note:
+    """Return the note on gaps that cannot be told from values once they are filled. It begins with `gaps`."""
+    return Note(f"{gaps} {UNMARKED_GAPS}", "unmarked_gaps")
 
 
 def describe_column(column: Column) -> dict[str, Any]:

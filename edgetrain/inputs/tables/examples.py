@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import Final, Self
+from typing import Self
 
 import numpy as np
 
@@ -18,8 +18,7 @@ from edgetrain.inputs.tables.head_labels import extract_head_labels
 from edgetrain.inputs.tables.labels import label_remedy, with_classes, with_numbers
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.table import Table
-
-SKIPPED_COLUMN: Final = "Skipped the column"
+from edgetrain.notes import Note
 
 
 @dataclass(frozen=True)
@@ -128,13 +127,13 @@ class Form:
         return replace(table, names=others) if len(table.names) == len(others) else table
 
 
-def describe_skipped(column: str) -> str:
+def describe_skipped(column: str) -> Note:
     """Return the remark on a column that is neither an input nor a label."""
-    return f"{SKIPPED_COLUMN} {column}, which the task does not use"
+    return Note(f"Skipped the column {column}, which the task does not use", "skipped_column", subject=column)
 
 
 def note_unused(table: Table, used: Sequence[int | None]) -> None:
     """Add the table's other columns to its notes, unless they have neither a name nor a value."""
     for place in sorted(set(range(len(table.names))) - set(used)):
         if table.names[place] or not np.all(table.numbers(place).gaps):
-            table.notes.append((describe_skipped(table.describe_column(place).removeprefix("column ")), table.name))
+            table.notes.append((describe_skipped(table.name_column(place)), table.name))

@@ -15,10 +15,11 @@ from edgetrain.common.text.option_words import option
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import TOO_LARGE_NUMBER, distinct, find_too_large, read_cell_text
 from edgetrain.inputs.tables.table import Table, count_words, index_words
+from edgetrain.notes import Note
 
 #: Usual names of the column, the most likely first.
 USUAL: Final = ("label", "labels", "class", "target", "outcome")
-WITHOUT_LABEL: Final = "Skipped rows without a label"
+WITHOUT_LABEL: Final = Note("Skipped rows without a label", "without_label")
 
 
 def label_remedy() -> str:

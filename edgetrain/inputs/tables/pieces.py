@@ -1,22 +1,16 @@
 """Read a table's file of any length as a stream of tables, in constant memory."""
 
-import re
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterator
 from pathlib import Path
-from typing import Final
 
 from edgetrain.common.spool import Spool
 from edgetrain.common.text.figures import counted
-from edgetrain.common.text.printable import count_lines
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.inputs.tables.reading import Reading, Skipped, find_layout, join_pieces, read_rows
 from edgetrain.inputs.tables.renaming import apply_renames
 from edgetrain.inputs.tables.table import Table
-from edgetrain.inputs.tables.values import UNKNOWN_CATEGORIES
-
-#: The end of a note that lists rows.
-LINES: Final = re.compile(r", (?:line|row)s? ([\d, -]+)$")
+from edgetrain.notes import find_note
 
 
 def read_pieces(path: Path, reading: Reading) -> Iterator[Table]:
@@ -35,10 +29,10 @@ class PieceNotes:
     """
 
     def __init__(self) -> None:
-        #: By the remark without its examples in brackets: the notes of the first piece that has it,
+        #: By the kind of remark: the notes of the first piece that has it,
         #: and the rows of the others.
-        self._first: dict[str, list[tuple[str, str]]] = {}
-        self._later = Counter[str]()
+        self._first: dict[Hashable, list[tuple[str, str]]] = {}
+        self._later = Counter[Hashable]()
         self._unit = ""
 
     def add(self, piece: Table) -> None:
@@ -46,12 +40,12 @@ class PieceNotes:
         known = {*self._first}
         self._unit = piece.unit
         for remark, what in piece.notes:
-            lines = LINES.search(what)
-            kind = remark.partition(f"{UNKNOWN_CATEGORIES} (")[0]
+            rows = find_note(what, "rows")
+            kind = _find_kind(remark)
             if kind not in known:
                 self._first.setdefault(kind, []).append((remark, what))
-            elif lines and (remark, what) not in self._first[kind]:
-                self._later[kind] += count_lines(lines[1])
+            elif rows and (remark, what) not in self._first[kind]:
+                self._later[kind] += rows.amount
 
     def list_sentences(self) -> list[str]:
         """Return a sentence for each remark."""
@@ -62,3 +56,10 @@ class PieceNotes:
             if self._later[kind]:
                 remarks.name(notes[-1][0], f"and {counted(self._later[kind], f'later {self._unit}')}")
         return remarks.sentences()
+
+
+def _find_kind(remark: str) -> Hashable:
+    """Return what the same remark has in common in all pieces. One on unknown categories quotes those of its piece."""
+    if note := find_note(remark, "unknown_categories"):
+        return note.code, note.subject
+    return remark

@@ -31,7 +31,7 @@ from edgetrain.inputs.tables.parsed_files import recall
 from edgetrain.inputs.tables.quotes import JoinedCells
 from edgetrain.inputs.tables.renaming import apply_renames
 from edgetrain.inputs.tables.sheets import Row, Rows, Sheet, is_parquet, read_sheets
-from edgetrain.inputs.tables.table import Table, format_lines
+from edgetrain.inputs.tables.table import Table, describe_rows
 from edgetrain.inputs.tables.totals import Totals, without_totals
 from edgetrain.inputs.tables.typed_csv import SEPARATOR_BY_MARK, TypedCsv, recognise_typed_csv
 
@@ -393,7 +393,7 @@ def _has_only_text(sheet: Sheet, reading: Reading) -> bool:
 
 
 def _notes(path: Path, sheet: Sheet, skipped: Skipped) -> list[tuple[str, str]]:
-    return [(remark, f"{path.name}, {format_lines(sheet.unit, lines)}") for remark, lines in skipped.items() if lines]
+    return [(remark, describe_rows(path.name, sheet.unit, lines)) for remark, lines in skipped.items() if lines]
 
 
 def _descriptions(rows: Sequence[Row]) -> list[Row]:

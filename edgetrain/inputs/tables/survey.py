@@ -45,6 +45,7 @@ from edgetrain.inputs.tables.packed import Cells
 from edgetrain.inputs.tables.table import Table, index_words
 from edgetrain.inputs.tables.values import DateRule, for_gaps, read_seconds
 from edgetrain.inputs.tables.words import are_sentences
+from edgetrain.notes import Note, has_code
 
 #: A column with more different words is not expanded into a network's inputs.
 MAX_CATEGORIES: Final = 100
@@ -66,14 +67,16 @@ ROUNDING: Final = 1e-20
 #: Digits of a mean after the first digit of the standard deviation.
 DIGITS: Final = 3
 MIN_BUCKETS: Final = 256
-IS_TEXT: Final = "it looks like free text"
+IS_TEXT: Final = Note("it looks like free text", "free_text")
 #: A duration as pandas and Python write it.
 DURATION: Final = re.compile(r"-?\d+ days?(,? \+?\d+:\d\d:[\d.]+)?")
-HAS_DURATIONS: Final = "it has durations: convert them to numbers, in pandas with .dt.total_seconds()"
-MOSTLY_DIFFERENT: Final = "most of its values in the sample differ, as ids do"
-IS_EMPTY: Final = "it is empty"
+HAS_DURATIONS: Final = Note(
+    "it has durations: convert them to numbers, in pandas with .dt.total_seconds()", "unusable_column"
+)
+MOSTLY_DIFFERENT: Final = Note("most of its values in the sample differ, as ids do", "mostly_different")
+IS_EMPTY: Final = Note("it is empty", "unusable_column")
 HAS_NO_NAME: Final = "it has no name"
-TOO_MANY_VALUES: Final = f"it has more than {REMEMBERED:,} different values"
+TOO_MANY_VALUES: Final = Note(f"it has more than {REMEMBERED:,} different values", "too_many_values")
 
 
 def _has_too_many_words(cells: Cells) -> bool:
@@ -83,16 +86,18 @@ def _has_too_many_words(cells: Cells) -> bool:
 
 def describe_wide_column(max_categories: int = MAX_CATEGORIES) -> str:
     """Return why a column with more categories is no input. The default is the limit of a network."""
-    return f"it has more than {max_categories:,} categories"
+    return Note(f"it has more than {max_categories:,} categories", "many_categories", amount=max_categories)
 
 
 def explain_left_out(name: str, reason: str) -> str:
     """Return why a column is no input, with the option that makes it one, if there is any."""
-    if reason in (IS_TEXT, TOO_MANY_VALUES):
+    if has_code(reason, "free_text", "too_many_values"):
         return f"{reason} (use --text-column {shlex.quote(name)} to learn from its words)"
-    if reason == MOSTLY_DIFFERENT:
+    if has_code(reason, "mostly_different"):
         return f"{reason} (if they are categories, name all with --categories, or use --keep-column)"
-    return reason if reason in (IS_EMPTY, HAS_NO_NAME, HAS_DURATIONS) else f"{reason} (use --keep-column to change it)"
+    if has_code(reason, "unusable_column", "unnamed_column"):
+        return reason
+    return f"{reason} (use --keep-column to change it)"
 
 
 def choose_buckets(cells: int) -> int:

@@ -33,6 +33,7 @@ from edgetrain.inputs.tables.cells import (
     spell_number,
 )
 from edgetrain.inputs.tables.packed import Cells, PackedColumn, select_cells
+from edgetrain.notes import Note
 
 #: A number that may be a code, and the fraction of a whole number.
 CODE: Final = re.compile(r"[0-9]+(\.[0-9]+)?")
@@ -104,10 +105,15 @@ class Table:
                 yield from (part.rows(np.searchsorted(rows, own)) for own in groups[begin:end])
             begin = end
 
+    def name_column(self, place: int) -> str:
+        """Return a column's name for a message in which the word "column" precedes it."""
+        return self.names[place] or f"{place + 1} (without a name)"
+
     def describe_column(self, place: int) -> str:
         """Return a column's name for a message."""
-        name = self.names[place]
-        return f"column {place + 1} (without a name)" if not name else name if self.has_header else f"column {name}"
+        if self.has_header and self.names[place]:
+            return self.names[place]
+        return f"column {self.name_column(place)}"
 
     def cell(self, row: int, place: int) -> str:
         """Return the beginning of an error message about a cell."""
@@ -209,7 +215,7 @@ class Table:
     def note(self, remark: str, rows: npt.NDArray[np.bool_]) -> None:
         """Add a remark about some rows, if there are any."""
         if rows.any():
-            self.notes.append((remark, f"{self.name}, {format_lines(self.unit, self.lines[rows].tolist())}"))
+            self.notes.append((remark, describe_rows(self.name, self.unit, self.lines[rows].tolist())))
 
     def drop_rows(self, rows: npt.NDArray[np.bool_], remark: str) -> Self:
         """Return the table without some rows, which the remark names."""
@@ -329,6 +335,11 @@ def find_twins(cells: Sequence[Cell], values: Sequence[float], *, has_words: boo
 def or_decimal_mark() -> str:
     """Return the option that decides between a number's two readings, for the end of a message."""
     return or_option("decimal_mark", "point", "comma")
+
+
+def describe_rows(table_name: str, unit: str, lines: Sequence[int]) -> Note:
+    """Return the place that a remark is about, such as `soil.csv, lines 4, 7-9`."""
+    return Note(f"{table_name}, {format_lines(unit, lines)}", "rows", amount=len(lines))
 
 
 def format_lines(unit: str, lines: Sequence[int]) -> str:

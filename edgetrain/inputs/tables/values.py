@@ -45,6 +45,7 @@ from edgetrain.inputs.tables.marks import MarkRule, find_readings
 from edgetrain.inputs.tables.table import Table, index_words, or_decimal_mark
 from edgetrain.inputs.tables.totals import WORDS as TOTALS
 from edgetrain.inputs.tables.words import hash_words
+from edgetrain.notes import Note
 
 #: In place of a category's position.
 UNKNOWN = -1
@@ -141,10 +142,9 @@ def read_categories(table: Table, place: int, values: Sequence[str], *, alone: b
 
     places = _read_each(table, place, cells, codes, read).astype(np.int64)
     names = listed([read_cell_text(cells[at]) for at in np.flatnonzero(places == UNKNOWN)[: SHOWN + 1]])
-    table.note(
-        f"Categories of {table.describe_column(place)} {UNKNOWN_CATEGORIES} ({names})",
-        places[codes] == UNKNOWN,
-    )
+    column = table.describe_column(place)
+    remark = Note(f"Categories of {column} {UNKNOWN_CATEGORIES} ({names})", "unknown_categories", subject=column)
+    table.note(remark, places[codes] == UNKNOWN)
     if table.unknown_lines is not None:
         table.unknown_lines.update(table.lines[places[codes] == UNKNOWN].tolist())
     return places[codes], places[codes] == GAP

@@ -6,6 +6,7 @@ from typing import Final
 
 from edgetrain.common.text.figures import counted, format_metric, name_metric
 from edgetrain.common.text.names import listed
+from edgetrain.common.text.warning_label import WARNING
 from edgetrain.contracts import SHORT_METRICS, metric_of
 from edgetrain.contracts.assessment import LAST_VALUE, AnswerResults, Assessment
 from edgetrain.contracts.metrics import ACCURACIES, is_score, main_metric, noise_words
@@ -41,7 +42,9 @@ def judge_metrics(metrics: Mapping[str, float], deviation: float | None, remedy:
     return _judge_by_r2(metrics, result, unknown, remedy)
 
 
-def _judge_by_r2(metrics: Mapping[str, float], result: str, unknown: str, remedy: str) -> Verdict:
+def _judge_by_r2(
+    metrics: Mapping[str, float], result: str, unknown: str, remedy: str, subject: str = "this model"
+) -> Verdict:
     """Return a verdict without the constant answer's results.
 
     That has an R² of 0; without an R², the verdict says what is `unknown`.
@@ -55,7 +58,7 @@ def _judge_by_r2(metrics: Mapping[str, float], result: str, unknown: str, remedy
     return Verdict(
         is_poor=True,
         summary=summary,
-        warning="Warning: this model is no better than the best constant answer.",
+        warning=f"{WARNING}{subject} is no better than the best constant answer.",
         advice=f"Try {remedy}.",
     )
 
@@ -69,7 +72,9 @@ def judge_assessment(metrics: Mapping[str, float], found: Assessment, remedy: st
     known = _judge_results(metrics, found, remedy, is_private=is_private).model_copy(update={"assessment": found})
     if found.new_clients is None:
         return known
-    new = _judge_results({}, found.new_clients, "more clients", is_private=is_private)
+    new = _judge_results(
+        {}, found.new_clients, "more clients", is_private=is_private, subject="for new clients, this model"
+    )
     sentences = [f"For new clients, {_uncapitalise(new.summary)}"]
     sentences += found.new_clients.caveats
     sentences.append("Each client was tested by a model that was solved without it.")
@@ -81,8 +86,7 @@ def judge_assessment(metrics: Mapping[str, float], found: Assessment, remedy: st
     verdict = known.model_copy(update={"summary": " ".join(sentences), "is_poor": known.is_poor or new.is_poor})
     if new.warning is None or known.is_poor:
         return verdict
-    warning = new.warning.replace("Warning: ", "Warning: for new clients, ", 1)
-    return verdict.model_copy(update={"warning": warning, "advice": known.advice or new.advice})
+    return verdict.model_copy(update={"warning": new.warning, "advice": known.advice or new.advice})
 
 
 def _judge_heads(metrics: Mapping[str, float], found: Assessment, remedy: str) -> Verdict:
@@ -90,7 +94,7 @@ def _judge_heads(metrics: Mapping[str, float], found: Assessment, remedy: str) -
     verdicts = {}
     for name, results in found.heads.items():
         own = results.model_copy(update={"tested_by": found.tested_by})
-        verdicts[name] = _judge_results({}, own, remedy, is_private=False)
+        verdicts[name] = _judge_results({}, own, remedy, is_private=False, subject=f'head "{name}"')
     summary = f"It was measured on {_describe_examples(found)}."
     if found.metric in metrics:
         value = format_metric(found.metric, metrics[found.metric])
@@ -117,8 +121,10 @@ def _uncapitalise(sentence: str) -> str:
     return sentence[0].lower() + sentence[1:]
 
 
-def _judge_results(metrics: Mapping[str, float], found: AnswerResults, remedy: str, *, is_private: bool) -> Verdict:
-    """Return the verdict on the results of one test."""
+def _judge_results(
+    metrics: Mapping[str, float], found: AnswerResults, remedy: str, *, is_private: bool, subject: str = "this model"
+) -> Verdict:
+    """Return the verdict on the results of one test. Its warning begins with the `subject`."""
     name = name_first_metric(found)
     value = metrics.get(found.metric, found.scores.get(name))
     examples = _describe_examples(found)
@@ -130,7 +136,7 @@ def _judge_results(metrics: Mapping[str, float], found: AnswerResults, remedy: s
     judged = next((one for one in (name, *STANDARD) if one in found.baseline), None)
     if judged is None:
         unknown = PRIVATE if is_private else _explain_missing_counts(found)
-        return _judge_by_r2(metrics, f"{result}.", unknown, remedy)
+        return _judge_by_r2(metrics, f"{result}.", unknown, remedy, subject)
     own, constant = (format_metric(judged, scores[judged]) for scores in (found.scores, found.baseline))
     answer = "the best constant answer" if found.constant is None else f'always answering "{found.constant}"'
     if judged != name or value is None:
@@ -163,7 +169,7 @@ def _judge_results(metrics: Mapping[str, float], found: AnswerResults, remedy: s
         is_poor=is_poor,
         summary=f"{result}.{_describe_weakest(found)}",
         advice=_advise(found, judged, remedy, naive) if faults else None,
-        warning=f"Warning: this model {', and '.join(faults)}." if faults else None,
+        warning=f"{WARNING}{subject} {', and '.join(faults)}." if faults else None,
     )
 
 

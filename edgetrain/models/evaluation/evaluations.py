@@ -7,7 +7,7 @@ from edgetrain.common.client_results import rank_evaluations
 from edgetrain.common.text.figures import format_metric, name_metric
 from edgetrain.contracts import ReportedRound, RunRecord, TaskSpec, metric_of
 from edgetrain.contracts.assessment import Assessment, PublishedResult, TestedBy
-from edgetrain.contracts.evaluations import OWN_TEST_SET, Evaluation, EvaluationDocument
+from edgetrain.contracts.evaluations import Evaluation, EvaluationDocument
 from edgetrain.contracts.learners import Linear
 from edgetrain.contracts.metrics import CONSTANT_AP50, main_metric
 from edgetrain.contracts.quality import Findings, Quality
@@ -18,6 +18,7 @@ from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
 from edgetrain.models.evaluation.omissions import list_omission_advice, list_omission_remarks
 from edgetrain.models.evaluation.probabilities import list_threshold_remarks
 from edgetrain.models.evaluation.verdicts import SPENDS_MORE, add_history, append_caveats, is_clearly_better, verdict_of
+from edgetrain.notes import has_code
 
 CHANGED: Final = (
     "These examples may differ from those it was trained on: compare their columns, units and labels, or train on them"
@@ -117,10 +118,12 @@ def describe_run_evaluation(
         deviation=reported.deviation,
         notes=reported.remarks(),
     )
-    verdict = append_caveats(found.verdict, () if run.measured_as is None else run.measured_as.caveats)
+    caveats = () if run.measured_as is None else run.measured_as.read_caveats()
+    verdict = append_caveats(found.verdict, [*map(str, caveats)])
     return found.model_copy(
         update={
             "run_id": run.run_id,
+            "has_own_test_set": any(has_code(caveat, "own_test_set") for caveat in caveats),
             "measured_by": (*reported.sites, *reported.devices),
             "clients": reported.clients,
             "verdict": add_history(verdict, [reported.metrics], reported.spread, may_keep_best=False),
@@ -135,13 +138,14 @@ def join_evaluations(first: Evaluation, second: Evaluation | None = None) -> Eva
     is_counted_alike = (
         first.examples == second.examples or first.metrics_deviation is not None
     )  # noise changes the count
+    has_own_test_set = first.has_own_test_set or second.has_own_test_set
     caveats = (*first.verdict.caveats, *second.verdict.caveats)
     comparison = compare_metrics(
         first.version or 0,
         first.metrics,
         second.version or 0,
         second.metrics,
-        is_same_data=is_counted_alike and first.measured_by == second.measured_by and OWN_TEST_SET not in caveats,
+        is_same_data=is_counted_alike and first.measured_by == second.measured_by and not has_own_test_set,
         remedy="",
         caveats=caveats,
     )

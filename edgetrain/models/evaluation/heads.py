@@ -3,13 +3,15 @@
 from collections.abc import Mapping
 
 from edgetrain.common.text.names import listed
+from edgetrain.common.text.warning_label import WARNING, remove_label
 from edgetrain.contracts.verdicts import HeadVerdict, Verdict
 
 
 def combine_head_verdicts(summary: str, verdicts: Mapping[str, Verdict], remedy: str) -> Verdict:
     """Return the verdict on a model from those on its heads. It is poor if one of them is.
 
-    `summary` has the result of the whole model, and `remedy` names the settings that may train it better.
+    `summary` has the result of the whole model, and `remedy` names the settings that may train it better. A head's
+    warning has to name it.
     """
     heads = {}
     faults = {}
@@ -17,13 +19,13 @@ def combine_head_verdicts(summary: str, verdicts: Mapping[str, Verdict], remedy:
         result = verdict.summary[0].lower() + verdict.summary[1:]
         heads[name] = HeadVerdict(is_poor=verdict.is_poor, summary=f'Head "{name}": {result}')
         if verdict.warning is not None:
-            faults[name] = verdict.warning.removeprefix("Warning: this model ").removesuffix(".")
+            faults[name] = remove_label(verdict.warning).removesuffix(".")
     combined = Verdict(is_poor=any(head.is_poor for head in heads.values()), summary=summary, heads=heads)
     if not faults:
         return combined
-    warning = "; ".join(f'head "{name}" {fault}' for name, fault in faults.items())
+    warning = "; ".join(faults.values())
     advice = (
         f"Try {remedy}, or larger `loss_weights` for {listed([*faults])}, "
         "and check that the inputs say something about these labels."
     )
-    return combined.model_copy(update={"warning": f"Warning: {warning}.", "advice": advice})
+    return combined.model_copy(update={"warning": f"{WARNING}{warning}.", "advice": advice})

@@ -2,6 +2,7 @@
 
 from edgetrain.common.text.figures import counted, format_percent, name_metric
 from edgetrain.common.text.names import listed
+from edgetrain.common.text.warning_label import remove_label
 from edgetrain.contracts.omissions import Omissions
 from edgetrain.contracts.results import ModelResults
 from edgetrain.contracts.verdicts import Verdict
@@ -51,7 +52,7 @@ def lead_with_lacking_classes(verdict: Verdict, results: ModelResults | None, ta
         f"{results.tested_by}, because its task lacks them."
     )
     if verdict.warning is not None:
-        other = verdict.warning.removeprefix("Warning: ")
+        other = remove_label(verdict.warning)
         warning += f" {other[0].upper()}{other[1:]}"
     if verdict.advice is not None:
         advice += (f"If that is not enough: {verdict.advice}",)

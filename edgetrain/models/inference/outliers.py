@@ -75,8 +75,13 @@ def renew_ranges(reference: Reference) -> Reference:
     return Reference(counts=reference.counts, ranges=compute_ranges(reference.counts))
 
 
-def build_fence(name: str, mean: float, deviation: float | None, known: tuple[float, float] | None) -> Fence:
-    """Return the bounds of a number's plausible values. `known` is its range in the version's reference."""
+def build_fence(
+    name: str, mean: float, deviation: float | None, known: tuple[float, float] | None, advice: str = ""
+) -> Fence:
+    """Return the bounds of a number's plausible values.
+
+    `known` is its range in the version's reference. In the remark, the `advice` follows that range.
+    """
     remark = f"{shortened(name)} is far outside"
     if known is not None:
         low, high = known
@@ -85,7 +90,7 @@ def build_fence(name: str, mean: float, deviation: float | None, known: tuple[fl
             mean = low + margin
             deviation = margin / 2 or 1
         reach = limits.OUTLIER_DEVIATIONS * deviation
-        remark += f" the training data (about {_format_range(known)})"
+        remark += f" the training data (about {_format_range(known)}{advice})"
         return Fence(min(mean - reach, low - margin), max(mean + reach, high + margin), remark)
     if deviation is None:
         return Fence()
@@ -101,20 +106,19 @@ def build_log_fence(name: str, mean: float, deviation: float | None, known: tupl
     """Do the same as `build_fence` for a summary of a log, with closer bounds where another unit or sign shows."""
     if name.startswith(RELATIVE_STEP_OF):  # from -1 to 1, all of which is plausible
         return Fence()
-    fence = build_fence(name, mean, deviation, known)
     if known is None:
-        return fence
+        return build_fence(name, mean, deviation, known)
     low, high = known
-    remark = fence.remark.removesuffix(")")
     if name.startswith(MAGNITUDE_OF):
         margin = math.log(MAX_MAGNITUDE_FACTOR)
-        return Fence(low - margin, high + margin, f"{remark}; check the unit)")
+        remark = build_fence(name, mean, deviation, known, "; check the unit").remark
+        return Fence(low - margin, high + margin, remark)
     if not name.startswith(MEAN_OF) or abs(mean) <= (deviation or 0):
-        return fence
-    remark += "; check the unit and the sign)"
+        return build_fence(name, mean, deviation, known)
+    fence = build_fence(name, mean, deviation, known, "; check the unit and the sign")
     if mean > 0:
-        return Fence(max(fence.low, min(low, -mean / 2)), fence.high, remark)
-    return Fence(fence.low, min(fence.high, max(high, -mean / 2)), remark)
+        return Fence(max(fence.low, min(low, -mean / 2)), fence.high, fence.remark)
+    return Fence(fence.low, min(fence.high, max(high, -mean / 2)), fence.remark)
 
 
 def round_outwards(low: float, high: float) -> tuple[float, float]:

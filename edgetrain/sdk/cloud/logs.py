@@ -84,8 +84,8 @@ def log_groups(connection: Connection) -> dict[str, str]:
             groups[function.name] = function.log_group
     if not groups:
         raise NotDeployed(
-            f"the application is not deployed in {connection.place()}: deploy it with `edgetrain up` or, on AWS, "
-            f"`{make_deploy_command(MAIN_STACK)}`"
+            f"the application is not deployed in {connection.place()}",
+            remedy=f"deploy it with `edgetrain up` or, on AWS, `{make_deploy_command(MAIN_STACK)}`",
         )
     return dict(sorted(groups.items()))
 

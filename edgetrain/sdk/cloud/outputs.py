@@ -121,23 +121,32 @@ def parse_recorded_settings(flat: Mapping[str, str]) -> dict[str, str]:
     return dict(text.split("=", 1) for name, text in flat.items() if name.startswith(SETTING_OUTPUT) and "=" in text)
 
 
-def require(flat: Mapping[str, str], names: Sequence[str], what: str, connection: "Connection | None" = None) -> None:
-    """Raise `NotDeployed` if one of `names` is missing. `what` starts the message, such as "the API is"."""
+def require(
+    flat: Mapping[str, str],
+    names: Sequence[str],
+    what: str,
+    connection: "Connection | None" = None,
+    *,
+    pronoun: str = "it",
+) -> None:
+    """Raise `NotDeployed` if one of `names` is missing. The other arguments are those of `not_deployed`."""
     if missing := [name for name in names if name not in flat]:
-        raise not_deployed(what, missing, connection)
+        raise not_deployed(what, missing, connection, pronoun=pronoun)
 
 
-def not_deployed(what: str, missing: Sequence[str], connection: "Connection | None" = None) -> NotDeployed:
+def not_deployed(
+    what: str, missing: Sequence[str], connection: "Connection | None" = None, *, pronoun: str = "it"
+) -> NotDeployed:
     """Return the error for missing outputs. `what` is a subject with a verb, such as "the API is".
 
+    The `pronoun` stands for that subject.
     With the connection that the outputs came from, the message names its account and region.
     """
     where = "this cloud" if connection is None else connection.place()
     stack = "EdgetrainCentral" if list(missing) == ["CentralTrainingArn"] else MAIN_STACK
-    it = "them" if what.endswith(" are") else "it"
     return NotDeployed(
-        f"{what} not deployed in {where} (no {', '.join(missing)}): deploy {it} with `edgetrain up` or, on AWS, "
-        f"`{make_deploy_command(stack)}`"
+        f"{what} not deployed in {where} (no {', '.join(missing)})",
+        remedy=f"deploy {pronoun} with `edgetrain up` or, on AWS, `{make_deploy_command(stack)}`",
     )
 
 

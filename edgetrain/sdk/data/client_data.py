@@ -292,13 +292,15 @@ def _store_dataset(
         },
         encoding=encoding,
         examples_per_label=tuple(np.sum(list(done.labels.values()), axis=0).tolist()),
-        notes=(*source.notes, *notes, *([KEPT] if FIRST_ID in settings else [])),
         caveats=(*source.caveats, *caveats),
         columns=source.columns,
     )
-    if FIRST_ID in settings and 0 < compute_test_share(index) < settings["hold_out"]["share"] / 2:
-        index = index.model_copy(update={"notes": (*index.notes, SMALL_TEST)})
-    return store_index(data, index)
+    all_notes = [*source.notes, *notes]
+    if FIRST_ID in settings:
+        all_notes.append(KEPT)
+        if 0 < compute_test_share(index) < settings["hold_out"]["share"] / 2:
+            all_notes.append(SMALL_TEST)
+    return store_index(data, index.with_notes(all_notes))
 
 
 def _store_sample(data: ObjectStore, key: str, sample: HeldOutSample) -> FileEntry:

@@ -5,7 +5,7 @@ from contextlib import AbstractContextManager, nullcontext
 
 from edgetrain import keys
 from edgetrain.common.reporter import Counter
-from edgetrain.contracts import ProgramPointer, TaskSpec
+from edgetrain.contracts import DataIndex, ProgramPointer, TaskSpec
 from edgetrain.contracts.detectors import COCO_TASK
 from edgetrain.datasets.boxes.images import MODEL
 from edgetrain.datasets.sources import ClientSource
@@ -88,7 +88,7 @@ def import_task(
             if cost is not None and index.test_examples == most:
                 progress(f"This model is slow, so it is measured on at most {most:,} test examples, drawn at random.")
             if split.import_options:  # files that were imported before are not read again
-                split.notes = split.notes or index.notes
+                split.notes = split.notes or index.read_notes()
     built = with_names(federation.models, task, built, index)
     program, uploaded = store_build(federation, task, built, progress)
     progress(f"Program {built.program_id} " + ("is uploaded." if uploaded else "is already uploaded."))
@@ -110,12 +110,18 @@ def import_task(
         examples_per_label=dict(
             zip(index.encoding.labels if index.encoding else (), index.examples_per_label, strict=False)
         ),
-        notes=(*index.notes, *(caveat.removesuffix(".") for caveat in (*index.caveats, *index.earlier_caveats))),
+        notes=list_import_notes(index),
         model=built.model,
         program_id=built.program_id,
         program_uploaded=uploaded,
         is_text=bool(task.characters),
     )
+
+
+def list_import_notes(index: DataIndex) -> tuple[str, ...]:
+    """Return what is said after an import: its notes with their codes, and its caveats."""
+    caveats = (*index.caveats, *index.earlier_caveats)
+    return (*index.read_notes(), *(caveat.removesuffix(".") for caveat in caveats))
 
 
 def build_first_program(

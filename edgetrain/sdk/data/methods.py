@@ -75,13 +75,15 @@ class DataMethods:
         """
         from edgetrain.common.phases import showing_progress
         from edgetrain.common.random_state import random_state_kept
+        from edgetrain.contracts import DataIndex
         from edgetrain.inputs.tables.parsed_files import keep_parsed_files
         from edgetrain.sdk.arguments.given import gather_arguments, refuse_unnamed, select_arguments
         from edgetrain.sdk.arguments.opening import task_and_data
         from edgetrain.sdk.arguments.tasks import is_model, is_new_task
         from edgetrain.sdk.data.client_data import columns_now
-        from edgetrain.sdk.data.importing import import_task
+        from edgetrain.sdk.data.importing import import_task, list_import_notes
         from edgetrain.sdk.tasks.growth_advice import TaskData
+        from edgetrain.storage.base import read_record
 
         parameters = select_arguments(locals())
         session = self._session
@@ -103,7 +105,8 @@ class DataMethods:
                 session.federation, chosen, source, seed=seed, model=model, progress=reporter.note, counting=counting
             )
         session.imported[chosen.name] = chosen
-        for note in TaskData(chosen).condense_notes(document.notes, is_new=is_new):
+        index = read_record(session.federation.data, document.index_key, DataIndex)  # the document has no codes
+        for note in TaskData(chosen).condense_notes(list_import_notes(index), is_new=is_new):
             reporter.note(note)
         return document
 

@@ -19,6 +19,7 @@ from edgetrain.contracts.datasets import FORECASTS
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, KnownSides
 from edgetrain.datasets.holdout.train_test_split import MAX_OF_A_CLIENT, ImportHoldOut
 from edgetrain.datasets.logs.forecast_source import TEST_SHARE
+from edgetrain.notes import Note, has_code
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.dataset_ids import compute_dataset_id
 from edgetrain.sdk.data.stored_sides import (
@@ -44,12 +45,14 @@ UNCOUNTED: Final = (
     "Models of other imports may have trained on test examples, which cannot be counted because rows are often equal "
     "by chance: compare versions on new files, with `edgetrain evaluate --data`."
 )
-KEPT: Final = (
-    "Examples of earlier imports stay in the training or the test set, whatever the seed, unless the share has changed"
+KEPT: Final = Note(
+    "Examples of earlier imports stay in the training or the test set, whatever the seed, unless the share has changed",
+    "sides_kept",
 )
-OTHER_SETTINGS: Final = (
+OTHER_SETTINGS: Final = Note(
     "The task's `input_kind` has changed, so recordings may have changed sides, and models of other imports may have "
-    "trained on test examples: compare versions on new files, with `edgetrain evaluate --data`."
+    "trained on test examples: compare versions on new files, with `edgetrain evaluate --data`.",
+    "other_input_settings",
 )
 LONGER_TEST: Final = (
     "The test period has grown, or has other clients, so models of other imports may have trained on a part of it: "
@@ -201,8 +204,8 @@ class SideHistory:
             "source": {FIRST_ID: index.dataset_id, **index.source},
             "earlier_caveats": tuple(caveats),
         }
-        if OTHER_SETTINGS in caveats:
-            changes["notes"] = tuple(note for note in index.notes if note != KEPT)
+        if any(has_code(caveat, "other_input_settings") for caveat in caveats):
+            index = index.with_notes([note for note in index.read_notes() if not has_code(note, "sides_kept")])
         return write_index(data, index.model_copy(update=changes))
 
 

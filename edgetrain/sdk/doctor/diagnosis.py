@@ -65,8 +65,7 @@ class Diagnosis:
         """Return the finding for one of `FAILURES`. It is not redacted yet."""
         found = str(error)
         if isinstance(error, NotDeployed):
-            missing, _, remedy = found.partition(": ")
-            return fail(what, missing, remedy)
+            return fail(what, error.missing, error.remedy)
         if not isinstance(error, CallFailed):
             if re.search(f"{DENIED}|credentials|security token|specify a region", found):
                 return fail(what, found, "use an administrator's credentials, and the deployment's region")

@@ -33,7 +33,6 @@ from edgetrain.datasets.opening import Folder, FolderOptions, load_source_module
 from edgetrain.datasets.options import detect_format
 from edgetrain.datasets.own_reading import read_own
 from edgetrain.datasets.sources import ClientPart
-from edgetrain.datasets.splits import TRAINED_ON
 from edgetrain.datasets.tables.frames import is_frame
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.federated.weights import decode_as_views
@@ -56,6 +55,7 @@ from edgetrain.models.runtime.metrics.tallies import assess_on, assess_tally, me
 from edgetrain.models.runtime.own_data import Reader, as_array
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
 from edgetrain.models.runtime.trainers.program import TrainerProgram, load_program
+from edgetrain.notes import has_code
 from edgetrain.sdk.argument_types import LabelledLike, ThresholdsLike
 from edgetrain.sdk.arguments.arrays import name_parts
 from edgetrain.sdk.arguments.data_options import attach_options, check_frame_options, merge_options
@@ -67,7 +67,7 @@ from edgetrain.sdk.models.onnx_measuring import measure_onnx
 from edgetrain.sdk.models.saved_files import BUCKET, EXPORT_FOLDER, ONNX_FILES, find_version_folder
 from edgetrain.sdk.models.trained_examples import UNCHECKED, TrainingData
 from edgetrain.sdk.wording.boundary import word_for_python
-from edgetrain.server.live_comparison import NotComparable, measure_by_names
+from edgetrain.server.comparison.on_test_set import NotComparable, measure_by_names
 from edgetrain.server.state.trainer_files import delivery_from
 from edgetrain.storage.base import parse_record
 from edgetrain.storage.folder import FolderStore
@@ -186,7 +186,7 @@ def evaluate_folder(
             metrics, quality, examples = _summarize(measured, labelled, y, clients)
     overlap = trained.describe_overlap(manifest, parts) if trained and manifest and parts else None
     quality = add_caveats(quality, overlap or ()).model_copy(update={"tested_by": "files"})
-    notes = [note for note in notes if not note.startswith(TRAINED_ON)]  # nothing trains here
+    notes = [note for note in notes if not has_code(note, "trained_on_test_names")]  # nothing trains here
     learner = None if manifest is None else manifest.lineage.get("learner")
     found = describe_evaluation(
         spec, version, published, metrics, quality, examples=examples, tested_by="files", notes=notes, learner=learner

@@ -89,4 +89,4 @@ class PredictionMethods:
 
     def _check_endpoint(self, task: str) -> None:
         if not self._session.federation.outputs.has_endpoint(task):
-            raise NotDeployed(f"task {task!r} has no endpoint in this cloud: {DEPLOY_ENDPOINTS}")
+            raise NotDeployed(f"task {task!r} has no endpoint in this cloud", remedy=DEPLOY_ENDPOINTS)

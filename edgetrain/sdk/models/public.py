@@ -289,7 +289,6 @@ class Models:
         If that is better or has another interface, `confirm` is called first, and may raise to keep it.
         """
         from edgetrain.federated.privacy.audience import describe_api_audience
-        from edgetrain.models.detection.baselines import worse_than_constant
         from edgetrain.models.evaluation.comparison import warn_about
         from edgetrain.models.evaluation.onnx_checks import read_onnx_caveats
         from edgetrain.models.inference.interfaces import read_served_interface
@@ -297,25 +296,29 @@ class Models:
         from edgetrain.models.inference.versions import check_usable
         from edgetrain.sdk.models.at_endpoint import read_served_description
         from edgetrain.sdk.models.documents import PromoteDocument
+        from edgetrain.server.comparison.facts import Scores
+        from edgetrain.server.comparison.gate import decide_going_live
         from edgetrain.server.state.central import promoting as serving
         from edgetrain.server.state.central.promotions import Promotions
         from edgetrain.server.state.version_interfaces import find_live
 
         session = self._session
         manifest = self._find(task, version)
-        if not force and (worse := worse_than_constant(manifest.metrics)) is not None:
-            raise UsageError(f"version {manifest.version} is not deployed without --force: {worse}")
+        decision = decide_going_live(Scores.without_comparison(manifest.metrics), is_chosen_by_person=True, force=force)
+        if not decision.is_good_enough:
+            raise UsageError(f"version {manifest.version} is not deployed without --force: {decision.why}")
         check_usable(manifest := self._attach(task, manifest, on_devices=False))
         outputs = session.federation.outputs
         models = session.federation.models
         if outputs.shared_endpoint is None and outputs.endpoints:
             raise NotDeployed(
-                "the endpoints are of an earlier release, and would not notice a promotion: "
-                "run `edgetrain up` or `edgetrain deploy` first"
+                "the endpoints are of an earlier release, and would not notice a promotion",
+                remedy="run `edgetrain up` or `edgetrain deploy` first",
             )
         if outputs.shared_endpoint is None:
             raise NotDeployed(
-                f"task {manifest.task!r} has no endpoint: {DEPLOY_ENDPOINTS}, or call the construct's add_serving"
+                f"task {manifest.task!r} has no endpoint",
+                remedy=f"{DEPLOY_ENDPOINTS}, or call the construct's add_serving",
             )
         promotions = Promotions(s3=session.connection.client("s3"), bucket=outputs.models_bucket)
         live = find_live(models, manifest.task)

@@ -1,15 +1,12 @@
 """Add up what was irregular in the recordings of one prediction."""
 
-import re
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
-from typing import Final
 
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.inputs.encoders import EncodedInputs
 from edgetrain.inputs.examples import NoWindow
-
-COUNTED: Final = re.compile(r"(.+): ([0-9][0-9,]*)")
+from edgetrain.notes import find_note
 
 
 class RecordingNotes:
@@ -30,8 +27,8 @@ class RecordingNotes:
             for batch in batches:
                 others = []
                 for note in batch.notes:
-                    if batch.spans and (found := COUNTED.fullmatch(note)):
-                        self.remarks.add(found[1], file, int(found[2].replace(",", "")))
+                    if batch.spans and (found := find_note(note, "irregularity")):
+                        self.remarks.add(found.subject, file, found.amount)
                     else:
                         others.append(note)
                 yield replace(batch, notes=tuple(others))

@@ -9,11 +9,12 @@ from typing import NamedTuple
 from edgetrain import keys
 from edgetrain.contracts import RunRecord, TrainingRecord
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
+from edgetrain.notes import has_code
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.stored_sides import find_dataset
 from edgetrain.sdk.models.registry import list_models
 from edgetrain.sdk.pruning.datasets import StoredDatasets
-from edgetrain.sdk.pruning.selection import UNCONFIRMED, Item, Selection
+from edgetrain.sdk.pruning.selection import Item, Selection
 from edgetrain.server.state.central.trainings import find_deletion_time, settled_training, training_ids
 from edgetrain.server.state.run_history import settled
 from edgetrain.storage.base import ObjectStore, StoredVersion, find_record, read_record
@@ -95,7 +96,11 @@ class TaskPlan:
 
     def _keep(self, kind: str, name: object, why: str) -> None:
         item = self._by_name.get((kind, str(name)))
-        if item is not None and item.why in (None, UNCONFIRMED) and (not item.is_marked or self.is_whole(item)):
+        if item is None:
+            return
+        # A lacking confirmation is the weakest reason to keep an item, so any other replaces it.
+        has_reason = item.why is not None and not has_code(item.why, "deletion_unconfirmed")
+        if not has_reason and (not item.is_marked or self.is_whole(item)):
             item.why = why
 
     def _keep_released(self, versions: Sequence[Item], list_released: ListReleased) -> None:

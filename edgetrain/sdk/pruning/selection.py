@@ -7,12 +7,13 @@ from math import inf
 from typing import Final, get_args
 
 from edgetrain.errors import UsageError
+from edgetrain.notes import Note
 from edgetrain.sdk.pruning.documents import Kind
 
 #: Only on request, because finding these files means downloading all of a task's archives.
 STRAY_FILES: Final = "stray-files"
 KINDS: Final = tuple(f"{kind}s" for kind in get_args(Kind) if f"{kind}s" != STRAY_FILES)
-UNCONFIRMED: Final = "its deletion was not confirmed"
+UNCONFIRMED: Final = Note("its deletion was not confirmed", "deletion_unconfirmed")
 #: An item's task, kind and id.
 Name = tuple[str, Kind, str]
 

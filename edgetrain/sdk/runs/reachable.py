@@ -34,7 +34,8 @@ def check_reachable(session: Session, given: Mapping[str, Any], *, require_enrol
         return
     if federation.outputs.api_url is None:
         raise NotDeployed(
-            "devices and browsers get their work from the API, which is not deployed: deploy the stack EdgetrainEdge"
+            "devices and browsers get their work from the API, which is not deployed",
+            remedy="deploy the stack EdgetrainEdge",
         )
     index = find_index(federation.data, wanted.task) or DataIndex.without_data(wanted.task)
     lack = lack_of_devices(federation.enrolled, federation.tickets, wanted, read_program(federation.models, index)[1])

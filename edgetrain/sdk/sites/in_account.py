@@ -168,7 +168,7 @@ class InAccount:
         found = self._outputs().get(SITE_OUTPUT_PREFIX + name)
         if found is None:
             raise NotDeployed(
-                f"there is no site's stack {self._stack} in {self.connection.account_and_region()}: "
-                f"run {self.how_to_deploy}"
+                f"there is no site's stack {self._stack} in {self.connection.account_and_region()}",
+                remedy=f"run {self.how_to_deploy}",
             )
         return found

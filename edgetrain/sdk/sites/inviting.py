@@ -54,7 +54,9 @@ def invite(
     number = check_invitation(sites, name, account, len(tasks))
     api = session.federation.outputs.api_url
     if api is None:
-        raise NotDeployed("sites get their work from the API, which is not deployed: deploy the stack EdgetrainEdge")
+        raise NotDeployed(
+            "sites get their work from the API, which is not deployed", remedy="deploy the stack EdgetrainEdge"
+        )
     invited = dict(prepare_task(session, task) for task in tasks)
     for task in (task for task, found in invited.items() if found.program is None):
         how = (

@@ -11,7 +11,6 @@ from typing import Any, Final
 from edgetrain.common.array_types import Array
 from edgetrain.common.options import list_texts
 from edgetrain.common.text.brevity import condense
-from edgetrain.common.text.classes import OTHER_CLASSES
 from edgetrain.common.text.option_groups import MEASURING
 from edgetrain.datasets.command_words import format_options
 from edgetrain.datasets.from_options import has_public_values, open_named_data
@@ -22,9 +21,8 @@ from edgetrain.datasets.proposals import WIDE_COLUMNS
 from edgetrain.datasets.task_editing import TaskFile
 from edgetrain.errors import DataFileInvalid, TaskInvalid, UsageError
 from edgetrain.inputs.registry import list_formats
-from edgetrain.inputs.tables.examples import SKIPPED_COLUMN, describe_skipped
-from edgetrain.inputs.tables.values import UNKNOWN_CATEGORIES
-from edgetrain.tasks.base import Task, advise_generating, columns_of
+from edgetrain.notes import find_note, has_code
+from edgetrain.tasks.base import Task, columns_of
 from edgetrain.tasks.files.loading import file_of_task
 from edgetrain.tasks.registry import find_file_in_current_folder, task_names
 
@@ -62,11 +60,10 @@ class TaskData:
         try:
             yield
         except UsageError as error:
-            reason = str(error).removesuffix(f". {advise_generating(self.task)}")
+            contradiction = find_note(error.args[0], "option_of_new_task")
+            is_contradiction = contradiction is not None
+            reason = str(error) if contradiction is None else contradiction.subject
             growth = Growth()
-            is_contradiction = reason != str(error) and reason.startswith(
-                ("--classes", "--bounds", "--keep-column", "--text-column")
-            )
             if is_contradiction or isinstance(error, DataFileInvalid):
                 with suppress(UsageError):  # the first refusal is raised below
                     growth = self.find_growth()
@@ -76,8 +73,8 @@ class TaskData:
 
     def condense_notes(self, notes: Sequence[str], *, is_new: bool) -> list[str]:
         """Return the lines for an import's notes. If the task `is_new`, its left-out columns have just been named."""
-        named = tuple(f"{describe_skipped(name)}:" for name in self._list_known_columns()) if is_new else ()
-        return condense(note for note in notes if not note.startswith(named))
+        named = self._list_known_columns() if is_new else []
+        return condense(note for note in notes if _find_skipped_column(note) not in named)
 
     def note_growth(self, notes: Sequence[str], note: Callable[[str], None]) -> None:
         """Say what is new in accepted data.
@@ -85,9 +82,8 @@ class TaskData:
         They are read again only if their reader's `notes` show that something may be.
         """
         known = (*self._list_known_columns(), *list_texts(self.options.ignore_column)) if notes else ()
-        expected = tuple(f"{describe_skipped(name)}:" for name in known)
-        skipped = any(one.startswith(SKIPPED_COLUMN) and not one.startswith(expected) for one in notes)
-        unknown = any(UNKNOWN_CATEGORIES in one or OTHER_CLASSES in one for one in notes)
+        skipped = {*map(_find_skipped_column, notes)} - {None, *known}
+        unknown = any(has_code(one, "unknown_categories", "other_classes") for one in notes)
         if unknown or (skipped and columns_of(self.task)):
             try:
                 growth = self.find_growth()
@@ -150,6 +146,12 @@ class TaskData:
     def _list_known_columns(self) -> list[str]:
         file = self.file if columns_of(self.task) else None
         return TaskFile(file.read_bytes()).list_known_columns() if file and file.is_file() else []
+
+
+def _find_skipped_column(note: str) -> str | None:
+    """Return the name of the column of which a note says that it was skipped; None for any other note."""
+    skipped = find_note(note, "skipped_column")
+    return None if skipped is None else skipped.subject
 
 
 def describe_growth(growth: Growth) -> str:

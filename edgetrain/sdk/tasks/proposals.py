@@ -175,12 +175,11 @@ def check_learned(task: "Task", options: DataOptions) -> None:
 
 def _check_public_values(task: "Task", public: "PublicValues | None") -> None:
     """Refuse other public values than those from which an existing task was generated or last updated."""
-    from edgetrain.tasks.base import advise_generating
+    from edgetrain.tasks.base import refuse_option_of_new_task
 
     if public is None or not (public.bounds or public.categories):
         return
     if task.task_origin is None or task.task_origin.given != public.checksum:
-        raise UsageError(
-            f"--bounds and --categories are for a new task, and task {task.name} was not generated from these. "
-            f"{advise_generating(task)}"
+        raise refuse_option_of_new_task(
+            task, f"--bounds and --categories are for a new task, and task {task.name} was not generated from these"
         )

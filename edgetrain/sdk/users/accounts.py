@@ -152,7 +152,8 @@ def change_group(sign_in: SignIn, name: str, group: str, *, wanted: bool = True)
     except ClientError as error:
         if code_of(error) == NO_GROUP:
             raise NotDeployed(
-                f"the user pool has no group {group}: deploy this version with `edgetrain up` or `edgetrain deploy`"
+                f"the user pool has no group {group}",
+                remedy="deploy this version with `edgetrain up` or `edgetrain deploy`",
             ) from error
         if code_of(error) != "UserNotFoundException":
             raise

@@ -137,7 +137,11 @@ def connect_sign_in(connection: Connection) -> SignIn:
     """
     flat = read_outputs(connection)
     require(
-        flat, ("UserPoolId", "SignInUrl", "ApiId", "AuthorizerId", "WebUrl"), "the API and its sign-in are", connection
+        flat,
+        ("UserPoolId", "SignInUrl", "ApiId", "AuthorizerId", "WebUrl"),
+        "the API and its sign-in are",
+        connection,
+        pronoun="them",
     )
     return SignIn(
         pool_id=flat["UserPoolId"],

@@ -83,6 +83,9 @@ class Signals:
         fleet = judge_fleet(watches, read_reference(self.models, due.task, due.version))
         changed = [(names[source], drift) for source in fleet.changed if (drift := watches[source].drift)]
         changed.sort(key=lambda one: (not one[1].is_faulty, -measure_change(one[1]), one[0]))
+        only_device = None
+        if due.place != "endpoint" and len(names) == 1:
+            (only_device,) = names.values()
         return DriftPoint(
             at=self.now.isoformat(timespec="seconds"),
             version=due.version,
@@ -92,6 +95,7 @@ class Signals:
             sources=len(watches),
             changed=len(changed),
             devices=tuple(name for name, _ in changed[:MAX_NAMED_DEVICES] if name != ENDPOINT),
+            only_device=only_device,
             is_alarming=fleet.is_alarming,
             summary=describe_fleet(due.place, fleet, list(names.values()), changed),
         )

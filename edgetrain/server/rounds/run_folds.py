@@ -11,7 +11,6 @@ from edgetrain import limits
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import ClientData, EvaluatedRound, RunRecord, TaskSpec
 from edgetrain.contracts.assessment import AnswerResults, Assessment
-from edgetrain.contracts.datasets import KNOWN_CLIENTS
 from edgetrain.contracts.learners import Linear
 from edgetrain.contracts.results import add_caveats
 from edgetrain.inputs.declarations import find_encoding_settings
@@ -20,6 +19,7 @@ from edgetrain.models.runtime.metrics.naive_answers import compute_naive_answers
 from edgetrain.models.runtime.own_data import as_array
 from edgetrain.models.runtime.programs import Program
 from edgetrain.models.runtime.training_program import TrainingProgram
+from edgetrain.notes import has_code
 from edgetrain.server.rounds.run_quality import read_published_weights
 from edgetrain.server.rounds.shared import ClientSessions, RoundStores, read_run_index
 from edgetrain.server.rounds.train_client import read_client_examples
@@ -63,7 +63,7 @@ def add_new_clients(
         new = _measure_folds(stores, sessions, program, run, last, check_time)
     except _NoFolds as reason:
         return add_caveats(known, [f"This run has no folds of clients, because {reason}."])
-    caveats = tuple(one for one in known.caveats if one != KNOWN_CLIENTS)
+    caveats = tuple(one for one in known.caveats if not has_code(one, "known_clients"))
     return known.model_copy(update={"new_clients": new, "caveats": caveats})
 
 

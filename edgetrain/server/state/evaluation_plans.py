@@ -10,6 +10,7 @@ from edgetrain.common.decisions import move_thresholds
 from edgetrain.common.text.names import listed
 from edgetrain.contracts import Manifest, ProgramPointer, TaskSpec
 from edgetrain.contracts.evaluations import OWN_TEST_SET
+from edgetrain.contracts.note_codes import collect_codes
 from edgetrain.contracts.records import MeasuredAs
 from edgetrain.errors import InvalidRunInput
 from edgetrain.inputs.declarations import find_encoding_settings
@@ -85,7 +86,8 @@ def _choose_program(
         has_other_rows = (
             classes.removed or cuts_otherwise or (inputs is not None and (doubts or not inputs.keeps_test_rows))
         )
-        measured_as = MeasuredAs(model="own_program", caveats=(OWN_TEST_SET,) if has_other_rows else ())
+        own_caveats = (OWN_TEST_SET,) if has_other_rows else ()
+        measured_as = MeasuredAs(model="own_program", caveats=own_caveats, caveat_codes=collect_codes(own_caveats))
         return EvaluationPlan(ProgramPointer(task=base.task, program_id=program_id, files=base.files), own, measured_as)
     raise InvalidRunInput(f"base_version is {base.version}: {loss}: restore the task's file and build it, {ON_FILES}")
 

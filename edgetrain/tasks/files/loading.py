@@ -288,7 +288,8 @@ def _checked(kind: type[Task], where: str) -> Task:
     _record_input_kind(kind, where)
     complaint = complaint_about(kind)
     if complaint is not None:
-        raise TaskInvalid(": ".join(filter(None, (where, of_class(kind).removeprefix(" of "), complaint))))
+        named = subject_of(kind) if of_class(kind) else ""  # a short file has no class that could be named
+        raise TaskInvalid(": ".join(filter(None, (where, named, complaint))))
     try:
         task = kind()
     except Exception as error:

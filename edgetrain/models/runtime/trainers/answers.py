@@ -191,10 +191,11 @@ def _of_choices(spec: TaskSpec, chosen: Array, *, for_loss: bool) -> Array:
     """Return logits whose choices are these classes or labels."""
     computed = [name for name in spec.metrics if name not in spec.own_metrics]
     needing = [name for name in computed if SHORT_METRICS.get(name, name) not in OF_CHOICES]
-    if for_loss:
+    remedy = ""
+    if for_loss and not needing:
         needing.append("the loss")
+        remedy = ", or the loss from `evaluate`"
     if needing:
-        remedy = ", or the loss from `evaluate`" if needing[0] == "the loss" else ""
         raise Misused(
             f"predict returns whole numbers, from which {needing[0]} does not follow: "
             f"expected probabilities, such as those of predict_proba{remedy}"

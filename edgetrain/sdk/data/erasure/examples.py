@@ -10,7 +10,8 @@ from collections.abc import Iterable, Sequence
 from edgetrain import keys
 from edgetrain.contracts import DataIndex
 from edgetrain.contracts.single_examples import drop_examples
-from edgetrain.inputs.tables.columns import UNMARKED_GAPS
+from edgetrain.inputs.tables.columns import describe_unmarked_gaps
+from edgetrain.notes import has_code
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.erasure.successors import has_client, store_successor
 from edgetrain.sdk.data.task_data import make_current
@@ -62,10 +63,10 @@ def delete_notes(data: ObjectStore, task: str, client: str) -> None:
     """
     for index in read_indexes(data, task):
         named = {*index.erased, *index.source.get("erased", ()), *re.findall(r"[\w-]+", " ".join(index.notes))}
-        has_unmarked_gaps = any(UNMARKED_GAPS in note for note in index.notes)
-        kept = (f"Some gaps {UNMARKED_GAPS}",) if has_unmarked_gaps else ()  # comparisons need it
+        has_unmarked_gaps = any(has_code(note, "unmarked_gaps") for note in index.read_notes())
+        kept = (describe_unmarked_gaps("Some gaps"),) if has_unmarked_gaps else ()  # comparisons need it
         if index.notes != kept and client in named:
-            replace_index(data, index.model_copy(update={"notes": kept}))
+            replace_index(data, index.with_notes(kept))
         data.delete([one for one in data.versions(keys.dataset_index(task, index.dataset_id)) if not one.is_latest])
 
 

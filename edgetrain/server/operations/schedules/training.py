@@ -2,12 +2,11 @@
 
 import json
 from datetime import datetime
-from typing import Final
 
 from edgetrain import keys
 from edgetrain.contracts import DataIndex, EvaluatedRound, RunRow, ScoredModel, TrainingOutcome, TrainingRecord
 from edgetrain.contracts.schedules import Attempt, TaskSchedule
-from edgetrain.contracts.sites.answers import REFUSALS
+from edgetrain.contracts.sites.answers import names_refusal
 from edgetrain.errors import PrivacyBudgetSpent
 from edgetrain.federated.fleet.stage_plans import format_stage_options
 from edgetrain.models.evaluation.yardsticks import count_imported, make_yardstick, raise_yardstick
@@ -21,13 +20,11 @@ from edgetrain.server.state.schedules import get_epsilon
 from edgetrain.storage.base import find_record, read_record
 from edgetrain.storage.executions import Execution
 
-SITE_BUDGET_SPENT: Final = REFUSALS["budget"]
-
 
 def end_failed(attempt: Attempt, execution: Execution) -> Attempt:
     """End an attempt whose own execution has not succeeded. The budget of a task or a site may have refused it."""
     why = explain_failure(execution)
-    is_spent = execution.error == PrivacyBudgetSpent.__name__ or SITE_BUDGET_SPENT in why
+    is_spent = execution.error == PrivacyBudgetSpent.__name__ or names_refusal(why, "budget")
     return attempt.end("budget_spent" if is_spent else "failed", why)
 
 

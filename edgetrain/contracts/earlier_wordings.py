@@ -1,0 +1,43 @@
+"""Recognise the sentences that releases up to 0.7 have stored without a code (ADR 28).
+
+These wordings are frozen: they describe records that exist. Do not change one when you reword today's sentence, and
+do not build today's sentence from it.
+"""
+
+import re
+from typing import Final
+
+from edgetrain.notes import Note, NoteCode
+
+#: The first pattern that is found in a sentence gives its code.
+EARLIER_NOTES: Final[tuple[tuple[str, NoteCode], ...]] = (
+    (r"are filled, but the task has no input that marks them", "unmarked_gaps"),
+    (r"^Skipped the column (?P<subject>.*?), which the task does not use: ", "skipped_column"),
+    (r"^Skipped the column (?P<subject>.*?): ", "skipped_column"),
+    (r"^Categories of (?P<subject>.*?) that the task does not know count as none of its own", "unknown_categories"),
+    (r"of classes that the task does not have", "other_classes"),
+    (r"^Examples of earlier imports stay in the training or the test set", "sides_kept"),
+    (r"^Owners chose test examples for an earlier version's columns and classes", "own_test_set"),
+)
+#: In the `audience` of a run's promotion. No site's name has a full stop.
+EARLIER_SITE_NAMES: Final = r"was trained at the sites [^.]*"
+
+
+def recognise_earlier_note(sentence: str) -> str:
+    """Return a stored note or caveat with the code that it would get today; unchanged if it would get none."""
+    for pattern, code in EARLIER_NOTES:
+        if found := re.search(pattern, sentence, re.DOTALL):
+            return Note(sentence, code, subject=found.groupdict().get("subject", ""))
+    return sentence
+
+
+def anonymize_earlier_audience(audience: str | None) -> str | None:
+    """Remove the names of sites from the `audience` of a promotion that has no `anonymous_audience`."""
+    if audience is None:
+        return None
+    return re.sub(EARLIER_SITE_NAMES, "was trained at sites", audience)
+
+
+def is_earlier_summary_about(summary: str, device: str) -> bool:
+    """Return whether the summary of a judgement of drift that has no `only_device` is about this device."""
+    return summary.startswith(f"Device {device} ")
