@@ -103,6 +103,7 @@ MOVED: Final = {
     "edgetrain.sdk.reporter": "edgetrain.common.reporter",
     "edgetrain.sdk.tasks.editing": "edgetrain.datasets.task_editing",
     "edgetrain.sdk.tasks.with_trees": "edgetrain.datasets.tables.with_trees",
+    "edgetrain.server.live_comparison": "edgetrain.server.comparison.on_test_set",
     "edgetrain.server.operations.schedules.places": "edgetrain.server.validation.places",
     "edgetrain.site": "edgetrain.clients.site",
     "edgetrain.stores": "edgetrain.server.state",
@@ -112,7 +113,7 @@ MOVED: Final = {
     "edgetrain.stores.executions": "edgetrain.storage.executions",
     "edgetrain.stores.failures": "edgetrain.storage.failures",
     "edgetrain.stores.folder": "edgetrain.storage.folder",
-    "edgetrain.stores.live_comparison": "edgetrain.server.live_comparison",
+    "edgetrain.stores.live_comparison": "edgetrain.server.comparison.on_test_set",
     "edgetrain.stores.packed_folder": "edgetrain.storage.packed_folder",
     "edgetrain.stores.packed_lists": "edgetrain.storage.packed_lists",
     "edgetrain.stores.parts": "edgetrain.storage.parts",
@@ -191,7 +192,10 @@ SPLIT: Final = {
     ),
 }
 #: A module -> earlier name -> today's name, for what the copies of an earlier release's application use.
-RENAMED: Final = {"edgetrain.limits": {"LAMBDA_LEAST_MEMORY_MB": "LAMBDA_MIN_MEMORY_MB"}}
+RENAMED: Final = {
+    "edgetrain.deployment.constructs.storage": {"Stores": "StorageResources"},
+    "edgetrain.limits": {"LAMBDA_LEAST_MEMORY_MB": "LAMBDA_MIN_MEMORY_MB"},
+}
 
 
 def find_current_name(name: str, moved: Mapping[str, str] = MOVED) -> str | None:

@@ -441,7 +441,7 @@ class TaskSpec(Contract):
             return self.model_copy(update={"weights": (sums,), "statistics": ()})
         further = tuple(
             TensorSpec(name=group + AUXILIARY + tensor.name, shape=tensor.shape)
-            for group, shape in sorted(settings.further.items())
+            for group, shape in sorted(settings.auxiliary_groups.items())
             for tensor in (self.learned if shape == "weights" else [TensorSpec(name=ONLY, shape=shape)])
         )
         if not further:

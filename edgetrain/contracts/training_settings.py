@@ -121,8 +121,8 @@ class ClientSettings(OptimizerSettings):
     tunable: OwnValues | None = optional("Values of the settings that a trainer declares (docs/own_trainer.md).")
 
     @property
-    def further(self) -> Mapping[str, GroupShape]:
-        """Return the groups of auxiliary tensors that the global model and an update have."""
+    def auxiliary_groups(self) -> Mapping[str, GroupShape]:
+        """Return the groups of tensors that travel with the weights in the global model and in each update."""
         if self.shared_moments:
             return {ADAM: "weights"}
         if self.scaling is not None:
@@ -148,13 +148,16 @@ class ClientSettings(OptimizerSettings):
 
     @model_validator(mode="after")
     def _has_its_steps(self) -> Self:
-        if self.without_steps is not None:
-            raise ValueError(self.without_steps)
+        problem = self.explain_missing_steps()
+        if problem is not None:
+            raise ValueError(problem)
         return self
 
-    @property
-    def without_steps(self) -> str | None:
-        """Return a sentence if the settings have `example_privacy`, but do not determine its privacy loss."""
+    def explain_missing_steps(self) -> str | None:
+        """Return an error message if DP-SGD has no fixed number of steps, and otherwise None.
+
+        The privacy loss is computed from the steps, so they must not depend on how many examples a client has.
+        """
         if self.example_privacy is None or (self.steps is not None and not self.full_batch):
             return None
         return "example_privacy is set: expected a number of steps, and no full_batch"
@@ -183,14 +186,32 @@ class ClientSettings(OptimizerSettings):
             name: default if getattr(self, name) is None else getattr(self, name) for name, default in defaults.items()
         }
 
-    @property
-    def unusable(self) -> str | None:
-        """Return a sentence about a setting that the optimiser would ignore, or None."""
+    def explain_ignored_setting(self) -> str | None:
+        """Return an error message if the optimiser would ignore one of the settings, and otherwise None."""
         for name in OptimizerSettings.model_fields:
             if getattr(self, name) is not None and name not in OPTIMIZERS[self.optimizer]:
                 owners = " or ".join(optimizer for optimizer, own in OPTIMIZERS.items() if name in own)
                 return f"{name} is set, and the optimizer is {self.optimizer}: expected the optimizer {owners}"
-        return "nesterov is true: expected a momentum, too" if self.nesterov and not self.momentum else None
+        if self.nesterov and not self.momentum:
+            return "nesterov is true: expected a momentum, too"
+        return None
+
+    # Users' programs may read the next three properties, so they stay.
+
+    @property
+    def further(self) -> Mapping[str, GroupShape]:
+        """Another name for `auxiliary_groups`."""
+        return self.auxiliary_groups
+
+    @property
+    def without_steps(self) -> str | None:
+        """The result of `explain_missing_steps()`."""
+        return self.explain_missing_steps()
+
+    @property
+    def unusable(self) -> str | None:
+        """The result of `explain_ignored_setting()`."""
+        return self.explain_ignored_setting()
 
 
 class FedSgd(Contract):

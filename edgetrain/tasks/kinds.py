@@ -97,8 +97,8 @@ def complaint_about(task: Any) -> str | None:
         return f"loss is {task.loss!r}: expected a function, or a loss of Keras: {of_keras}"
     if loss == OWN and not is_stated(task, "kind") and _name_of_object(task.loss) is None:
         return 'loss is a function: expected kind as well, such as kind = "regression", to define the labels'
-    if task.client.unusable is not None:
-        return f"client: {task.client.unusable}"
+    if (problem := task.client.explain_ignored_setting()) is not None:
+        return f"client: {problem}"
     if task.average_boxes and task.kind != "detection":
         return "average_boxes is True: expected it only for a detector"
     if isinstance(task.label_scale, LabelScale) and loss != "mean_squared_error":

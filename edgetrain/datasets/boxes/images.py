@@ -153,7 +153,7 @@ class ImageSource(ClientSource):
         self._owner = owner
         self._decoded = decoded
         self._named: dict[str, str] = {}
-        self._pool = ThreadPoolExecutor(usable_cores(THREADS), thread_name_prefix="pictures")
+        self._pool = ThreadPoolExecutor(usable_cores(THREADS), thread_name_prefix="images")
 
     def fit(self, task: Task, model: str | None = None) -> Task:
         """See `ClientSource`. The task gets room for the objects of the fullest image,

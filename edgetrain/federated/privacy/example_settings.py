@@ -58,8 +58,8 @@ def find_dp_sgd_obstacle(spec: TaskSpec, settings: ClientSettings) -> str | None
     """
     if settings.example_privacy is None:
         return None
-    if settings.without_steps is not None:
-        return settings.without_steps
+    if (problem := settings.explain_missing_steps()) is not None:
+        return problem
     if settings.strategy is not None and settings.strategy.trainings > 1:
         return "example_privacy accounts for one training in a round: expected a strategy that trains once"
     return find_task_obstacle(spec)

@@ -87,7 +87,7 @@ def run_client_side(
         group: {name: base[group + AUXILIARY + name] for name in learned}
         if shape == "weights"
         else base[group + AUXILIARY + ONLY]
-        for group, shape in terms.settings.further.items()
+        for group, shape in terms.settings.auxiliary_groups.items()
     }
     own = {name: values.copy() for name, values in state.items()}
     work = Work(terms.round, assignment.client, examples, terms.settings, weights, learned, received, own, train)

@@ -64,7 +64,7 @@ class DetectionApi:
         min_score: float | None = None,
         max_detections: int | None = None,
     ) -> DetectionsDocument:
-        """Detect objects in an image. `body` is the file, `picture` the decoded image.
+        """Detect objects in an image. `body` is the file, `image` the decoded image.
 
         Raises:
             ApiRefused: the request, or its token, was refused.

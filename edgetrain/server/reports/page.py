@@ -60,7 +60,7 @@ def report(
 ) -> str:
     """Return the file's text. All names and texts from outside are escaped.
 
-    `pictures` are the inputs of the worst examples. Without them, it is a report to store:
+    `images` are the inputs of the worst examples. Without them, it is a report to store:
     it has nothing that an erasure must remove.
     `notes` are those of the import, which a private run's report leaves out.
     """

@@ -177,7 +177,11 @@ def _read_version_weights(stores: RoundStores, run: RunRecord, last: EvaluatedRo
     """
     body = read_verified(stores.runs, last.closed.next.key, last.closed.next.sha256)
     if last.statistics is None:
-        return encode(drop_auxiliary_tensors(decode_as_views(body))) if run.client.further or run.learner else body
+        return (
+            encode(drop_auxiliary_tensors(decode_as_views(body)))
+            if run.client.auxiliary_groups or run.learner
+            else body
+        )
     return encode(
         drop_auxiliary_tensors(decode_as_views(body))
         | decode_as_views(read_verified(stores.runs, last.statistics.key, last.statistics.sha256))
@@ -208,7 +212,7 @@ def _build_version_files(
         spec.program_file: read_built(spec.program_file),
         keys.SPEC_FILE: spec_body,
     }
-    if spec.frozen or run.learner or run.client.further or last.statistics is not None:
+    if spec.frozen or run.learner or run.client.auxiliary_groups or last.statistics is not None:
         files[keys.WEIGHTS_FILE] = weights = _read_version_weights(stores, run, last)
     if spec.has_model_file:
         if spec.learner is not None and isinstance(learner := create_learner(spec), StandaloneLearner):

@@ -211,7 +211,7 @@ def _make_initial_model(stores: RoundStores, record: RunRecord, sha256: str | No
     """
     measured = None if record.measured_as is None else record.measured_as.model
     is_carried = bool(record.carried) or measured == "carried"
-    if measured == "export" or not (is_carried or record.client.further):
+    if measured == "export" or not (is_carried or record.client.auxiliary_groups):
         return None
     # Imported here, so that other runs start without NumPy.
     from edgetrain.federated.auxiliary_tensors import make_first_global_model
@@ -228,7 +228,9 @@ def _make_initial_model(stores: RoundStores, record: RunRecord, sha256: str | No
     else:
         source = locate_first_weights(record)
         body = stores.models.get(source) if sha256 is None else read_verified(stores.models, source, sha256)
-    return make_first_global_model(body, read_exchanged_spec(stores, record)) if record.client.further else body
+    return (
+        make_first_global_model(body, read_exchanged_spec(stores, record)) if record.client.auxiliary_groups else body
+    )
 
 
 def _take_over_run(execution_arn: str, rounds: int, row: RunRow) -> RunRow:

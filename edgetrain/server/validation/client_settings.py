@@ -45,8 +45,8 @@ def settings_of_run(run_input: RunInput, spec: TaskSpec, code: bytes) -> ClientS
             )
     if run_input.client.shared_moments and client.optimizer != "adam":
         raise InvalidRunInput(f"client.shared_moments is true: expected client.optimizer adam, not {client.optimizer}")
-    if client.unusable is not None:
-        raise InvalidRunInput(f"client.{client.unusable}")
+    if (problem := client.explain_ignored_setting()) is not None:
+        raise InvalidRunInput(f"client.{problem}")
     if client.strategy is not None:
         raise InvalidRunInput(
             f"task {spec.task!r} has a strategy in its client settings: remove it there, and give it to the run"

@@ -152,7 +152,7 @@ def server_mb(spec: TaskSpec, client: ClientSettings) -> int:
     and evaluating the engine's weights.
     A trainer's weights without auxiliary tensors are only copied, in parts.
     """
-    if spec.trainer is not None and not spec.frozen and not client.further:
+    if spec.trainer is not None and not spec.frozen and not client.auxiliary_groups:
         return RUNTIME_MB
     copies = 2 if spec.frozen else 1 if spec.trainer is None else 0
     return _megabytes(spec, 1 + _auxiliary_share(spec, client) + copies)
@@ -190,7 +190,7 @@ def _auxiliary_copies(run_input: RunInput, spec: TaskSpec, client: ClientSetting
 
 def _auxiliary_share(spec: TaskSpec, client: ClientSettings) -> float:
     """Return the size of the auxiliary tensors, in copies of the model."""
-    return spec.exchanged(client).parameters / max(1, spec.parameters) - 1 if client.further else 0
+    return spec.exchanged(client).parameters / max(1, spec.parameters) - 1 if client.auxiliary_groups else 0
 
 
 def _megabytes(spec: TaskSpec, copies: float) -> int:

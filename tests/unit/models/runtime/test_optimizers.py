@@ -80,10 +80,10 @@ def test_a_run_keeps_the_settings_that_it_leaves_out_unless_they_are_for_another
     task = ClientSettings(momentum=0.9, nesterov=True, weight_decay=0.1)
     assert ClientOverrides(learning_rate=0.5).over(task).of_optimizer == task.of_optimizer
     adam = ClientOverrides(optimizer="adam").over(task)
-    assert (adam.momentum, adam.nesterov, adam.weight_decay, adam.unusable) == (None, None, 0.1, None)
-    assert ClientOverrides(momentum=0).over(task).unusable is None
-    assert "expected the optimizer sgd or rmsprop" in ClientOverrides(momentum=0.5).over(adam).unusable
-    assert "expected a momentum" in ClientSettings(nesterov=True).unusable
+    assert (adam.momentum, adam.nesterov, adam.weight_decay, adam.explain_ignored_setting()) == (None, None, 0.1, None)
+    assert ClientOverrides(momentum=0).over(task).explain_ignored_setting() is None
+    assert "expected the optimizer sgd or rmsprop" in ClientOverrides(momentum=0.5).over(adam).explain_ignored_setting()
+    assert "expected a momentum" in ClientSettings(nesterov=True).explain_ignored_setting()
 
 
 def test_a_training_does_not_depend_on_the_programs_earlier_ones(network, examples):
@@ -97,3 +97,11 @@ def test_a_training_does_not_depend_on_the_programs_earlier_ones(network, exampl
             for program in (used, TrainingProgram(network.program, network.spec))
         )
         assert all(np.array_equal(first[name], second[name]) for name in base)
+
+
+def test_the_earlier_names_of_the_settings_give_the_same_answers():
+    settings = ClientSettings(optimizer="adam", shared_moments=True).model_copy(update={"momentum": 0.5})
+    assert settings.further == settings.auxiliary_groups != {}
+    assert settings.unusable == settings.explain_ignored_setting() is not None
+    private = settings.model_copy(update={"example_privacy": object()})
+    assert private.without_steps == private.explain_missing_steps() is not None
