@@ -11,7 +11,7 @@ VERDICTS: Final = (
     "models/evaluation/",
     "contracts/datasets.py",
     "sdk/data/side_history.py",
-    "server/live_comparison.py",
+    "server/comparison/",
 )
 IN_CLOUD: Final = "integration/cli/test_advice.py::"
 #: A test below `tests/` -> the advice of `list_advice` that it follows with success.
@@ -37,9 +37,9 @@ FOLLOWED: Final = {
         "assessments.py: --ahead 1h",
         "assessments.py: evaluate",
         "comparison.py: evaluate",
-        "comparison.py: models promote {} --version {}",
         "datasets.py: --test-clients 0.2",
-        "live_comparison.py: evaluate --data",
+        "decision.py: models promote {} --version {}",
+        "on_test_set.py: evaluate --data",
         "side_history.py: evaluate --data",
     ),
     "integration/cli/test_thresholds.py::test_from_the_table_to_a_live_version_with_another_threshold": (

@@ -58,7 +58,7 @@ from edgetrain.server.api.devices.get_site_work import get_site_work
 from edgetrain.server.api.http import Request
 from edgetrain.server.api.rounds.contributions import Rounds
 from edgetrain.server.comparison.evidence import read_live_terms
-from edgetrain.server.live_comparison import fetch_files
+from edgetrain.server.comparison.on_test_set import fetch_files
 from edgetrain.server.rounds.aggregate_tile import aggregate_tile
 from edgetrain.server.rounds.close_round import close_round
 from edgetrain.server.rounds.evaluate_model import evaluate_model

@@ -1,12 +1,13 @@
 """Compare a version with the one that it would replace.
 
-Runs, trainings, promotions and roll-outs all decide by `is_worse`.
+These comparisons are shown to people. Whether a version goes live is decided in `server/comparison/gate.py`, which
+shares `is_worse` and `allows_change` with them.
 """
 
 from collections.abc import Mapping, Sequence
-from typing import Final, NamedTuple
+from typing import Final
 
-from edgetrain.common.text.figures import format_apart, format_decimal, name_metric
+from edgetrain.common.text.figures import format_apart, name_metric
 from edgetrain.common.text.names import listed
 from edgetrain.contracts import AT_SITES, Manifest, metric_of
 from edgetrain.contracts.metrics import TEST_PART, choose_shared_score
@@ -29,73 +30,13 @@ def is_worse(metric: str, new: float, old: float, margin: float = 0) -> bool:
     return metric_of(metric).worsening(new, old) > margin + ROUNDING
 
 
-class Decision(NamedTuple):
-    """Whether a model goes live by itself, and why.
-    With `needs_person` it does not, although it was not found worse.
-    """
-
-    is_good_enough: bool
-    why: str
-    needs_person: bool = False
-    #: What to do before another training, if the reason shows that.
-    remedy: str = ""
-
-    def explain(self, task: str, version: int) -> str:
-        """Return the reason, with the command that promotes the version if a person has to decide."""
-        if not self.needs_person:
-            return self.why
-        return f"{self.why}. To promote it, run `edgetrain models promote {task} --version {version}`"
-
-
-def decide_promotion(
-    metric: str,
-    metrics: Metrics,
-    live: Manifest | None,
-    live_metrics: Metrics | str,
-    margin: float,
-    caveats: Sequence[str] = (),
-    *,
-    change: InterfaceChange | None = None,
-    is_accepted: bool | None = None,
-) -> Decision:
-    """Decide whether the model of a run or a training goes live, however that was started.
-
-    `live_metrics` is the reason if the live version could not be measured.
-    `caveats` say why a comparison may be unfair.
-    `is_accepted` is the user's answer to a `change` of interface, if there is one.
-    """
-    from edgetrain.models.detection.baselines import worse_than_constant  # here, so that routes start without NumPy
-
-    if (worse := worse_than_constant(dict(metrics))) is not None:
-        return Decision(is_good_enough=False, why=worse)
-    score = f"{metric} is {format_decimal(metrics[metric])}" if metric in metrics else "no score was measured"
-    if live is None:
-        return Decision(is_good_enough=True, why=f"{score}, and there was no live version")
-    named = "" if change is None else f". {change.summary.removesuffix('.')}"
-    if not isinstance(live_metrics, str) and not (metric in metrics and metric in live_metrics):
-        live_metrics = explain_missing_score(metrics, live_metrics)
-    if isinstance(live_metrics, str):
-        why = f"{score}; version {live.version} cannot be compared, because {live_metrics}{named}"
-        return Decision(is_good_enough=False, why=why, needs_person=True)
-    old = live_metrics[metric]
-    is_good_enough = not is_worse(metric, metrics[metric], old, margin)
-    result = "no worse" if is_good_enough else "worse"
-    if margin:
-        most = f"{100 * margin:g} %" if metric_of(metric).is_error else f"{margin:g}"
-        result = f"{'within' if is_good_enough else 'below'} the margin of {most}"
-    remarks = filter(None, (explain_score(metric, metrics), *caveats))
-    doubts = "".join(f". {remark.removesuffix('.')}" for remark in remarks)
-    why = f"{score}, compared with {format_decimal(old)} for version {live.version}: {result}{doubts}{named}"
-    if is_good_enough and not allows_change(change, is_accepted=is_accepted):
-        return Decision(
-            is_good_enough=False, why=f"its change of interface was not confirmed. Its {why}", needs_person=True
-        )
-    return Decision(is_good_enough, why)
-
-
 def allows_change(change: InterfaceChange | None, *, is_accepted: bool | None) -> bool:
     """Return whether a change of interface may go live by itself. Without an answer, it may if it refuses no input."""
-    return change is None or (not change.refuses_input if is_accepted is None else is_accepted)
+    if change is None:
+        return True
+    if is_accepted is None:
+        return not change.refuses_input
+    return is_accepted
 
 
 def find_test_data(manifest: Manifest) -> str | None:

@@ -41,7 +41,7 @@ def compare_on_same_data(
         return published
     try:
         with quiet():  # LiteRT prints a greeting
-            from edgetrain.server.live_comparison import measure_both
+            from edgetrain.server.comparison.on_test_set import measure_both
 
             of_owner, measured = measure_both(federation.models, owner, other, examples, index)
     except (DataInvalid, ObjectNotFound) as error:  # a damaged version must not prevent its own replacement

@@ -20,11 +20,11 @@ from edgetrain.contracts.detectors import DOUBT_SCORE
 from edgetrain.contracts.drift import Reference
 from edgetrain.contracts.tasks import Thresholds
 from edgetrain.federated.privacy.budgets import INSTEAD_OF_CENTRAL, refuse_without_privacy
-from edgetrain.models.evaluation.comparison import Decision
 from edgetrain.models.evaluation.kept_thresholds import make_threshold_lineage, set_thresholds
 from edgetrain.models.inference.raw_inputs import complete_spec, name_reference_columns
 from edgetrain.server.central.ending import AWAITS_STAGES
 from edgetrain.server.central.trained import read_training, unpacked
+from edgetrain.server.comparison.decision import add_promotion_command
 from edgetrain.server.rounds.shared import Clock, RoundStores
 from edgetrain.server.state.threshold_versions import drop_answer_counts
 from edgetrain.storage.base import parse_record, read_record, write_record
@@ -69,16 +69,20 @@ def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Cloc
     )
     write_record(stores.models, keys.model_file(training.task, version, keys.MANIFEST_FILE), manifest)
     stores.measures.add("RegisterModelRegistered")
-    decision = Decision(scored.is_good_enough, scored.why, scored.needs_person)
+    goes_live = scored.is_good_enough
+    why = scored.why
     terms = training.input.release_terms
-    if decision.is_good_enough and terms is not None and terms.has_stages:
-        decision = Decision(is_good_enough=False, why=f"{AWAITS_STAGES}. Its {scored.why}")
+    if scored.needs_person:
+        why = add_promotion_command(why, training.task, version)
+    elif goes_live and terms is not None and terms.has_stages:  # its schedule promotes it after the last stage
+        goes_live = False
+        why = f"{AWAITS_STAGES}. Its {why}"
     return RegisteredModel(
         training_id=training.training_id,
         task=training.task,
         version=version,
-        is_good_enough=decision.is_good_enough,
-        why=decision.explain(training.task, version),
+        is_good_enough=goes_live,
+        why=why,
     )
 
 

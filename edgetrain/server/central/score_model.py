@@ -1,6 +1,4 @@
-"""ScoreModel: measure the new model and the live version on the same test set,
-and decide whether the new one may replace it.
-"""
+"""ScoreModel: measure the new model and the live version on the same test set, and store the gate's decision."""
 
 import time
 
@@ -16,14 +14,12 @@ from edgetrain.contracts import (
     TrainingRecord,
     TrainingRequest,
 )
-from edgetrain.contracts.probabilities import name_thresholds
 from edgetrain.contracts.quality import Quality
-from edgetrain.contracts.results import add_caveats
+from edgetrain.contracts.results import ModelResults, add_caveats
 from edgetrain.errors import ObjectNotFound
 from edgetrain.federated import weights
 from edgetrain.models.detection.baselines import constant_metrics
 from edgetrain.models.detection.findings import findings_in, worst_images
-from edgetrain.models.evaluation.comparison import Decision, decide_promotion
 from edgetrain.models.evaluation.kept_thresholds import (
     KeptThresholds,
     choose_predecessor,
@@ -31,14 +27,11 @@ from edgetrain.models.evaluation.kept_thresholds import (
     set_thresholds,
 )
 from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
-from edgetrain.models.evaluation.threshold_changes import list_promotion_remarks
-from edgetrain.models.evaluation.trust import Candidate, decide_release
-from edgetrain.models.evaluation.verdicts import verdict_of
-from edgetrain.models.evaluation.yardsticks import count_imported, make_yardstick
 from edgetrain.models.inference.raw_inputs import complete_spec
 from edgetrain.models.runtime.frozen import Measured, measure
 from edgetrain.server.central.trained import read_training, unpacked
-from edgetrain.server.live_comparison import measure_live
+from edgetrain.server.comparison.central_trainings import MeasuredModel, judge_training
+from edgetrain.server.comparison.on_test_set import measure_live
 from edgetrain.server.rounds.shared import RoundStores
 from edgetrain.server.state.threshold_versions import read_own_spec
 from edgetrain.server.state.version_interfaces import find_change, find_live
@@ -46,20 +39,20 @@ from edgetrain.storage.base import find_record, read_record, read_verified, writ
 
 
 def score_model(stores: RoundStores, request: TrainingRequest) -> TrainingRequest:
-    """Write the metrics and the result of `decide_promotion`, or for a schedule that of `decide_release`, once."""
+    """Write the metrics and the decision to `scored.json`. A repeated call keeps the first, and measures nothing."""
     training = read_training(stores, request.training_id)
     key = keys.training_file(training.training_id, keys.SCORED_FILE)
     try:
         read_record(stores.runs, key, ScoredModel)
     except ObjectNotFound:
-        write_record(stores.runs, key, _scored(stores, training))
+        write_record(stores.runs, key, _measure_and_judge(stores, training))
     return request
 
 
-def _scored(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
+def _measure_and_judge(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
     deadline = time.monotonic() + limits.MAX_BATCH_SECONDS
     index = read_record(stores.data, keys.dataset_index(training.task, training.dataset_id), DataIndex)
-    x, y = _examples(stores, index.test)
+    x, y = _read_examples(stores, index.test)
     with unpacked(stores, training) as trained:
         spec = TaskSpec.model_validate_json((trained.folder / keys.SPEC_FILE).read_bytes())
         spec = complete_spec(spec, index)
@@ -67,48 +60,33 @@ def _scored(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
         spec = set_thresholds(spec, kept.thresholds)
         measured = measure(trained.folder, spec, x, y, index.test_row_clients, None, index.test_row_owners)
         is_detector = spec.kind == "detection"
+        # People correct a detector by its worst images, so these come from the validation set if there is one. The
+        # test set then stays untouched.
         shown = measured
         objects = y
         if is_detector and index.validation is not None:
-            images, objects = _examples(stores, index.validation)
+            images, objects = _read_examples(stores, index.validation)
             shown = measure(trained.folder, spec, images, objects)
         live = find_live(stores.models, training.task)
-        of_live = measure_live(stores.models, live, trained.folder, spec, x, y, index, deadline)
-    metrics = measured.metrics | (constant_metrics(y, spec.labels) if is_detector else {})
+        live_result = measure_live(stores.models, live, trained.folder, spec, x, y, index, deadline)
+    quality: ModelResults | None = None
+    if is_detector:
+        metrics = measured.metrics | constant_metrics(y, spec.labels)
+        # A detector may also have learned from feedback, so the import does not show which classes it lacks.
+        quality = name_lacking_classes(_make_quality(trained.listed, spec, measured, y, index), spec.labels, ())
+    else:
+        metrics = measured.metrics
+        if measured.assessment is not None:
+            quality = name_lacking_classes(measured.assessment, spec.labels, index.untrained)
     change = find_change(stores.models.get, spec, live)
-    on_thresholds = list_promotion_remarks(name_thresholds(spec.labels, spec.thresholds), None, live, change)
-    decision = decide_promotion(
-        spec.score,
-        metrics,
-        live,
-        of_live.obstacle or of_live.metrics,
-        training.input.margin,
-        (*of_live.caveats, *index.earlier_caveats, *on_thresholds),
-        change=change,
-        is_accepted=training.input.accept_interface_change,
-    )
-    quality = _quality(trained.listed, spec, measured, y, index) if is_detector else measured.assessment
-    if quality is not None:  # a detector may also have learned from feedback
-        quality = name_lacking_classes(quality, spec.labels, () if is_detector else index.untrained)
-    terms = training.input.release_terms
-    if terms is not None and live is not None and live.version != terms.live_version:
-        decision = Decision(is_good_enough=False, why=f"version {live.version} went live during the schedule's attempt")
-    elif terms is not None:
-        candidate = Candidate(
-            make_yardstick(metrics, quality, count_imported(index)),
-            decision,
-            verdict_of(metrics, quality, is_federated=False),
-            by_client=None if quality is None else quality.by_client,
-            accepted_classes=spec.labels if training.input.accept_interface_change else None,
-        )
-        decision = decide_release(candidate, terms)
+    decision = judge_training(training.input, MeasuredModel(spec, index, metrics, quality, change), live, live_result)
     return ScoredModel(
         training_id=training.training_id,
         metrics=metrics,
         by_class=measured.by_class,
         live_version=None if live is None else live.version,
-        live_metrics=of_live.metrics or None,
-        live_by_class=of_live.by_class,
+        live_metrics=live_result.metrics or None,
+        live_by_class=live_result.by_class,
         is_good_enough=decision.is_good_enough,
         why=decision.why,
         needs_person=decision.needs_person,
@@ -140,7 +118,9 @@ def _find_version(stores: RoundStores, task: str, version: int | None) -> Manife
     return find_record(stores.models, keys.model_file(task, version, keys.MANIFEST_FILE), Manifest)
 
 
-def _quality(trained: TrainedModel, spec: TaskSpec, measured: Measured, objects: Array, index: DataIndex) -> Quality:
+def _make_quality(
+    trained: TrainedModel, spec: TaskSpec, measured: Measured, objects: Array, index: DataIndex
+) -> Quality:
     """Return the exported detector's results on the test set, with those of the job on its training images."""
     training = trained.quality.training if isinstance(trained.quality, Quality) else None
     return Quality(
@@ -156,6 +136,6 @@ def _quality(trained: TrainedModel, spec: TaskSpec, measured: Measured, objects:
     )
 
 
-def _examples(stores: RoundStores, part: FileEntry) -> tuple[Array, Array]:
+def _read_examples(stores: RoundStores, part: FileEntry) -> tuple[Array, Array]:
     examples = weights.decode(read_verified(stores.data, part.key, part.sha256))
     return examples["x"], examples["y"]

@@ -1,4 +1,4 @@
-"""Read what is known about versions for `decide_release`: their published results, and what they have learned from."""
+"""Read what is known about versions for their track record: their published results, and their training data."""
 
 from math import ceil
 from statistics import median_low
@@ -22,8 +22,8 @@ from edgetrain.storage.base import ObjectStore, find_record
 MAX_COUNTED_ROUNDS: Final = 5
 
 
-class Stores(Protocol):
-    """The stores that a comparison reads."""
+class EvidenceStores(Protocol):
+    """The stores with the evidence on versions: their imports, runs, files and rows."""
 
     @property
     def data(self) -> ObjectStore: ...
@@ -35,14 +35,14 @@ class Stores(Protocol):
     def state_table(self) -> StateTable: ...
 
 
-def read_live_terms(stores: Stores, live: Manifest) -> ReleaseTerms:
+def read_live_terms(stores: EvidenceStores, live: Manifest) -> ReleaseTerms:
     """Return what the successor of a live version has to reach."""
     if "source" in live.lineage:  # a pretrained version's figures are not of this task's data
         return ReleaseTerms(live_version=live.version)
     return ReleaseTerms(live_version=live.version, live=shorten(read_yardstick(stores, live)))
 
 
-def read_yardstick(stores: Stores, manifest: Manifest, measured: ReportedRound | None = None) -> Yardstick:
+def read_yardstick(stores: EvidenceStores, manifest: Manifest, measured: ReportedRound | None = None) -> Yardstick:
     """Return what a version was published with.
 
     A later measurement, or else the clients' last report, fills the gaps.
@@ -53,7 +53,9 @@ def read_yardstick(stores: Stores, manifest: Manifest, measured: ReportedRound |
     rounds = manifest.lineage.get("round", 0)
     own = make_yardstick(manifest.metrics, read_quality_of(manifest), _count_training(stores, manifest, run, rounds))
     own = own.model_copy(update={"deviation": manifest.lineage.get(METRICS_DEVIATION) or 0})
-    if measured is None and run is not None and WEIGHTS_OF not in manifest.lineage:  # its run had other thresholds
+    # A version with the weights of another has other thresholds, so the run's last report does not describe it.
+    has_own_run = WEIGHTS_OF not in manifest.lineage
+    if measured is None and run is not None and has_own_run:
         measured = find_record(stores.runs, keys.reported_round(run.run_id, rounds), ReportedRound)
     if measured is None:
         return own
@@ -71,7 +73,7 @@ def count_reported_finds(reported: ReportedRound) -> dict[str, FoundExamples]:
 
 
 def read_client_results(
-    stores: Stores, run: RunRecord, live: Manifest, reported: ReportedRound, cloud_run_id: str | None
+    stores: EvidenceStores, run: RunRecord, live: Manifest, reported: ReportedRound, cloud_run_id: str | None
 ) -> ClientResults | None:
     """Return the live version's results by client; none with secure aggregation or privacy.
 
@@ -85,7 +87,7 @@ def read_client_results(
     return None if whole is None else whole.quality.by_client
 
 
-def _count_training(stores: Stores, manifest: Manifest, run: RunRecord | None, rounds: int) -> TrainingData:
+def _count_training(stores: EvidenceStores, manifest: Manifest, run: RunRecord | None, rounds: int) -> TrainingData:
     """Return what a version has learned from, without the numbers that its privacy protects."""
     if run is not None and run.input.devices:
         counted = _count_rounds(stores, run, rounds)
@@ -96,10 +98,13 @@ def _count_training(stores: Stores, manifest: Manifest, run: RunRecord | None, r
         return TrainingData()
     if run is None or not run.is_protected:
         return counted
-    return TrainingData(clients=counted.clients if run.input.privacy is None else 0)
+    if run.input.privacy is not None:  # it also hides whether a client has taken part
+        return TrainingData()
+    return TrainingData(clients=counted.clients)
 
 
-def _count_rounds(stores: Stores, run: RunRecord, rounds: int) -> TrainingData:
+def _count_rounds(stores: EvidenceStores, run: RunRecord, rounds: int) -> TrainingData:
+    """Return the clients and examples of a usual round. Only a few rounds are read, because a run may have many."""
     numbers = {ceil(rounds * part / MAX_COUNTED_ROUNDS) for part in range(1, MAX_COUNTED_ROUNDS + 1)}
     records = (find_record(stores.runs, keys.evaluated_round(run.run_id, one), EvaluatedRound) for one in numbers)
     if not (closed := [one.closed for one in records if one is not None]):

@@ -1,24 +1,28 @@
-"""Decide by the results of `measure_pair`, and by what both versions were published with,
-whether the new one goes live.
-"""
+"""Ask the gate about two versions that runs without rounds have measured, and store their results for later use."""
 
+from collections.abc import Sequence
 from dataclasses import replace
 from math import hypot
 from typing import Final
 
 from edgetrain import keys
-from edgetrain.common.text.figures import format_decimal
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.metrics import choose_shared_score
 from edgetrain.contracts.probabilities import THRESHOLDS
 from edgetrain.contracts.verdicts import MeasuredPair
-from edgetrain.contracts.yardsticks import ReleaseTerms, Yardstick
-from edgetrain.models.evaluation.comparison import Decision, decide_promotion, explain_missing_score
+from edgetrain.contracts.yardsticks import ReleaseTerms
 from edgetrain.models.evaluation.omissions import list_omission_advice, list_omission_caveats
 from edgetrain.models.evaluation.threshold_changes import list_promotion_remarks
-from edgetrain.models.evaluation.trust import Candidate, decide_release
 from edgetrain.models.evaluation.verdicts import verdict_on
-from edgetrain.server.comparison.evidence import Stores, count_reported_finds, read_client_results, read_yardstick
+from edgetrain.server.comparison.decision import Decision
+from edgetrain.server.comparison.evidence import (
+    EvidenceStores,
+    count_reported_finds,
+    read_client_results,
+    read_yardstick,
+)
+from edgetrain.server.comparison.facts import Scores, TrackRecord, Unmeasured
+from edgetrain.server.comparison.gate import decide_going_live
 from edgetrain.server.comparison.measuring import Results, VersionPair, is_forecaster
 from edgetrain.server.state.comparisons import record_comparison
 from edgetrain.server.state.live_version import read_manifest
@@ -27,92 +31,112 @@ from edgetrain.server.state.version_interfaces import find_change
 from edgetrain.server.validation.places import WORDS
 from edgetrain.storage.base import read_record
 
+#: With fewer test examples of all clients together, a person has to decide.
 MIN_COMPARED_EXAMPLES: Final = 20
-#: A smaller difference, in standard deviations of its noise, decides nothing.
-MIN_NOISY_DIFFERENCE: Final = 2
 
 
 def judge_pair(
-    stores: Stores,
+    stores: EvidenceStores,
+    pair: VersionPair,
+    results: Results | str,
+    *,
+    track_record: TrackRecord | None,
+    is_change_accepted: bool | None,
+) -> Decision:
+    """Return the gate's decision on the new version of a pair. Results that say enough are stored.
+
+    Args:
+        stores: Where the versions and their runs are.
+        pair: The new version, and the one that it would replace.
+        results: What `measure_pair` has measured, or why nothing was measured.
+        track_record: The result of `read_track_record`. None if the versions are only compared, and none goes live.
+        is_change_accepted: The user's answer to a change of interface, if there is one.
+    """
+    if isinstance(results, str):
+        return decide_going_live(Unmeasured(pair.live_version, results), track_record=track_record)
+    caveats = _list_measuring_caveats(stores, pair, results)
+    decision = decide_going_live(
+        _read_scores(stores, pair, results, caveats),
+        min_examples=MIN_COMPARED_EXAMPLES,
+        is_change_accepted=is_change_accepted,
+        track_record=track_record,
+    )
+    # Later promotions and roll-outs show stored results as facts, so those that may be chance are not stored.
+    if pair.live_version is not None and "inconclusive" not in decision.reasons:
+        both = {pair.new.version: results.new.metrics, pair.live_version: results.live.metrics}
+        sentences = tuple(f"{caveat.removesuffix('.')}." for caveat in caveats)
+        record_comparison(stores.models, pair.new.task, MeasuredPair(metrics=both, caveats=sentences))
+    return decision
+
+
+def read_track_record(
+    stores: EvidenceStores,
     pair: VersionPair,
     results: Results | str,
     terms: ReleaseTerms,
     *,
-    is_accepted: bool | None,
+    is_change_accepted: bool | None,
     may_name_clients: bool,
-) -> tuple[Decision, Yardstick]:
-    """Return the decision, and what the new version has reached.
+) -> TrackRecord:
+    """Return the track record of the new version of a pair.
 
-    `results` is the reason if nothing was measured. `is_accepted` is the user's answer to a change of interface.
+    Args:
+        stores: Where the versions and their runs are.
+        pair: The new version, and the one that it would replace.
+        results: What `measure_pair` has measured, or why nothing was measured.
+        terms: What earlier versions have reached.
+        is_change_accepted: The user's answer to a change of interface. With a yes, a removed class is not missed.
+        may_name_clients: Whether all readers of the decision may learn which client has the worst results.
     """
     new = pair.new
-    if isinstance(results, str):
-        candidate = Candidate(read_yardstick(stores, new), decide_unmeasured(pair.live_version, results))
-    else:
-        by_client = None
-        if may_name_clients and pair.live_version is not None:
-            live = read_manifest(stores.models, new.task, pair.live_version)
-            cloud_run_id = results.live_run_id if pair.place == "cloud" else None
-            by_client = read_client_results(stores, pair.run, live, results.live, cloud_run_id)
-        candidate = Candidate(
-            read_yardstick(stores, new, results.new),
-            compare_results(stores, pair, results, is_accepted=is_accepted),
-            finds=count_reported_finds(results.new),
-            live_finds=count_reported_finds(results.live),
-            by_client=by_client,
-        )
-    candidate = replace(candidate, verdict=verdict_on(new), is_forecast=is_forecaster(stores, new))
-    if is_accepted:
-        spec = read_record(stores.models, keys.model_file(new.task, new.version, keys.SPEC_FILE), TaskSpec)
-        candidate = replace(candidate, accepted_classes=spec.labels)
-    return decide_release(candidate, terms), candidate.own
-
-
-def compare_results(stores: Stores, pair: VersionPair, results: Results, *, is_accepted: bool | None) -> Decision:
-    """Decide by the two results only, and store them if they say enough."""
-    new = results.new
-    old = results.live
-    if (metric := choose_shared_score(new.metrics, old.metrics)) is None:
-        return _leave_to_person(explain_missing_score(new.metrics, old.metrics))
-    live = None
-    caveats = [f"Both were measured {WORDS[pair.place or 'cloud']}, with {new.examples:,} examples"]
-    if pair.live_version is not None:
-        live = read_manifest(stores.models, pair.new.task, pair.live_version)
-        if (measured_as := read_run_record(stores.runs, results.live_run_id).measured_as) is not None:
-            caveats += measured_as.caveats
-        caveats += [one for one in old.caveats if one not in caveats]
-        value = new.metrics[metric]
-        other = old.metrics[metric]
-        scores = f"{metric} {format_decimal(value)} and {format_decimal(other)}"
-        if new.examples < MIN_COMPARED_EXAMPLES:
-            return _leave_to_person(f"{scores} rest on {new.examples} examples, fewer than {MIN_COMPARED_EXAMPLES}")
-        if abs(value - other) < MIN_NOISY_DIFFERENCE * hypot(new.deviation or 0, old.deviation or 0):
-            return _leave_to_person(f"the sites' noise hides the difference between {scores}")
-        sentences = tuple(f"{one.removesuffix('.')}." for one in caveats)
-        both = {pair.new.version: new.metrics, live.version: old.metrics}
-        record_comparison(stores.models, live.task, MeasuredPair(metrics=both, caveats=sentences))
-        caveats += list_omission_caveats(new.omissions, pair.place or "cloud")
-        caveats += list_omission_advice(new.omissions, live.task)
-    change = find_change(stores.models.get, pair.new, live)
-    caveats += list_promotion_remarks(pair.new.lineage.get(THRESHOLDS, {}), pair.new.version, live, change)
-    return decide_promotion(
-        metric,
-        new.metrics,
-        live,
-        old.metrics,
-        0,
-        caveats,
-        change=change,
-        is_accepted=is_accepted,
+    measured = None if isinstance(results, str) else results.new
+    record = TrackRecord(
+        read_yardstick(stores, new, measured), terms, verdict=verdict_on(new), is_forecast=is_forecaster(stores, new)
     )
+    if is_change_accepted:
+        spec = read_record(stores.models, keys.model_file(new.task, new.version, keys.SPEC_FILE), TaskSpec)
+        record = replace(record, accepted_classes=spec.labels)
+    if isinstance(results, str):
+        return record
+    if may_name_clients and pair.live_version is not None:
+        # The live version has not learned today's labels, so its results show whose labels have changed.
+        live = read_manifest(stores.models, new.task, pair.live_version)
+        cloud_run_id = results.live_run_id if pair.place == "cloud" else None
+        record = replace(record, by_client=read_client_results(stores, pair.run, live, results.live, cloud_run_id))
+    return replace(record, finds=count_reported_finds(results.new), live_finds=count_reported_finds(results.live))
 
 
-def _leave_to_person(cause: str) -> Decision:
-    return Decision(is_good_enough=False, why=f"it could not be judged, because {cause}", needs_person=True)
+def _list_measuring_caveats(stores: EvidenceStores, pair: VersionPair, results: Results) -> list[str]:
+    """Return where both versions were measured, and why that may be unfair to the live one."""
+    if pair.live_version is None:
+        return []
+    caveats = [f"Both were measured {WORDS[pair.place or 'cloud']}, with {results.new.examples:,} examples"]
+    if (measured_as := read_run_record(stores.runs, results.live_run_id).measured_as) is not None:
+        caveats += measured_as.caveats
+    caveats += [caveat for caveat in results.live.caveats if caveat not in caveats]
+    return caveats
 
 
-def decide_unmeasured(live_version: int | None, cause: str) -> Decision:
-    """Leave a version to a person, unless it would replace none."""
-    if live_version is not None:
-        return _leave_to_person(cause)
-    return Decision(is_good_enough=True, why=f"there was no live version. It was not measured, because {cause}")
+def _read_scores(stores: EvidenceStores, pair: VersionPair, results: Results, caveats: Sequence[str]) -> Scores:
+    """Return the results as the gate takes them. Their `caveats` get the remarks on the new version, too."""
+    new = results.new
+    metric = choose_shared_score(new.metrics, results.live.metrics)
+    scores = Scores(metric, new.metrics, live_metrics=results.live.metrics)
+    if pair.live_version is None:
+        return scores
+    live = read_manifest(stores.models, pair.new.task, pair.live_version)
+    change = find_change(stores.models.get, pair.new, live)
+    remarks = (
+        *list_omission_caveats(new.omissions, pair.place or "cloud"),
+        *list_omission_advice(new.omissions, live.task),
+        *list_promotion_remarks(pair.new.lineage.get(THRESHOLDS, {}), pair.new.version, live, change),
+    )
+    return replace(
+        scores,
+        live_version=live.version,
+        examples=new.examples,
+        # The two noises are independent, so their variances add up.
+        deviation=hypot(new.deviation or 0, results.live.deviation or 0),
+        caveats=(*caveats, *remarks),
+        change=change,
+    )

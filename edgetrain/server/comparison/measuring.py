@@ -1,4 +1,4 @@
-"""Measure a new version and the live one on the same examples.
+"""Measure a new version and the live one on the same examples, by runs without rounds (evaluations).
 
 The caller starts the runs, and asks again when one has ended.
 """
@@ -13,7 +13,7 @@ from edgetrain.contracts import Manifest, ReportedRound, RunRecord, TaskSpec
 from edgetrain.contracts.assessment import TestedBy
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
 from edgetrain.inputs.declarations import is_forecast
-from edgetrain.server.comparison.evidence import Stores
+from edgetrain.server.comparison.evidence import EvidenceStores
 from edgetrain.server.state.run_history import find_row
 from edgetrain.server.state.run_numbers import RUN_CHARACTERS
 from edgetrain.server.validation.places import explain_missing_place, make_evaluation_input
@@ -25,14 +25,14 @@ MAX_FORECAST_GROWTH: Final = 0.01
 
 @dataclass(frozen=True)
 class VersionPair:
-    """The `new` version of a `run`, and the one that it would replace.
-    The ids of their evaluations begin with `prefix`.
-    """
+    """The `new` version of a `run`, and the one that it would replace."""
 
     run: RunRecord
     new: Manifest
     live_version: int | None
+    #: Where both are measured. None if that is possible nowhere.
     place: TestedBy | None
+    #: The ids of their evaluations begin with it.
     prefix: str
 
 
@@ -44,12 +44,11 @@ class Evaluation(NamedTuple):
 
 
 class Results(NamedTuple):
-    """What was measured on the same examples, and the run that has measured `live`.
-    Without a live version, that is `new`.
-    """
+    """What was measured on the same examples. Without a live version, the new one also stands in for `live`."""
 
     new: ReportedRound
     live: ReportedRound
+    #: The run that has measured `live`.
     live_run_id: str
 
 
@@ -63,7 +62,7 @@ def pair_versions(run: RunRecord, new: Manifest, live_version: int, place: Teste
     return VersionPair(run, new, live_version, place, f"{run.run_id[:RUN_CHARACTERS]}-{digest[:8]}")
 
 
-def find_finished_result(stores: Stores, evaluation: Evaluation) -> ReportedRound | None:
+def find_finished_result(stores: EvidenceStores, evaluation: Evaluation) -> ReportedRound | None:
     """Return an evaluation's result if its run has succeeded."""
     row = find_row(stores.state_table, evaluation.run_id)
     if row is None or row.status != "SUCCEEDED":
@@ -71,25 +70,34 @@ def find_finished_result(stores: Stores, evaluation: Evaluation) -> ReportedRoun
     return read_result(stores, evaluation.run_id)
 
 
-def measure_pair(stores: Stores, pair: VersionPair, find_result: FindResult) -> Results | Evaluation | str:
+def measure_pair(stores: EvidenceStores, pair: VersionPair, find_result: FindResult) -> Results | Evaluation | str:
     """Return the results; or the evaluation to wait for; or why there are none.
 
     If the two results are not of the same examples, both versions are measured once more.
+
+    Args:
+        stores: Where the versions and their runs are.
+        pair: The versions, and the place in which they are measured.
+        find_result: Looks up an evaluation. Schedules start their own, and for others a state machine or a caller does.
     """
     if pair.place is None:
         return explain_missing_place(pair.run.input)
     outcome = _measure_once(stores, pair, find_result, "")
-    # Each noisy measurement takes from the sites' budgets.
-    # Two masked sums of one version could differ by one owner's result.
+    if not isinstance(outcome, str):
+        return outcome
+    # Two cases get no second try. Each noisy measurement takes from the sites' budgets. With secure aggregation, two
+    # sums for one version could differ by one owner's result, and so reveal it.
     is_masked = pair.place != "cloud" and pair.run.input.secure_aggregation
-    if not isinstance(outcome, str) or is_masked or _is_noisy(pair):
+    if is_masked or _is_noisy(pair):
         return outcome
     return _measure_once(stores, pair, find_result, "2")
 
 
 def _measure_once(
-    stores: Stores, pair: VersionPair, find_result: FindResult, suffix: str
+    stores: EvidenceStores, pair: VersionPair, find_result: FindResult, suffix: str
 ) -> Results | Evaluation | str:
+    """Measure the new version and then the live one, which has to ask the same devices. `suffix` ends the runs' ids."""
+
     def measure(run_id: str, version: int, **fields: str) -> ReportedRound | Evaluation | str:
         given = make_evaluation_input(pair.run.input, pair.place or "cloud", version)
         evaluation = Evaluation(run_id, given | fields)
@@ -114,10 +122,8 @@ def _is_noisy(pair: VersionPair) -> bool:
     return pair.place == "sites" and pair.run.input.example_privacy is not None
 
 
-def _read_last_report(stores: Stores, pair: VersionPair) -> ReportedRound | str:
-    """Return the sites' measurement of the run's last model, for which their budgets have paid already;
-    or that there is none.
-    """
+def _read_last_report(stores: EvidenceStores, pair: VersionPair) -> ReportedRound | str:
+    """Return the sites' measurement of the run's last model, or that there is none. Their budgets have paid for it."""
     run_id = pair.run.run_id
     key = keys.reported_round(run_id, stores.state_table.run(run_id).rounds_done)
     own = find_record(stores.runs, key, ReportedRound)
@@ -126,7 +132,10 @@ def _read_last_report(stores: Stores, pair: VersionPair) -> ReportedRound | str:
     return own
 
 
-def _explain_other_examples(stores: Stores, pair: VersionPair, new: ReportedRound, live: ReportedRound) -> str | None:
+def _explain_other_examples(
+    stores: EvidenceStores, pair: VersionPair, new: ReportedRound, live: ReportedRound
+) -> str | None:
+    """Return why the two results are not of the same examples, as far as their clients and counts show that."""
     if {*new.sites, *new.devices} != {*live.sites, *live.devices}:
         return f"different {pair.place} have measured the two versions"
     growth = live.examples - new.examples
@@ -137,12 +146,12 @@ def _explain_other_examples(stores: Stores, pair: VersionPair, new: ReportedRoun
     return None
 
 
-def is_forecaster(stores: Stores, version: Manifest) -> bool:
+def is_forecaster(stores: EvidenceStores, version: Manifest) -> bool:
     """Return whether a version predicts the next values of a log."""
     spec = find_record(stores.models, keys.model_file(version.task, version.version, keys.SPEC_FILE), TaskSpec)
     return spec is not None and is_forecast(spec)
 
 
-def read_result(stores: Stores, run_id: str) -> ReportedRound:
+def read_result(stores: EvidenceStores, run_id: str) -> ReportedRound:
     """Return what a run without rounds has measured."""
     return read_record(stores.runs, keys.reported_round(run_id, EVALUATION_ROUND), ReportedRound)

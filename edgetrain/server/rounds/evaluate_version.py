@@ -183,7 +183,7 @@ def _measure_export(stores: RoundStores, run: RunRecord, spec: TaskSpec, x: Arra
     Raises `InvalidRunInput` if the stored examples cannot give it its input exactly.
     """
     # Here, so that rounds do not import the readers of tables.
-    from edgetrain.server.live_comparison import NotComparable, measure_version
+    from edgetrain.server.comparison.on_test_set import NotComparable, measure_version
 
     manifest = _read_manifest(stores, run)
     with tempfile.TemporaryDirectory() as folder:

@@ -1,6 +1,4 @@
-"""PromoteResult: make a run's version the live version if it passes its self-test and is no worse than the
-current live version.
-"""
+"""PromoteResult: make a run's version the live one, if it passes its self-test and the gate."""
 
 import time
 
@@ -13,23 +11,19 @@ from edgetrain.contracts import (
     RunRecord,
     RunRow,
     ServedPointer,
-    TaskSpec,
 )
-from edgetrain.contracts.probabilities import THRESHOLDS
-from edgetrain.contracts.verdicts import InterfaceChange, MeasuredPair
 from edgetrain.errors import PromotionFailed, SelfTestFailed, TransientError
 from edgetrain.federated.privacy.audience import describe_api_audience
-from edgetrain.models.evaluation.comparison import Decision, decide_promotion, warn_beside_verdict
-from edgetrain.models.evaluation.threshold_changes import list_promotion_remarks
+from edgetrain.models.evaluation.comparison import warn_beside_verdict
 from edgetrain.models.inference.self_test import load_tested
 from edgetrain.models.inference.versions import list_needed_files
+from edgetrain.server.comparison.decision import Decision
+from edgetrain.server.comparison.federated_runs import judge_run_at_owners, judge_run_in_cloud
 from edgetrain.server.comparison.measuring import Evaluation
-from edgetrain.server.live_comparison import fetch_files, measure_both
-from edgetrain.server.rounds.compare_at_owners import compare_at_owners
+from edgetrain.server.comparison.on_test_set import fetch_files
 from edgetrain.server.rounds.shared import RoundStores, read_run_index, read_test_set
 from edgetrain.server.state.causes import failure_of
 from edgetrain.server.state.central.promotions import Promotions
-from edgetrain.server.state.comparisons import record_comparison
 from edgetrain.server.state.live_version import find_live_version, read_manifest
 from edgetrain.server.state.run_history import read_run_record
 from edgetrain.server.state.version_interfaces import find_change, find_live
@@ -63,6 +57,7 @@ def promote_result(stores: RoundStores, promotions: Promotions, request: Promote
             remarks = {"audience": describe_api_audience(manifest), "warning": warn_beside_verdict(manifest)}
             promotion = promotion.model_copy(update=remarks)
         ended = {"status": "SUCCEEDED", "promotion": promotion, "error": None, "cause": None}
+        # A second call may have decided meanwhile, and the first decision stays.
         stores.state_table.change_run(
             run.run_id, lambda row: row.model_copy(update=ended) if is_undecided(row) else row
         )
@@ -76,9 +71,12 @@ def _promote_if_good_enough(
 
     Return the outcome, or the evaluation that it needs.
     """
+    # The pointer is read before the comparison and replaced only if it is still the same, so that a version which
+    # somebody promotes meanwhile is not replaced unseen.
     before = promotions.standing(run.task)
     pointer = None if before is None else parse_record(before.encode(), keys.served_pointer(run.task), ServedPointer)
     if pointer is not None and pointer.version == manifest.version:
+        # An earlier call has stopped between the pointer and the run's row, or a person was faster.
         return RunPromotion(is_promoted=True, why="it was already promoted")
     if request.error is not None:
         why = f"the promotion failed with {request.error}: see the log of the function PromoteResult"
@@ -103,14 +101,18 @@ def _judge_version(
             load_tested(folder, manifest.golden)
         except SelfTestFailed as error:
             return RunPromotion(is_promoted=False, why=str(error), obstacle="failed")
-    change = find_change(stores.models.get, manifest, live)
     decision: Decision | Evaluation
     if run.compared_at is None:
-        decision = _compare_in_cloud(stores, run, manifest, live, change, deadline)
+        index = read_run_index(stores, run)
+        test_set = read_test_set(stores, index.test)
+        decision = judge_run_in_cloud(
+            stores.models, run, manifest, live, index=index, test_set=test_set, deadline=deadline
+        )
     else:
-        decision = compare_at_owners(stores, run, manifest, live, has_failed=failure is not None)
+        decision = judge_run_at_owners(stores, run, manifest, live, has_failed=failure is not None)
     if isinstance(decision, Evaluation):
         return decision
+    # A failure may name a site, so it stays out of `why`: only administrators get `cause`.
     cause = None
     if failure is not None and decision.needs_person:
         name = failure.get("Error") or ""
@@ -118,7 +120,7 @@ def _judge_version(
     return RunPromotion(
         is_promoted=decision.is_good_enough,
         why=decision.explain(run.task, manifest.version),
-        interface_change=change,
+        interface_change=find_change(stores.models.get, manifest, live),
         obstacle="needs_person" if decision.needs_person else None,
         cause=cause,
     )
@@ -133,35 +135,3 @@ def _find_replaced(stores: RoundStores, run: RunRecord) -> Manifest | None:
         return find_live(stores.models, run.task)
     version = find_live_version(stores.models, stores.devices, run.task)
     return None if version is None else read_manifest(stores.models, run.task, version)
-
-
-def _compare_in_cloud(
-    stores: RoundStores,
-    run: RunRecord,
-    manifest: Manifest,
-    live: Manifest | None,
-    change: InterfaceChange | None,
-    deadline: float,
-) -> Decision:
-    """Measure both versions on the run's imported test set, and decide."""
-    spec = read_record(stores.models, keys.model_file(run.task, manifest.version, keys.SPEC_FILE), TaskSpec)
-    index = read_run_index(stores, run)
-    metrics, of_live = measure_both(stores.models, manifest, live, read_test_set(stores, index.test), index, deadline)
-    in_verdict = index.list_caveats(run.input.base_version)
-    caveats = of_live.caveats
-    if not run.is_protected:
-        caveats += tuple(one for one in index.earlier_caveats if one not in in_verdict)
-    if live is not None and of_live.metrics and not run.is_protected:
-        both = {manifest.version: metrics, live.version: of_live.metrics}
-        record_comparison(stores.models, run.task, MeasuredPair(metrics=both, caveats=caveats))
-    caveats += list_promotion_remarks(manifest.lineage.get(THRESHOLDS, {}), manifest.version, live, change)
-    return decide_promotion(
-        spec.score,
-        manifest.metrics | metrics,
-        live,
-        of_live.obstacle or of_live.metrics,
-        0,
-        caveats,
-        change=change,
-        is_accepted=run.input.accept_interface_change,
-    )

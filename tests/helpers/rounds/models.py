@@ -6,7 +6,7 @@ from edgetrain import keys
 from edgetrain.contracts import DataIndex, FileEntry, RunRecord
 from edgetrain.federated import weights
 from edgetrain.models.runtime.frozen import Measured
-from edgetrain.server import live_comparison
+from edgetrain.server.comparison import on_test_set
 from edgetrain.server.rounds import promote_result as step
 from edgetrain.server.state import version_interfaces
 from edgetrain.storage.base import read_record
@@ -18,7 +18,7 @@ from tests.helpers.rounds.federation import Federation
 def scoring(value):
     def measure(*_):
         if value is None:
-            raise live_comparison.NotComparable("it differs")
+            raise on_test_set.NotComparable("it differs")
         return Measured({SPEC.metrics[0]: value}, {})
 
     return measure
@@ -29,7 +29,7 @@ def as_if_frozen(patch) -> None:
     patch.setattr("edgetrain.server.validation.client_settings.check_combinations", lambda _: None)
     patch.setattr(step, "load_tested", lambda *_: None)
     patch.setattr(version_interfaces, "explain_unusable", lambda _: None)
-    patch.setattr(live_comparison, "measure", scoring(0.8))
+    patch.setattr(on_test_set, "measure", scoring(0.8))
 
 
 TEST = slice(20)

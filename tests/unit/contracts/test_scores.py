@@ -6,12 +6,14 @@ import pytest
 from edgetrain.contracts import METRICS, Manifest
 from edgetrain.contracts.metrics import choose_score, choose_shared_score, is_score, main_metric
 from edgetrain.contracts.yardsticks import TrainingData
-from edgetrain.models.evaluation.comparison import compare_metrics, decide_promotion
+from edgetrain.models.evaluation.comparison import compare_metrics
 from edgetrain.models.evaluation.verdicts import add_history, verdict_of
 from edgetrain.models.evaluation.yardsticks import find_shared_metric, make_yardstick
 from edgetrain.models.runtime.frozen import measure_answers
 from edgetrain.models.runtime.metrics.class_metrics import CLASS_METRICS
 from edgetrain.models.runtime.metrics.task_metrics import measured
+from edgetrain.server.comparison.facts import Scores
+from edgetrain.server.comparison.gate import decide_going_live
 from tests.helpers.fakes.programs import SPEC
 
 ALARMING = {"loss": 2.0, "recall": 1.0, "auc": 0.5}
@@ -64,7 +66,7 @@ def test_the_first_score_decides_or_else_the_loss(metrics, classes, score):
 def test_without_a_score_a_metric_is_shown_but_does_not_decide():
     assert main_metric({"recall": 1.0}) == "recall"
     assert choose_shared_score({"recall": 1.0, "loss": 1.0}, {"recall": 0.5}) is None
-    decision = decide_promotion("loss", {"recall": 1.0, "loss": 1.0}, LIVE, {"recall": 0.5}, 0)
+    decision = decide_going_live(Scores("loss", {"recall": 1.0, "loss": 1.0}, LIVE.version, {"recall": 0.5}))
     assert (decision.is_good_enough, decision.needs_person) == (False, True)
     assert "add a score such as" in decision.why
     assert compare_metrics(2, {"recall": 1.0}, 1, {"recall": 0.5}, is_same_data=True).metric is None
@@ -75,7 +77,7 @@ def test_a_model_that_always_alarms_is_worse_in_every_comparison():
     assert (comparison.metric, comparison.is_worse) == ("auc", True)
     assert WHY in comparison.summary
     spec = SPEC.model_copy(update={"metrics": ("recall", "auc")})
-    decision = decide_promotion(spec.score, ALARMING, LIVE, USEFUL, 0)
+    decision = decide_going_live(Scores(spec.score, ALARMING, LIVE.version, USEFUL))
     assert not decision.is_good_enough
     assert WHY in decision.why
     assert find_shared_metric(*(make_yardstick(one, None, TrainingData()) for one in (ALARMING, USEFUL))) == "auc"

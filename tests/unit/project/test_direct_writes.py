@@ -67,7 +67,7 @@ ALLOWED = {
         "sdk/simulation/local_step.py": 1,
         "sdk/simulation/tidying.py": 1,
         "sdk/tasks/updating.py": 1,
-        "server/live_comparison.py": 2,
+        "server/comparison/on_test_set.py": 2,
         "server/rounds/evaluate_version.py": 1,
         "tasks/compiler/converting.py": 3,
     },

@@ -24,13 +24,14 @@ from edgetrain.datasets.sources import ClientPart
 from edgetrain.datasets.synthetic.scenes import GeneratedScenes
 from edgetrain.federated import weights
 from edgetrain.inputs.tables.columns import Category, Columns, Number
-from edgetrain.models.evaluation.comparison import decide_promotion
 from edgetrain.sdk.data import task_data
 from edgetrain.sdk.data.client_data import SMALL_TEST, import_clients
 from edgetrain.sdk.data.client_tests import hold_out
 from edgetrain.sdk.data.erasure.erase import erase_client
 from edgetrain.sdk.data.side_history import RESTORED, UNCOUNTED, update_history
 from edgetrain.sdk.models.trained_examples import TrainingData
+from edgetrain.server.comparison.facts import Scores
+from edgetrain.server.comparison.gate import decide_going_live
 from edgetrain.server.state.current_task import read_index
 from edgetrain.storage.base import write_record
 from edgetrain.tasks.base import Examples
@@ -123,9 +124,8 @@ def test_what_the_user_moves_into_the_test_set_is_counted_for_earlier_models(fed
     count = f"on {len(tested & sides(federation, first)[0])} of the {len(tested)} test examples"
     assert count in later.list_caveats(1)[0]
     assert later.list_caveats(None) == ()
-    assert (
-        count in decide_promotion("accuracy", {"accuracy": 0.5}, live, {"accuracy": 0.9}, 0, later.earlier_caveats)[1]
-    )
+    scores = Scores("accuracy", {"accuracy": 0.5}, live.version, {"accuracy": 0.9}, caveats=later.earlier_caveats)
+    assert count in decide_going_live(scores).why
     assert imported(federation, range(500), rule=rule) == later
 
 

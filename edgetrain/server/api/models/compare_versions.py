@@ -10,8 +10,8 @@ from edgetrain.server.api.callers import check_admin
 from edgetrain.server.api.http import Request, Response, fresh, parameters, read_body
 from edgetrain.server.api.models.catalogue import Catalogue
 from edgetrain.server.api.models.messages import ComparisonRequest, ComparisonStep
-from edgetrain.server.comparison.evidence import Stores
-from edgetrain.server.comparison.judging import compare_results
+from edgetrain.server.comparison.evidence import EvidenceStores
+from edgetrain.server.comparison.judging import judge_pair
 from edgetrain.server.comparison.measuring import (
     Evaluation,
     VersionPair,
@@ -25,7 +25,9 @@ from edgetrain.server.validation.inputs import parse_input
 from edgetrain.storage.base import find_record
 
 
-def compare_versions(stores: Stores, catalogue: Catalogue, find_site: places.FindSite, request: Request) -> Response:
+def compare_versions(
+    stores: EvidenceStores, catalogue: Catalogue, find_site: places.FindSite, request: Request
+) -> Response:
     """Return the evaluation that has to run next. After the last one, store and return the comparison.
 
     Raises:
@@ -47,12 +49,13 @@ def compare_versions(stores: Stores, catalogue: Catalogue, find_site: places.Fin
         return fresh(ComparisonStep(comparison=known, obstacle=results))
     if isinstance(results, Evaluation):
         return fresh(ComparisonStep(comparison=known, place=pair.place, run=results.input | {"run_id": results.run_id}))
-    decision = compare_results(stores, pair, results, is_accepted=None)
+    # Nothing goes live here. The results are stored if they say enough; otherwise the decision says why they do not.
+    decision = judge_pair(stores, pair, results, track_record=None, is_change_accepted=None)
     measured = catalogue.compare(new, old)
     return fresh(ComparisonStep(comparison=measured, obstacle=None if measured.is_same_data else decision.why))
 
 
-def _make_pair(stores: Stores, new: Manifest, old: Manifest, find_site: places.FindSite) -> VersionPair | str:
+def _make_pair(stores: EvidenceStores, new: Manifest, old: Manifest, find_site: places.FindSite) -> VersionPair | str:
     """Return the versions with the place in which they can be measured, or why there is none."""
     run_id = new.lineage.get("run_id")
     run = None if run_id is None else find_record(stores.runs, keys.run_record(run_id), RunRecord)
@@ -70,7 +73,7 @@ def _make_pair(stores: Stores, new: Manifest, old: Manifest, find_site: places.F
     return pair_versions(run, new, old.version, place)
 
 
-def _find_result(stores: Stores, evaluation: Evaluation) -> ReportedRound | str | None:
+def _find_result(stores: EvidenceStores, evaluation: Evaluation) -> ReportedRound | str | None:
     """Return an evaluation's result. Anybody who starts runs could have given its id to another one."""
     run = find_record(stores.runs, keys.run_record(evaluation.run_id), RunRecord)
     if run is None:

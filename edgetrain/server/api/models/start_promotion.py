@@ -12,12 +12,13 @@ from datetime import datetime
 from edgetrain.contracts import VersionPromotion
 from edgetrain.errors import PromotionFailed, RequestRefused, TransientError
 from edgetrain.ids import is_id
-from edgetrain.models.detection.baselines import worse_than_constant
 from edgetrain.models.evaluation.comparison import warn_about
 from edgetrain.server.api.callers import check_operator
 from edgetrain.server.api.http import Request, Response, fresh, parameters, read_body, shown
 from edgetrain.server.api.models.catalogue import Catalogue, checked_task
 from edgetrain.server.api.models.messages import PromotionEntry, PromotionRequest
+from edgetrain.server.comparison.facts import Scores
+from edgetrain.server.comparison.gate import decide_going_live
 from edgetrain.server.state.central.endpoints import no_endpoint
 from edgetrain.storage.executions import Execution, Executions, fresh_run_id
 
@@ -42,9 +43,11 @@ def start_promotion(
     if (endpoint := endpoints.get(task, shared)) is None:
         raise no_endpoint(task)
     manifest = catalogue.usable(task, wanted.version)
-    if not wanted.force and (worse := worse_than_constant(manifest.metrics)) is not None:
+    scores = Scores.without_comparison(manifest.metrics)
+    decision = decide_going_live(scores, is_chosen_by_person=True, force=wanted.force)
+    if not decision.is_good_enough:
         raise RequestRefused(
-            f"version {wanted.version} is not deployed without force: {worse}", code="worse_than_constant"
+            f"version {wanted.version} is not deployed without force: {decision.why}", code="worse_than_constant"
         )
     live = catalogue.live(task, {})
     comparison = (

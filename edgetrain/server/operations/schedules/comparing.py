@@ -1,4 +1,4 @@
-"""Measure an attempt's version and the live one in runs without rounds, and decide whether it goes live."""
+"""Measure an attempt's version and the live one in runs without rounds, and act on the gate's decision."""
 
 from collections.abc import Sequence
 
@@ -9,10 +9,10 @@ from edgetrain.common.text.turnout import describe_missing
 from edgetrain.contracts import EvaluatedRound, Manifest, ReportedRound, RunInput
 from edgetrain.contracts.metrics import main_metric
 from edgetrain.contracts.schedules import Attempt, TaskSchedule
-from edgetrain.models.evaluation.comparison import Decision
 from edgetrain.models.evaluation.yardsticks import raise_yardstick
 from edgetrain.models.inference.versions import explain_unusable
-from edgetrain.server.comparison.judging import judge_pair
+from edgetrain.server.comparison.decision import Decision, add_promotion_command
+from edgetrain.server.comparison.judging import judge_pair, read_track_record
 from edgetrain.server.comparison.measuring import Evaluation, Results, VersionPair, measure_pair, read_result
 from edgetrain.server.operations.schedules.budgets import estimate_evaluation
 from edgetrain.server.operations.schedules.evidence import read_terms
@@ -39,7 +39,7 @@ def compare_with_live(stores: Stores, schedule: TaskSchedule, attempt: Attempt, 
     """Take the next step of the comparison. An evaluation is charged in the attempt's row before it starts."""
 
     def find_result(evaluation: Evaluation) -> ReportedRound | str | None:
-        if evaluation.run_id not in attempt.evaluations:
+        if evaluation.run_id not in attempt.evaluations:  # it is not charged yet, so it must not start
             return None
         if (execution := drive_execution(stores.executions, evaluation.run_id, evaluation.input)) is None:
             return None
@@ -51,7 +51,7 @@ def compare_with_live(stores: Stores, schedule: TaskSchedule, attempt: Attempt, 
     results = measure_pair(stores, pair, find_result)
     if not isinstance(results, Evaluation):
         return _conclude(stores, schedule, attempt, pair, results)
-    if results.run_id in attempt.evaluations:
+    if results.run_id in attempt.evaluations:  # it is still running
         return attempt
     dollars = attempt.dollars + estimate_evaluation(parse_input(results.input))
     return attempt.replace(evaluations=(*attempt.evaluations, results.run_id), dollars=dollars)
@@ -60,32 +60,39 @@ def compare_with_live(stores: Stores, schedule: TaskSchedule, attempt: Attempt, 
 def _conclude(
     stores: Stores, schedule: TaskSchedule, attempt: Attempt, pair: VersionPair, results: Results | str
 ) -> Attempt:
-    """Return the attempt as `judge_pair` decides."""
-    run = pair.run
-    new = pair.new
+    """Ask the gate, and return the attempt in the phase that releases its version, or ended."""
     terms = read_terms(stores, schedule, attempt)
-    is_accepted = schedule.input.get("accept_interface_change")
-    decision, own = judge_pair(stores, pair, results, terms, is_accepted=is_accepted, may_name_clients=True)
-    if isinstance(results, str) and pair.place is not None:
-        attempt = attempt.replace(data_state=None)  # the next attempt may succeed in measuring
+    is_change_accepted = schedule.input.get("accept_interface_change")
+    track_record = read_track_record(
+        stores, pair, results, terms, is_change_accepted=is_change_accepted, may_name_clients=True
+    )
+    decision = judge_pair(stores, pair, results, track_record=track_record, is_change_accepted=is_change_accepted)
+
+    clients = track_record.own.training.clients
     missing = _list_missing_devices(stores, pair, results)
-    turnout = (_describe_clients(run.input, own.training.clients), describe_missing(missing))
+    turnout = (_describe_clients(pair.run.input, clients), describe_missing(missing))
     attempt = attempt.explain("; ".join(filter(None, turnout)))
+    # A schedule skips data that it has seen. It forgets them here if another attempt on them may end better: because
+    # its measurement may succeed, or because devices that were absent may bring their data.
     usual = terms.earlier or terms.live
-    if schedule.has_devices and usual is not None and 0 < own.training.clients < usual.training.clients:
-        attempt = attempt.replace(data_state=None)  # the absent devices' data are still new
+    has_measuring_failed = isinstance(results, str) and pair.place is not None
+    lacks_devices = schedule.has_devices and usual is not None and 0 < clients < usual.training.clients
+    if has_measuring_failed or lacks_devices:
+        attempt = attempt.replace(data_state=None)
+
+    new = pair.new
+    why = decision.why
     if not decision.is_good_enough:
-        decision = decision._replace(why=decision.why + _advise(attempt.task, decision, missing))
-    if not decision.is_good_enough and not decision.needs_person:
-        return attempt.end("worse", decision.why)
+        why += _advise(attempt.task, decision, missing)
+        if not decision.needs_person:
+            return attempt.end("worse", why)
     if (unusable := explain_unusable(new)) is not None:  # only a person's machine runs a trainer's export
-        return attempt.end("needs_person", f"{decision.why}. But {unusable}")
+        return attempt.end("needs_person", f"{why}. But {unusable}")
     if decision.needs_person:
-        return attempt.end(
-            "needs_person", decision.explain(new.task, new.version) + advise_rollout(schedule, new.version)
-        )
+        why = add_promotion_command(why, new.task, new.version)
+        return attempt.end("needs_person", why + advise_rollout(schedule, new.version))
     phase = "rolling_out" if terms.has_stages else "promoting"
-    return attempt.replace(phase=phase, yardstick=raise_yardstick(terms, own)).explain(decision.why)
+    return attempt.replace(phase=phase, yardstick=raise_yardstick(terms, track_record.own)).explain(why)
 
 
 def _list_missing_devices(stores: Stores, pair: VersionPair, results: Results | str) -> list[str]:

@@ -10,12 +10,14 @@ from edgetrain.cli import confirming
 from edgetrain.contracts import TABLE_COLUMNS, Manifest, TensorSpec
 from edgetrain.errors import UsageError
 from edgetrain.inputs.tables.columns import UNMARKED_GAPS
-from edgetrain.models.evaluation.comparison import compare_versions, decide_promotion, warn_about
+from edgetrain.models.evaluation.comparison import compare_versions, warn_about
 from edgetrain.models.evaluation.interface_changes import describe_change
 from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.runtime.frozen import measure
 from edgetrain.sdk.runs.evaluating import evaluate_versions
-from edgetrain.server.live_comparison import NotComparable, convert_inputs, measure_by_names
+from edgetrain.server.comparison.facts import Scores
+from edgetrain.server.comparison.gate import decide_going_live
+from edgetrain.server.comparison.on_test_set import NotComparable, convert_inputs, measure_by_names
 from edgetrain.tables import Category, Columns, Number
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.fakes.trainers import session_of, simulated
@@ -53,9 +55,8 @@ def find_change(new, old=None):
 )
 def test_a_change_is_named_and_refused_input_needs_a_confirmation(new, old, refuses, words):
     for answer, goes_live in ((None, not refuses), (True, True), (False, False)):
-        decision = decide_promotion(
-            "accuracy", {"accuracy": 1}, LIVE, LIVE.metrics, 0, change=find_change(new, old), is_accepted=answer
-        )
+        scores = Scores("accuracy", {"accuracy": 1}, LIVE.version, LIVE.metrics, change=find_change(new, old))
+        decision = decide_going_live(scores, is_change_accepted=answer)
         assert decision.is_good_enough == goes_live
         assert words in decision.why + "."
         assert ("models promote toy --version 2" in decision.explain("toy", 2)) != goes_live

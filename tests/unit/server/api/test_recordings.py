@@ -29,7 +29,7 @@ from edgetrain.models.inference.raw_inputs import complete_spec
 from edgetrain.models.inference.self_test import load_tested
 from edgetrain.sdk.models.at_endpoint import predict_at_endpoint
 from edgetrain.sdk.models.predictions import predict_in_batches
-from edgetrain.server.live_comparison import NotComparable, convert_inputs
+from edgetrain.server.comparison.on_test_set import NotComparable, convert_inputs
 from tests.helpers.api.bad_requests import sent
 from tests.helpers.api.openapi import schema_of
 from tests.helpers.fakes.images import jpeg

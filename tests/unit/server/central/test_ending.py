@@ -18,12 +18,13 @@ from edgetrain.contracts import (
     TrainingRequest,
 )
 from edgetrain.errors import DataInvalid, InvalidRunInput, ObjectNotFound
-from edgetrain.models.evaluation.comparison import decide_promotion
 from edgetrain.models.runtime.frozen import Measured
 from edgetrain.server.central.ending import fail_training, reject_model
 from edgetrain.server.central.promote_model import promote_model
 from edgetrain.server.central.register_model import register_model
 from edgetrain.server.central.score_model import score_model
+from edgetrain.server.comparison.facts import Scores
+from edgetrain.server.comparison.gate import decide_going_live
 from edgetrain.server.state.live_version import read_manifest
 from edgetrain.server.state.threshold_versions import publish_with_thresholds, read_own_spec
 from tests.helpers.central import ARN
@@ -112,9 +113,8 @@ def test_a_worse_one_than_the_live_version_is_not(central, models):
     ],
 )
 def test_an_error_may_rise_by_a_fraction_of_itself(metric, new, old, is_good_enough, why):
-    live = Manifest(task="t", version=1, created_at="", files=(), metrics={}, lineage={})
-    found, sentence, *_ = decide_promotion(metric, {metric: new}, live, {metric: old}, 0.01)
-    assert (found, sentence.partition(": ")[2]) == (is_good_enough, why)
+    decision = decide_going_live(Scores(metric, {metric: new}, 1, {metric: old}), margin=0.01)
+    assert (decision.is_good_enough, decision.why.partition(": ")[2]) == (is_good_enough, why)
 
 
 def test_a_version_without_a_frozen_model_cannot_be_compared(central, models):
@@ -260,7 +260,7 @@ def test_a_first_detector_has_to_beat_the_constant_box(central, models, monkeypa
     measured = Measured({"ap50": ap50, "ap": 0.1}, {}, ((),), 0.3)
     monkeypatch.setattr("edgetrain.server.central.score_model.measure", lambda *_: measured)
     monkeypatch.setattr(
-        "edgetrain.server.central.score_model._examples", lambda *_: (None, np.float32([[[0, 0, 0, 1, 1, 0]]]))
+        "edgetrain.server.central.score_model._read_examples", lambda *_: (None, np.float32([[[0, 0, 0, 1, 1, 0]]]))
     )
     monkeypatch.setattr("edgetrain.server.central.score_model.constant_metrics", lambda *_: {"constant_ap50": 0.62})
     found = trained(central, models["trained"] | {keys.SPEC_FILE: json.dumps(spec).encode()})

@@ -11,9 +11,10 @@ import pytest
 
 from edgetrain.contracts.schedules import format_time
 from edgetrain.contracts.yardsticks import FoundExamples, ReleaseTerms, TrainingData, Yardstick
-from edgetrain.models.evaluation.comparison import Decision, decide_promotion
-from edgetrain.models.evaluation.trust import Candidate, decide_release
 from edgetrain.models.evaluation.yardsticks import raise_yardstick
+from edgetrain.server.comparison.decision import Decision
+from edgetrain.server.comparison.facts import Scores, TrackRecord
+from edgetrain.server.comparison.gate import decide_going_live
 from edgetrain.server.operations.schedules.planning import make_attempt
 from tests.helpers.fakes.schedules import DAY, PLAN, Scheduled
 
@@ -81,13 +82,13 @@ class Fleet:
         live = cloud.served
         new, test = self.train("rollback" if fault == "halt" else fault, self.rng.integers(DEVICES))
         today = measure(self.models[live].centroids, *test)
-        compared = decide_promotion("accuracy", new.published.metrics, cloud.versions[live - 1], today.metrics, 0)
+        scores = Scores("accuracy", new.published.metrics, live, today.metrics)
         terms = ReleaseTerms(
             live_version=live, live=self.models[live].published, earlier=cloud.row.yardsticks.get(str(live))
         )
-        candidate = Candidate(new.published, compared, finds=new.published.classes, live_finds=today.classes)
-        if not self.decide(candidate, terms).is_good_enough:
-            return compared.is_good_enough
+        record = TrackRecord(new.published, terms, finds=new.published.classes, live_finds=today.classes)
+        if not self.decide(scores, track_record=record).is_good_enough:
+            return decide_going_live(scores).is_good_enough
         version = cloud.publish().version
         self.models[version] = new
         attempt = make_attempt(cloud.row, format_time(cloud.now)).replace(
@@ -134,13 +135,15 @@ def find_violations(seed, decide, faults=FAULTS):
 
 @pytest.mark.parametrize("seed", range(8))
 def test_the_live_model_never_gets_clearly_worse_and_good_retraining_is_promoted(seed):
-    assert [*find_violations(seed, decide_release)] == []
+    assert [*find_violations(seed, decide_going_live)] == []
 
 
 @pytest.mark.parametrize("fault", FAULTS[:3])
 def test_a_decision_by_todays_examples_fails_with_each_fault_in_the_data(fault):
-    assert "the live model got clearly worse" in find_violations(0, lambda new, _: new.compared, [fault])
+    assert "the live model got clearly worse" in find_violations(
+        0, lambda scores, **_: decide_going_live(scores), [fault]
+    )
 
 
 def test_a_decision_that_never_promotes_fails():
-    assert "good retraining was not promoted" in find_violations(0, lambda *_: Decision(is_good_enough=False, why=""))
+    assert "good retraining was not promoted" in find_violations(0, lambda *_, **__: Decision(("worse",), ""))

@@ -19,8 +19,8 @@ from edgetrain.errors import InvalidRunInput, SelfTestFailed, TransientError
 from edgetrain.federated.privacy.audience import describe_api_audience
 from edgetrain.inputs.images.decoding import read_image, resize
 from edgetrain.models.runtime.detector import Detector
-from edgetrain.server import live_comparison
-from edgetrain.server.live_comparison import measure_live
+from edgetrain.server.comparison import on_test_set
+from edgetrain.server.comparison.on_test_set import measure_live
 from edgetrain.server.rounds import promote_result as step
 from edgetrain.server.rounds.publish_model import publish_model
 from edgetrain.server.state.central.promotions import Promotions
@@ -90,7 +90,7 @@ def test_a_poor_detector_is_promoted_with_a_warning(published):
 )
 def test_only_a_version_that_is_no_worse_replaces_the_live_one(published, monkeypatch, old, live, why):
     make_live(published)
-    monkeypatch.setattr(live_comparison, "measure_version", scoring(old))
+    monkeypatch.setattr(on_test_set, "measure_version", scoring(old))
     decided, served = promote(published)
     assert (decided.is_promoted, served) == (live == 1, live)
     assert why in decided.why
@@ -104,7 +104,7 @@ def test_a_run_says_that_its_promotion_changes_the_live_thresholds(published, mo
     key = keys.model_file("toy", 7, keys.MANIFEST_FILE)
     live = read_record(models, key, Manifest).model_copy(update={"lineage": {"thresholds": {"yes": 0.3, "no": 0.7}}})
     models.put(key, live.model_dump_json().encode())
-    monkeypatch.setattr(live_comparison, "measure_version", scoring(0.8))
+    monkeypatch.setattr(on_test_set, "measure_version", scoring(0.8))
     why = promote(published)[0].why
     assert 'no worse. This changes the thresholds of version 7: "yes" from 0.3 to 0.5' in why
     assert "`edgetrain models choose-thresholds toy yes=0.3 --version 1`" in why
@@ -117,9 +117,9 @@ def test_one_model_is_on_disk_at_a_time(published, monkeypatch):
 
     beside_live = []
     make_live(published)
-    monkeypatch.setattr(live_comparison, "measure", measure)
+    monkeypatch.setattr(on_test_set, "measure", measure)
     monkeypatch.setattr(
-        live_comparison, "measure_version", lambda _m, _l, new, *_: beside_live.extend(new.iterdir()) or scoring(None)()
+        on_test_set, "measure_version", lambda _m, _l, new, *_: beside_live.extend(new.iterdir()) or scoring(None)()
     )
     promote(published)
     names = {file.name for file in beside_live}

@@ -5,11 +5,16 @@ import pytest
 
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.contracts.yardsticks import ReleaseTerms, Yardstick
-from edgetrain.models.evaluation.comparison import Decision
-from edgetrain.models.evaluation.trust import Candidate, decide_release
 from edgetrain.models.evaluation.yardsticks import raise_yardstick
+from edgetrain.server.comparison.decision import Decision
+from edgetrain.server.comparison.facts import TrackRecord
+from edgetrain.server.comparison.trust import judge_track_record
 
-WON = Decision(is_good_enough=True, why="no worse")
+WON = Decision(("no_worse",), "no worse")
+
+
+def judge_winner(own, terms, **facts):
+    return judge_track_record(TrackRecord(own, terms, **facts), WON)
 
 
 def make(metrics=None, leaks=(40, 36), clients=4, examples=1000, trained=(), deviation=0):
@@ -25,7 +30,7 @@ def count_promoted(first, *later):
     """Return how many versions are promoted before the first that is not."""
     terms = ReleaseTerms(live_version=1, live=first)
     for count, new in enumerate(later):
-        if not decide_release(Candidate(new, WON), terms).is_good_enough:
+        if not judge_winner(new, terms).is_good_enough:
             return count
         terms = ReleaseTerms(live_version=1, live=new, earlier=raise_yardstick(terms, new))
     return len(later)
@@ -46,30 +51,30 @@ def count_promoted(first, *later):
 )
 def test_each_reason_has_its_threshold(passing, failing, words):
     terms = ReleaseTerms(live_version=1, live=make(trained=("ok", "leak")))
-    assert decide_release(Candidate(make(**passing), WON), terms) == WON
-    held = decide_release(Candidate(make(**failing), WON), terms)
+    assert judge_winner(make(**passing), terms) == WON
+    held = judge_winner(make(**failing), terms)
     assert (held.is_good_enough, held.needs_person) == (False, True)
     assert words in held.why
 
 
 @pytest.mark.parametrize(("accepted", "is_held"), [(None, True), (("ok", "leak"), True), (("ok",), False)])
 def test_a_class_that_only_the_live_version_finds_is_lost_unless_a_person_removed_it(accepted, is_held):
-    new = Candidate(
-        make(), WON, finds=make(leaks=(40, 0)).classes, live_finds=make().classes, accepted_classes=accepted
-    )
-    assert decide_release(new, ReleaseTerms(live_version=1)).needs_person == is_held
+    finds = {"finds": make(leaks=(40, 0)).classes, "live_finds": make().classes}
+    decision = judge_winner(make(), ReleaseTerms(live_version=1), accepted_classes=accepted, **finds)
+    assert decision.needs_person == is_held
 
 
 @pytest.mark.parametrize("is_poor", [False, True])
 def test_a_poor_first_version_needs_a_person(is_poor):
-    new = Candidate(make(), WON, Verdict(is_poor=is_poor, summary=""))
-    assert decide_release(new, ReleaseTerms()).needs_person == is_poor
+    verdict = Verdict(is_poor=is_poor, summary="")
+    assert judge_winner(make(), ReleaseTerms(), verdict=verdict).needs_person == is_poor
 
 
 @pytest.mark.parametrize("is_poor", [False, True])
 def test_a_forecast_is_held_for_its_verdict_and_not_for_the_larger_errors_of_winter(is_poor):
-    new = Candidate(make({"rmse": 30}), WON, Verdict(is_poor=is_poor, summary=""), is_forecast=True)
-    assert decide_release(new, ReleaseTerms(live_version=1, live=make())).needs_person == is_poor
+    terms = ReleaseTerms(live_version=1, live=make())
+    verdict = Verdict(is_poor=is_poor, summary="")
+    assert judge_winner(make({"rmse": 30}), terms, verdict=verdict, is_forecast=True).needs_person == is_poor
 
 
 @pytest.mark.parametrize(
@@ -91,5 +96,5 @@ def test_luck_does_not_raise_the_yardstick_beyond_equally_good_versions():
     terms = ReleaseTerms(earlier=make({"accuracy": 0.8}))
     for right in np.random.default_rng(1).binomial(400, 0.8, 500):
         new = make({"accuracy": right / 400})
-        assert decide_release(Candidate(new, WON), terms) == WON
+        assert judge_winner(new, terms) == WON
         terms = ReleaseTerms(earlier=raise_yardstick(terms, new))

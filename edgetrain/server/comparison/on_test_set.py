@@ -35,15 +35,13 @@ class NotComparable(Exception):
 
 @dataclass(frozen=True)
 class LiveResult:
-    """The live version's `metrics` on a new version's test set, also `by_class`, with `caveats`;
-    or the `obstacle` to measuring it.
-
-    All are empty if no version is live.
-    """
+    """The live version's result on a new version's test set. All fields are empty if no version is live."""
 
     metrics: dict[str, float] = field(default_factory=dict)
     by_class: dict[str, float] = field(default_factory=dict)
+    #: Sentences that say why the comparison may be unfair.
     caveats: tuple[str, ...] = ()
+    #: Why it could not be measured, worded to follow "because".
     obstacle: str | None = None
 
 
@@ -66,8 +64,12 @@ def measure_by_names(
 ) -> Measured:
     """Measure a model by the labels and metrics of the examples, which may have other classes.
 
-    `measure_with` gets None if both have the same classes. Otherwise it gets each of the model's classes with its
-    position among those of the examples; a class that they lack has no position.
+    Args:
+        measure_with: Measures the model. It gets None if both have the same classes. Otherwise it gets each of the
+            model's classes with its position among those of the examples; a class that they lack has no position.
+        version: The model's version, which the caveats name. None if it has none.
+        model_spec: The model's `task.json`.
+        test_spec: The `task.json` for which the examples were labelled.
 
     Raises:
         NotComparable: the model's answers cannot be matched with these labels.
@@ -137,13 +139,21 @@ def measure_version(
 ) -> Measured:
     """Measure a published version on `x` and `y`, the test set of `index`.
 
-    `program_folder` has the training program of `test_spec`, which computes a task's own metrics and its padding masks.
-    With `may_scale`, a detector scales larger images down, as it does for requests.
-    Smaller ones would put it at a disadvantage.
-    `chosen` thresholds replace its own.
+    Args:
+        models: The store with the version's files.
+        version: The version to measure.
+        program_folder: Has the training program of `test_spec`, which computes a task's own metrics and padding masks.
+        test_spec: The `task.json` for which the examples were stored.
+        x: The inputs of the test set.
+        y: Its labels.
+        index: The index of its import.
+        deadline: The time of `time.monotonic` at which the measurement is given up.
+        may_scale: Whether a detector scales larger images down, as it does for requests. Smaller images are never
+            scaled up, which would put it at a disadvantage.
+        chosen: Thresholds by class that replace the version's own.
 
     Raises:
-        NotComparable: the version does not fit the examples, or is not done at `deadline`, a time of `time.monotonic`.
+        NotComparable: the version does not fit the examples, or is not done at `deadline`.
     """
     if not {keys.MODEL_FILE, keys.SPEC_FILE} <= {entry.name for entry in version.files}:
         raise NotComparable(f"it has no {keys.MODEL_FILE} that Edgetrain has trained")
@@ -187,9 +197,9 @@ def measure_live(
     index: DataIndex,
     deadline: float = math.inf,
 ) -> LiveResult:
-    """Measure the live version for a decision on its successor, which is also made if that fails.
+    """Measure the live version like `measure_version`, but return an obstacle instead of raising it.
 
-    See `measure_version`.
+    Its successor needs a decision even if the two cannot be compared.
     """
     if live is None:
         return LiveResult()
@@ -208,8 +218,9 @@ def measure_both(
     index: DataIndex,
     deadline: float = math.inf,
 ) -> tuple[dict[str, float], LiveResult]:
-    """Return the metrics of a new version on the file of its test set,
-    and the live version's result on the same examples.
+    """Return the metrics of a new version on its test set, and the live version's result on the same examples.
+
+    `test_set` is the content of the test file of `index`. `deadline` limits only the live version's measurement.
     """
     with fetch_files(models, new, (keys.MODEL_FILE, keys.DETECTOR_FILE, keys.SPEC_FILE, keys.PROGRAM_FILE)) as folder:
         test_spec = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes())

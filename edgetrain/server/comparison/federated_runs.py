@@ -1,0 +1,107 @@
+"""Ask the gate about the version of a run with `promote`: on its imported test set, on devices or at sites."""
+
+from functools import partial
+
+from edgetrain import keys
+from edgetrain.contracts import DataIndex, Manifest, RunRecord, TaskSpec
+from edgetrain.contracts.probabilities import THRESHOLDS
+from edgetrain.contracts.verdicts import MeasuredPair
+from edgetrain.models.evaluation.threshold_changes import list_promotion_remarks
+from edgetrain.server.comparison.decision import Decision
+from edgetrain.server.comparison.evidence import EvidenceStores, read_live_terms
+from edgetrain.server.comparison.facts import Scores, Unmeasured
+from edgetrain.server.comparison.gate import decide_going_live
+from edgetrain.server.comparison.judging import judge_pair, read_track_record
+from edgetrain.server.comparison.measuring import Evaluation, find_finished_result, measure_pair, pair_versions
+from edgetrain.server.comparison.on_test_set import measure_both
+from edgetrain.server.state.comparisons import record_comparison
+from edgetrain.server.state.version_interfaces import find_change
+from edgetrain.server.validation.places import explain_missing_place
+from edgetrain.storage.base import ObjectStore, read_record
+
+
+def judge_run_in_cloud(
+    models: ObjectStore,
+    run: RunRecord,
+    new: Manifest,
+    live: Manifest | None,
+    *,
+    index: DataIndex,
+    test_set: bytes,
+    deadline: float,
+) -> Decision:
+    """Measure both versions on the run's imported test set, and return the gate's decision.
+
+    Args:
+        models: The store of the versions. It also gets their results.
+        run: The run that has trained the new version.
+        new: The run's version.
+        live: The version that it would replace, if there is one.
+        index: The index of the run's imported data.
+        test_set: The file of that index's test set.
+        deadline: The time of `time.monotonic` at which the measurement of the live version is given up.
+    """
+    spec = read_record(models, keys.model_file(run.task, new.version, keys.SPEC_FILE), TaskSpec)
+    metrics, live_result = measure_both(models, new, live, test_set, index, deadline)
+    caveats = live_result.caveats
+    # The import's caveats and the stored results come from the data, and a protected run publishes neither.
+    if not run.is_protected:
+        in_verdict = index.list_caveats(run.input.base_version)
+        caveats += tuple(caveat for caveat in index.earlier_caveats if caveat not in in_verdict)
+        if live is not None and live_result.metrics:
+            both = {new.version: metrics, live.version: live_result.metrics}
+            record_comparison(models, run.task, MeasuredPair(metrics=both, caveats=caveats))
+    change = find_change(models.get, new, live)
+    caveats += list_promotion_remarks(new.lineage.get(THRESHOLDS, {}), new.version, live, change)
+    scores = Scores(
+        spec.score,
+        new.metrics | metrics,  # only the published metrics have a detector's constant box
+        live_version=None if live is None else live.version,
+        live_metrics=live_result.metrics,
+        obstacle=live_result.obstacle,
+        caveats=caveats,
+        change=change,
+    )
+    return decide_going_live(scores, is_change_accepted=run.input.accept_interface_change)
+
+
+def judge_run_at_owners(
+    stores: EvidenceStores, run: RunRecord, new: Manifest, live: Manifest | None, *, has_failed: bool
+) -> Decision | Evaluation:
+    """Return the gate's decision after a comparison on devices or at sites, or the evaluation that has to run first.
+
+    Args:
+        stores: Where the versions and their runs are.
+        run: The run that has trained the new version. Its `compared_at` names the place.
+        new: The run's version.
+        live: The version that it would replace, if there is one.
+        has_failed: Whether the last evaluation has failed. Then no other is asked for.
+    """
+    if live is None:
+        return decide_going_live(_get_own_results(run, new))
+    place = None if run.compared_at == "nowhere" else run.compared_at
+    pair = pair_versions(run, new, live.version, place)
+    results = measure_pair(stores, pair, partial(find_finished_result, stores))
+    if isinstance(results, Evaluation):
+        if not has_failed:
+            return results
+        results = f"the {place} have not measured version {results.input['base_version']}"
+    is_change_accepted = run.input.accept_interface_change
+    track_record = read_track_record(
+        stores,
+        pair,
+        results,
+        read_live_terms(stores, live),
+        is_change_accepted=is_change_accepted,
+        may_name_clients=False,  # every caller of the API may read a run's decision
+    )
+    return judge_pair(stores, pair, results, track_record=track_record, is_change_accepted=is_change_accepted)
+
+
+def _get_own_results(run: RunRecord, new: Manifest) -> Scores | Unmeasured:
+    """Return what the run itself has measured. That is enough for a first version, so the owners need do no more."""
+    if new.metrics:
+        return Scores.without_comparison(new.metrics)
+    if run.compared_at == "nowhere":
+        return Unmeasured(live_version=None, cause=explain_missing_place(run.input))
+    return Unmeasured(live_version=None, cause=f"the {run.compared_at} have shared no metrics")

@@ -1,0 +1,110 @@
+"""The gate's rules for the results on today's examples. Only `gate` may import them."""
+
+from typing import Final
+
+from edgetrain.common.text.figures import format_decimal
+from edgetrain.contracts import metric_of
+from edgetrain.models.evaluation.comparison import allows_change, explain_missing_score, is_worse
+from edgetrain.models.evaluation.score_notes import explain_score
+from edgetrain.server.comparison.decision import Decision, Reason
+from edgetrain.server.comparison.facts import Scores, Unmeasured
+
+#: A smaller difference, in standard deviations of its noise, decides nothing.
+MIN_NOISY_DIFFERENCE: Final = 2
+
+
+def judge_choice(scores: Scores, *, force: bool) -> Decision:
+    """Pass a version that a person has named, unless it is a detector that has learned nothing."""
+    if not force and (rejection := _check_constant_box(scores)) is not None:
+        return rejection
+    return Decision(("chosen_by_person",), "a person has chosen it")
+
+
+def judge_unmeasured(unmeasured: Unmeasured) -> Decision:
+    """Leave a version without results to a person, unless it would replace none."""
+    if unmeasured.live_version is None:
+        why = f"there was no live version. It was not measured, because {unmeasured.cause}"
+        return Decision(("first_version",), why)
+    return _leave_to_person("not_comparable", unmeasured.cause)
+
+
+def judge_scores(scores: Scores, *, margin: float, min_examples: int, is_change_accepted: bool | None) -> Decision:
+    """Decide by the results of both versions. The first rule that applies wins; the gate describes the arguments."""
+    metric = scores.metric
+    if metric is None:
+        return _leave_to_person("inconclusive", explain_missing_score(scores.metrics, scores.live_metrics))
+    # Results that may be chance cannot show that a version is bad, either, so this comes before any rejection.
+    if (doubt := _explain_chance(scores, metric, min_examples)) is not None:
+        return _leave_to_person("inconclusive", doubt)
+    if (rejection := _check_constant_box(scores)) is not None:
+        return rejection
+
+    score = "no score was measured"
+    if metric in scores.metrics:
+        score = f"{metric} is {format_decimal(scores.metrics[metric])}"
+    if scores.live_version is None:
+        return Decision(("first_version",), f"{score}, and there was no live version")
+
+    on_change = "" if scores.change is None else _continue_with(scores.change.summary)
+    if (obstacle := _find_obstacle(scores, metric)) is not None:
+        why = f"{score}; version {scores.live_version} cannot be compared, because {obstacle}{on_change}"
+        return Decision(("not_comparable",), why)
+
+    live_value = scores.live_metrics[metric]
+    has_lost = is_worse(metric, scores.metrics[metric], live_value, margin)
+    result = _describe_result(metric, margin, has_lost=has_lost)
+    remarks = filter(None, (explain_score(metric, scores.metrics), *scores.caveats))
+    why = f"{score}, compared with {format_decimal(live_value)} for version {scores.live_version}: {result}"
+    why += "".join(map(_continue_with, remarks)) + on_change
+    if has_lost:
+        return Decision(("worse",), why)
+    if not allows_change(scores.change, is_accepted=is_change_accepted):
+        return Decision(("unconfirmed_change",), f"its change of interface was not confirmed. Its {why}")
+    return Decision(("no_worse",), why)
+
+
+def _check_constant_box(scores: Scores) -> Decision | None:
+    """Return the rejection of a detector that does not beat a constant box; None for any other model."""
+    from edgetrain.models.detection.baselines import worse_than_constant  # here, so that routes start without NumPy
+
+    why = worse_than_constant(dict(scores.metrics))
+    return None if why is None else Decision(("worse_than_constant",), why)
+
+
+def _explain_chance(scores: Scores, metric: str, min_examples: int) -> str | None:
+    """Return why the difference between the two results may be chance, if it may."""
+    if scores.live_version is None or _find_obstacle(scores, metric) is not None:
+        return None
+    value = scores.metrics[metric]
+    live_value = scores.live_metrics[metric]
+    both = f"{metric} {format_decimal(value)} and {format_decimal(live_value)}"
+    if scores.examples < min_examples:
+        return f"{both} rest on {scores.examples} examples, fewer than {min_examples}"
+    if abs(value - live_value) < MIN_NOISY_DIFFERENCE * scores.deviation:
+        return f"the sites' noise hides the difference between {both}"
+    return None
+
+
+def _find_obstacle(scores: Scores, metric: str) -> str | None:
+    """Return why the two versions cannot be compared by this metric, if they cannot."""
+    if scores.obstacle is not None:
+        return scores.obstacle
+    if metric not in scores.metrics or metric not in scores.live_metrics:
+        return explain_missing_score(scores.metrics, scores.live_metrics)
+    return None
+
+
+def _describe_result(metric: str, margin: float, *, has_lost: bool) -> str:
+    if not margin:
+        return "worse" if has_lost else "no worse"
+    allowed = f"{100 * margin:g} %" if metric_of(metric).is_error else f"{margin:g}"
+    return f"{'below' if has_lost else 'within'} the margin of {allowed}"
+
+
+def _continue_with(sentence: str) -> str:
+    """Return a sentence as it is appended to a decision's `why`, whose last full stop is left to the caller."""
+    return f". {sentence.removesuffix('.')}"
+
+
+def _leave_to_person(reason: Reason, cause: str) -> Decision:
+    return Decision((reason,), f"it could not be judged, because {cause}")
