@@ -15,18 +15,18 @@ if TYPE_CHECKING:
     from edgetrain.models.runtime.detector import Detector
 
 
-def annotated(image: "AnnotatedImage", labels: "Sequence[str]") -> tuple[ObjectDocument, ...]:
+def annotated(picture: "AnnotatedImage", labels: "Sequence[str]") -> tuple[ObjectDocument, ...]:
     """Return the annotated boxes of an image. `labels` are the class names of its data set."""
     return tuple(
         ObjectDocument(
             label_index=box.label,
             label=labels[box.label],
-            xmin=box.xmin / image.width,
-            ymin=box.ymin / image.height,
-            xmax=(box.xmin + box.width) / image.width,
-            ymax=(box.ymin + box.height) / image.height,
+            xmin=box.xmin / picture.width,
+            ymin=box.ymin / picture.height,
+            xmax=(box.xmin + box.width) / picture.width,
+            ymax=(box.ymin + box.height) / picture.height,
         )
-        for box in image.boxes
+        for box in picture.boxes
     )
 
 
