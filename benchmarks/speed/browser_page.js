@@ -1,4 +1,5 @@
-// The page that `python -m benchmarks.speed.browser` measures. `ours` and `peer` return the seconds of one pass over the examples.
+// The page that `python -m benchmarks.speed.browser` measures.
+// `ours` and `peer` return the seconds of one pass over the examples.
 
 const bytes = async (name) => new Uint8Array(await (await fetch(name)).arrayBuffer());
 const loaded = Promise.all([fetch("given.json").then((reply) => reply.json()), bytes("x.bin"), bytes("y.bin")]);

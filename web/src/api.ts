@@ -81,7 +81,9 @@ export class Api {
     private readonly online: () => boolean = () => navigator.onLine,
   ) {}
 
-  /** Detect objects in a JPEG, encoded as base64. The service stores `name` with the image, but does not interpret it. */
+  /**
+   * Detect objects in a JPEG, encoded as base64. The service stores `name` with the image, but does not interpret it.
+   */
   async detect(task: string, name: string, file: string): Promise<ServiceResult> {
     const query = new URLSearchParams({
       task,
@@ -161,7 +163,9 @@ export class Api {
     );
   }
 
-  /** Fetch the class names of a version, by default the live one. Returns null if the service has no model for the task. */
+  /**
+   * Fetch the class names of a version, by default the live one. Returns null if the service has no model for the task.
+   */
   async labels(task: string, version: string | null = null): Promise<Labels | null> {
     const query = version === null ? "" : `?${new URLSearchParams({ version })}`;
     const { body } = await this.call(`/labels/${encodeURIComponent(task)}${query}`);

@@ -33,7 +33,10 @@ export class Detectors {
     private readonly storage: Pick<Storage, "getItem" | "setItem">,
   ) {}
 
-  /** Return the task to use: the user's selection if it is offered, or else the first. Without a choice, a configured task. */
+  /**
+   * Return the task to use: the user's selection if it is offered, or else the first.
+   * Without a choice, a configured task.
+   */
   select(choice: readonly Detector[]): string {
     const offered = choice.length === 0 ? this.tasks : choice.map(({ task }) => task);
     const stored = this.storage.getItem(CHOSEN);
@@ -63,7 +66,9 @@ export class Detectors {
     return detectors;
   }
 
-  /** List the tasks that can have corrections. Devices also send them for versions that are not live. Throws `Failure`. */
+  /**
+   * List the tasks that can have corrections. Devices also send them for versions that are not live. Throws `Failure`.
+   */
   async listCorrectable(): Promise<readonly string[]> {
     const [live, published] = await Promise.all([this.api.liveDetectors(), this.api.publishedDetectors()]);
     return [...new Set([...this.tasks, ...live, ...published])];

@@ -1,4 +1,7 @@
-/** All failures that users may see, and their messages. No other file has such messages, and no code depends on their text. */
+/**
+ * All failures that users may see, and their messages.
+ * No other file has such messages, and no code depends on their text.
+ */
 
 export type FailureKind =
   | "camera-none"
@@ -263,7 +266,10 @@ export function failureOf(thrown: unknown): Failure {
   return thrown instanceof Failure ? thrown : new Failure("unexpected", { cause: thrown });
 }
 
-/** Return the failure for input that a model cannot read. `detail` says where it is and what is expected, as the API does. */
+/**
+ * Return the failure for input that a model cannot read.
+ * `detail` says where it is and what is expected, as the API does.
+ */
 export function inputFailure(detail: string, column?: string): Failure {
   return new Failure("input-invalid", column === undefined ? { detail } : { detail, column });
 }

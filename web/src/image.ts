@@ -61,7 +61,9 @@ export function attempts(size: Size, side = IMAGE_SIDE): { readonly size: Size; 
   return [...best, { size: first, quality: QUALITY }, { size: first, quality: LOWER_QUALITY }, ...smaller];
 }
 
-/** Read an image from a file. Throws `Failure` if the file is too large, or if the browser cannot read it as an image. */
+/**
+ * Read an image from a file. Throws `Failure` if the file is too large, or if the browser cannot read it as an image.
+ */
 export async function imageOfFile(file: File, purpose = FOR_DETECTION): Promise<PreparedImage> {
   if (file.size > FILE_BYTES) {
     throw new Failure("file-too-large", { detail: `${Math.round(file.size / 1e6)} MB` });
@@ -92,7 +94,9 @@ export async function pixelsOfFile(file: File): Promise<ImageData> {
   return context.getImageData(0, 0, width, height);
 }
 
-/** Decode an image and turn it upright, as its EXIF data say. Safari before 17 always does so, and rejects the option. */
+/**
+ * Decode an image and turn it upright, as its EXIF data say. Safari before 17 always does so, and rejects the option.
+ */
 export async function upright(file: Blob, options: ImageBitmapOptions = {}): Promise<ImageBitmap> {
   try {
     return await createImageBitmap(file, { ...options, imageOrientation: "from-image" });

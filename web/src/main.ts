@@ -97,7 +97,10 @@ function placesFor({ tasks }: Config, context: Context): readonly Place[] {
   return places;
 }
 
-/** Return a place of the console, whose code is loaded when it is first needed. Its view fills the element with the id `root`. */
+/**
+ * Return a place of the console, whose code is loaded when it is first needed.
+ * Its view fills the element with the id `root`.
+ */
 function consolePlace(name: PlaceName, title: string, context: Context, root = `at-${name}`): Place {
   let visit = new AbortController();
   return {
@@ -133,7 +136,10 @@ async function finishSignIn(session: Session, notice: Notice): Promise<void> {
   }
 }
 
-/** Register the service worker, so that the app opens without a network from the second visit on. Browsers may refuse it. */
+/**
+ * Register the service worker, so that the app opens without a network from the second visit on.
+ * Browsers may refuse it.
+ */
 function registerServiceWorker(): void {
   if (import.meta.env.PROD && "serviceWorker" in navigator) {
     navigator.serviceWorker.register("sw.js").catch(() => undefined);

@@ -1,4 +1,6 @@
-/** What stands above a page: the entries of the navigation, the way back to a task, the heading, and the tabs below it. */
+/**
+ * What stands above a page: the entries of the navigation, the way back to a task, the heading, and the tabs below it.
+ */
 
 import { linkTo, linkToTask, type PlaceName, type Section } from "./links";
 import { block, fill, make } from "./page/elements";
@@ -60,7 +62,9 @@ export function showNavigation(open: readonly PlaceName[], shown: PlaceName): vo
   showLinks("trail", []);
 }
 
-/** Show a task's sections as tabs, and the way back. `isBelow` tells that the page is one run, version or device of it. */
+/**
+ * Show a task's sections as tabs, and the way back. `isBelow` tells that the page is one run, version or device of it.
+ */
 export function showTaskNavigation(task: string, current: Section, rights: Rights, isBelow: boolean): void {
   const sections = listSections(rights);
   showLinks(

@@ -46,7 +46,10 @@ export async function poll(
 /** Step Functions may not show an execution for some time after its start (`UNSEEN_SECONDS` in the Python package). */
 const UNSEEN_SECONDS = 60;
 
-/** Call `ask`, and repeat it while the service does not know something that was started just now. `startedAt` is from `Date.now`. */
+/**
+ * Call `ask`, and repeat it while the service does not know something that was started just now.
+ * `startedAt` is from `Date.now`.
+ */
 export async function askUntilKnown<T>(ask: () => Promise<T>, startedAt = 0): Promise<T> {
   for (;;) {
     try {
@@ -60,7 +63,9 @@ export async function askUntilKnown<T>(ask: () => Promise<T>, startedAt = 0): Pr
   }
 }
 
-/** SageMaker gives a serverless endpoint's container three minutes to start, but one request waits for only 25 seconds. */
+/**
+ * SageMaker gives a serverless endpoint's container three minutes to start, but one request waits for only 25 seconds.
+ */
 const MAX_START_SECONDS = 180;
 const STARTING_CODES: ReadonlySet<string | undefined> = new Set(["endpoint_busy", "too_slow"]);
 

@@ -1,4 +1,6 @@
-/** The place for detection: detects objects in an image from the camera or a file, on the service and on this device. */
+/**
+ * The place for detection: detects objects in an image from the camera or a file, on the service and on this device.
+ */
 
 import type { Api, Labels, ServiceResult } from "./api";
 import { Camera } from "./camera";

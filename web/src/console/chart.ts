@@ -1,4 +1,6 @@
-/** Charts of a metric over rounds, epochs or time, and of predictions. They fill any width without scaling their text. */
+/**
+ * Charts of a metric over rounds, epochs or time, and of predictions. They fill any width without scaling their text.
+ */
 
 import { shape } from "../page/charts";
 import { make } from "../page/elements";

@@ -1,4 +1,7 @@
-/** The console: tasks with their runs, versions and clients, central trainings, predictions, devices, sites and changes. The app loads it when one of them is first opened. */
+/**
+ * The console: tasks with their runs, versions and clients, central trainings, predictions, devices, sites and changes.
+ * The app loads it when one of them is first opened.
+ */
 
 import "./console.css";
 import "./chart.css";

@@ -1,4 +1,7 @@
-/** The building blocks of the console's views. They have the look of the HTML report (`edgetrain/server/reports/style.py`). */
+/**
+ * The building blocks of the console's views.
+ * They have the look of the HTML report (`edgetrain/server/reports/style.py`).
+ */
 
 import { failureOf, messageFor } from "../failures";
 import { breakable, type Child, fill, make } from "../page/elements";
@@ -15,7 +18,9 @@ export function card(title: string, ...children: readonly Child[]): HTMLElement 
   return make("section", { className: "card" }, make("h2", {}, title), ...children);
 }
 
-/** Create the card that stands for one whose content could not be fetched, so that the rest of a view is still shown. */
+/**
+ * Create the card that stands for one whose content could not be fetched, so that the rest of a view is still shown.
+ */
 export function explainMissingCard(title: string, error: unknown): HTMLElement {
   return card(title, hint(`This cannot be shown. ${messageFor(failureOf(error)).text}`));
 }

@@ -79,7 +79,9 @@ export class Screen {
     }
   }
 
-  /** Do work that changes something. A failure is shown even on another screen, because the user relies on the change. */
+  /**
+   * Do work that changes something. A failure is shown even on another screen, because the user relies on the change.
+   */
   async change(work: () => Promise<void>): Promise<void> {
     this.#notice.clear();
     try {
@@ -89,7 +91,9 @@ export class Screen {
     }
   }
 
-  /** Create a button that ignores clicks until its work is done. `label` is its name if the text does not say enough. */
+  /**
+   * Create a button that ignores clicks until its work is done. `label` is its name if the text does not say enough.
+   */
   button(text: string, work: () => Promise<void>, { look = "", label = text } = {}): HTMLButtonElement {
     const button = make("button", { type: "button", className: look, ariaLabel: label === text ? null : label }, text);
     const once = new OneAtATime([button]);

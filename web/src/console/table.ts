@@ -6,7 +6,10 @@ export interface Column<Row> {
   readonly title: string;
   /** Returns null if the row has no value. A column without any value is left out. */
   readonly cell: (row: Row) => Child;
-  /** `number` stays on one line, `version` has room for one, `text` may be long, and `wide` is left out on a phone. `tools` has buttons, and its title is only for screen readers. `shaded` is part of a heat map. */
+  /**
+   * `number` stays on one line, `version` has room for one, `text` may be long, and `wide` is left out on a phone.
+   * `tools` has buttons, and its title is only for screen readers. `shaded` is part of a heat map.
+   */
   readonly look?: "number" | "version" | "text" | "wide" | "tools" | "shaded";
 }
 
@@ -14,7 +17,10 @@ export class Table<Row> {
   readonly element: HTMLTableElement;
   readonly #head = make("tr");
   readonly #body = make("tbody");
-  /** Key -> a row's data as JSON, and its cells. A row that has not changed stays, with the focus and the selection in it. */
+  /**
+   * Key -> a row's data as JSON, and its cells.
+   * A row that has not changed stays, with the focus and the selection in it.
+   */
   #shown = new Map<string, { readonly json: string; readonly element: HTMLTableRowElement }>();
 
   /** The first column names the row. With `stacks` false it stays a table on a phone, which suits few short columns. */

@@ -92,7 +92,10 @@ export class Editor {
     }
   }
 
-  /** Add a box and return its index; null if there are too many. It has the class of the selected box, which is often right. */
+  /**
+   * Add a box and return its index; null if there are too many.
+   * It has the class of the selected box, which is often right.
+   */
   #new(box: Box): number | null {
     if (this.#boxes.length >= MAX_OBJECTS) {
       return null;

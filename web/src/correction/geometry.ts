@@ -1,4 +1,6 @@
-/** Computes how boxes move under a pointer. Coordinates are fractions (0 to 1) of the image, and boxes stay inside it. */
+/**
+ * Computes how boxes move under a pointer. Coordinates are fractions (0 to 1) of the image, and boxes stay inside it.
+ */
 
 import type { Box } from "../detection/boxes";
 
@@ -12,7 +14,9 @@ export interface Point {
   readonly y: number;
 }
 
-/** The edges that follow the pointer: -1 left or top, 1 right or bottom, 0 neither. If both are 0, the whole box moves. */
+/**
+ * The edges that follow the pointer: -1 left or top, 1 right or bottom, 0 neither. If both are 0, the whole box moves.
+ */
 export interface Grip {
   readonly x: -1 | 0 | 1;
   readonly y: -1 | 0 | 1;

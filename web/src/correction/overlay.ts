@@ -1,4 +1,6 @@
-/** The boxes on the image. Users move, resize and draw them with a pointer, or change the focused one with arrow keys. */
+/**
+ * The boxes on the image. Users move, resize and draw them with a pointer, or change the focused one with arrow keys.
+ */
 
 import type { Box } from "../detection/boxes";
 import { colourOf } from "../page/stage";

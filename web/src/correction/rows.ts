@@ -1,4 +1,6 @@
-/** The boxes in a list: their classes, their edges as numbers, and buttons that remove them. It works without a pointer. */
+/**
+ * The boxes in a list: their classes, their edges as numbers, and buttons that remove them. It works without a pointer.
+ */
 
 import type { Box } from "../detection/boxes";
 import { colourOf } from "../page/stage";

@@ -13,7 +13,9 @@ export interface Agreement {
   readonly overlap: number;
 }
 
-/** Match each box of `first` with the unmatched box of `second` that it overlaps most. Both lists are sorted by score. */
+/**
+ * Match each box of `first` with the unmatched box of `second` that it overlaps most. Both lists are sorted by score.
+ */
 export function agreement(first: readonly Detection[], second: readonly Detection[]): Agreement {
   const free = new Set(second);
   const overlaps: number[] = [];

@@ -1,4 +1,7 @@
-/** The anchors of a single-shot detector, with the same numbers in the same order as in `edgetrain/models/detection/anchors.py`. */
+/**
+ * The anchors of a single-shot detector, with the same numbers in the same order as in
+ * `edgetrain/models/detection/anchors.py`.
+ */
 
 import type { SsdAnchors } from "./spec";
 

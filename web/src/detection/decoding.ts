@@ -1,5 +1,6 @@
-/** Converts a detector's raw outputs to detections, like `edgetrain/models/detection/{boxes,detections}.py` (golden vectors
- * compare them).
+/**
+ * Converts a detector's raw outputs to detections, like `edgetrain/models/detection/{boxes,detections}.py` (golden
+ * vectors compare them).
  */
 
 import type { Box, Detection } from "./boxes";
@@ -51,7 +52,10 @@ export function detectionsOf(
   return averageIou === undefined ? kept : kept.map((box) => averageBoxes(box, cells, averageIou));
 }
 
-/** Return the most likely class and its score, the sigmoid of its logit. If several are equal, the first one is returned. */
+/**
+ * Return the most likely class and its score, the sigmoid of its logit.
+ * If several are equal, the first one is returned.
+ */
 export function bestClass(logits: Float32Array, background: boolean): { label: number; score: number } {
   const first = background ? 1 : 0;
   let best = Number.NEGATIVE_INFINITY;

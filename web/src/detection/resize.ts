@@ -19,7 +19,10 @@ interface Window {
   readonly weights: Int32Array;
 }
 
-/** Resize an image, first horizontally, then vertically, to three channels. A dimension that already fits is not resized. */
+/**
+ * Resize an image, first horizontally, then vertically, to three channels.
+ * A dimension that already fits is not resized.
+ */
 export function resize(image: Pixels, height: number, width: number): Pixels {
   const narrow = image.width === width && image.channels === 3 ? image : alongX(image, width);
   return narrow.height === height ? narrow : alongY(narrow, height);

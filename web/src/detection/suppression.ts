@@ -1,4 +1,7 @@
-/** Non-maximum suppression: keeps only the best of several boxes for the same object (`edgetrain/models/detection/suppression.py`). */
+/**
+ * Non-maximum suppression:
+ * keeps only the best of several boxes for the same object (`edgetrain/models/detection/suppression.py`).
+ */
 
 import { type Box, type Detection, overlap } from "./boxes";
 

@@ -29,8 +29,9 @@ export class Runner {
     this.#outputs = model.getOutputDetails().map((output) => output.name);
   }
 
-  /** Load the runtime (once) and the model, and run its self-test. Without one it runs on zeros, because the first run is
-   * slow.
+  /**
+   * Load the runtime (once) and the model, and run its self-test.
+   * Without one it runs on zeros, because the first run is slow.
    */
   static async start(model: Uint8Array, spec: ModelSpec, test: SelfTest | null): Promise<Runner> {
     await startRuntime();

@@ -48,7 +48,9 @@ async function start(): Promise<void> {
   });
 }
 
-/** Run `start` without WebGPU. LiteRT.js always requests the fastest GPU when it starts, and warns if it finds no GPU. */
+/**
+ * Run `start` without WebGPU. LiteRT.js always requests the fastest GPU when it starts, and warns if it finds no GPU.
+ */
 export async function withoutGraphics(start: () => Promise<void>): Promise<void> {
   const { warn } = console;
   Object.defineProperty(navigator, "gpu", { value: undefined, configurable: true });

@@ -1,4 +1,6 @@
-/** A version's `self_test.json` (`SelfTest` in `edgetrain/contracts/predictions.py`), which it has to pass here, too. */
+/**
+ * A version's `self_test.json` (`SelfTest` in `edgetrain/contracts/predictions.py`), which it has to pass here, too.
+ */
 
 import { fields, list, number, text, Unexpected } from "../checks";
 

@@ -6,7 +6,9 @@ import { Failure } from "../failures";
 import { MODEL_BYTES } from "../limits";
 import { parseSelfTest, type SelfTest } from "./self_test";
 
-/** Prefix of the caches' names. Each task has its own cache, so that switching between detectors needs no new download. */
+/**
+ * Prefix of the caches' names. Each task has its own cache, so that switching between detectors needs no new download.
+ */
 const CACHES = "edgetrain-models-";
 const MODEL = "model.tflite";
 const SELF_TEST = "self_test.json";

@@ -11,7 +11,9 @@ export class Album {
 
   constructor(private readonly remove: (drawing: Drawing) => void) {}
 
-  /** Show the drawings, newest first. If the button with the focus is removed, the next one gets the focus, or the list. */
+  /**
+   * Show the drawings, newest first. If the button with the focus is removed, the next one gets the focus, or the list.
+   */
   show(drawings: readonly Drawing[]): void {
     const buttons = () => [...this.#list.querySelectorAll("button")];
     const focused = buttons().indexOf(document.activeElement as HTMLButtonElement);

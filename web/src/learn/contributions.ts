@@ -26,7 +26,9 @@ const MAX_UPLOADS = 3;
 export interface NoWork {
   /** Seconds to wait before the next request. */
   readonly seconds: number;
-  /** The reason why this device may not train now: "power", "network", "idle" or "upgrade"; null if no round needs it. */
+  /**
+   * The reason why this device may not train now: "power", "network", "idle" or "upgrade"; null if no round needs it.
+   */
   readonly waitsFor: string | null;
 }
 
@@ -102,7 +104,9 @@ export class Contributions {
     }
   }
 
-  /** Offer an update and return the response. No heartbeat is sent meanwhile: it would be refused after the last offer. */
+  /**
+   * Offer an update and return the response. No heartbeat is sent meanwhile: it would be refused after the last offer.
+   */
   async #offer(roundId: string, offer: RequestInit): Promise<Readonly<Record<string, unknown>>> {
     this.#offering = true;
     try {

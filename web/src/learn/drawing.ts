@@ -6,7 +6,10 @@ export const PAPER = 255;
 /** LEAF's order of the classes (`edgetrain/tasks/builtin/femnist.py`; a test compares them). */
 export const LETTERS: readonly string[] = [..."0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"];
 
-/** The pad's width in pixels of the image: capitals that fill three quarters of the pad become 10 pixels high, as in LEAF. */
+/**
+ * The pad's width in pixels of the image:
+ * capitals that fill three quarters of the pad become 10 pixels high, as in LEAF.
+ */
 const PAD = 14;
 /** Half of a stroke's width, in pixels of the image. */
 const PEN = 0.8;

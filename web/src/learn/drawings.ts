@@ -31,7 +31,10 @@ export async function deleteAllDrawings(): Promise<void> {
   await transact("readwrite", (store) => store.clear());
 }
 
-/** Run a transaction. The database is closed afterwards: if it stayed open, a newer version of the page could not change it. */
+/**
+ * Run a transaction. The database is closed afterwards:
+ * if it stayed open, a newer version of the page could not change it.
+ */
 async function transact<T>(mode: IDBTransactionMode, work: (store: IDBObjectStore) => IDBRequest<T>): Promise<T> {
   try {
     const database = await open();

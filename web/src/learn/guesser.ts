@@ -47,7 +47,9 @@ export class Guesser {
     private readonly worker: Pick<Trainer, "guess">,
   ) {}
 
-  /** True if the published version is closed for downloads, so that there is no model before this browser's first round. */
+  /**
+   * True if the published version is closed for downloads, so that there is no model before this browser's first round.
+   */
   isClosed = false;
 
   get hasModel(): boolean {

@@ -1,4 +1,6 @@
-/** The place for handwriting: users draw letters, and a model learns from them without the drawings leaving the browser. */
+/**
+ * The place for handwriting: users draw letters, and a model learns from them without the drawings leaving the browser.
+ */
 
 import type { Api } from "../api";
 import { canRun } from "../device/device";

@@ -16,7 +16,10 @@ import type { Trained } from "./training";
 /** The current activity of the learner. */
 export type State =
   | { readonly kind: "asking" }
-  /** `waitsFor` is "power", "network" or "idle" if the device's state does not allow training, "upgrade" if the page is too old, else null. */
+  /**
+   * `waitsFor` is "power", "network" or "idle" if the device's state does not allow training,
+   * "upgrade" if the page is too old, else null.
+   */
   | { readonly kind: "waiting"; readonly waitsFor: string | null }
   /** The service does not respond. The request will be retried. */
   | { readonly kind: "cut-off"; readonly failure: Failure }
@@ -152,7 +155,10 @@ export class Learner {
     return bytes;
   }
 
-  /** Send a heartbeat. Temporary failures are ignored; any other means that the round has ended, and aborts the work for it. */
+  /**
+   * Send a heartbeat. Temporary failures are ignored; any other means that the round has ended,
+   * and aborts the work for it.
+   */
   async #sendHeartbeat(ticket: Ticket, roundEnd: AbortController): Promise<void> {
     try {
       await this.contributions.heartbeat(ticket);

@@ -1,4 +1,7 @@
-/** Secure aggregation (docs/secure_aggregation.md): converts an update to integers and masks them, like `edgetrain/federated/masking/`. */
+/**
+ * Secure aggregation (docs/secure_aggregation.md): converts an update to integers and masks them,
+ * like `edgetrain/federated/masking/`.
+ */
 
 import { toBase64 } from "../base64";
 import { Unexpected } from "../checks";
@@ -53,7 +56,10 @@ export function masksOf(masks: NonNullable<Ticket["masks"]>, format: NumberForma
   };
 }
 
-/** Convert an update to integers and add the mask of `seed`. Returns null if a statistic is too large for the masked sum. */
+/**
+ * Convert an update to integers and add the mask of `seed`.
+ * Returns null if a statistic is too large for the masked sum.
+ */
 export async function maskedNumbers(
   delta: readonly Tensor[],
   statistics: readonly string[],

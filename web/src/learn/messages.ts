@@ -1,4 +1,7 @@
-/** Messages from the worker that trains to the page. The page sends a `Job` or a `Question`, and the next one only after the result. */
+/**
+ * Messages from the worker that trains to the page.
+ * The page sends a `Job` or a `Question`, and the next one only after the result.
+ */
 
 import type { Probabilities } from "./guessing";
 import type { Step } from "./steps";

@@ -23,7 +23,10 @@ export class Pad {
   /** Position of the pen that the arrow keys move; null if they are not in use. */
   #pen: Point | null = null;
 
-  /** `changed` is called after each change, with true if a line only got longer; `announce` with texts for screen readers. */
+  /**
+   * `changed` is called after each change, with true if a line only got longer;
+   * `announce` with texts for screen readers.
+   */
   constructor(
     private readonly changed: (moved: boolean) => void,
     private readonly announce: (words: string) => void,

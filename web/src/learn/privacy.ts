@@ -17,7 +17,10 @@ export interface Privacy {
 
 /** Updates are scaled to slightly less than the norm, because rounding may make them longer. */
 const SCALED = 1 - 2 ** -20;
-/** Proposals are drawn in strips at most sigma / 8 wide (but at least 1), up to 10 sigma. Beyond, probabilities are negligible. */
+/**
+ * Proposals are drawn in strips at most sigma / 8 wide (but at least 1), up to 10 sigma.
+ * Beyond, probabilities are negligible.
+ */
 const STRIPS_IN_SIGMA = 8;
 const MAX_SIGMAS = 10;
 /** `crypto.getRandomValues` fills at most 65,536 bytes. */

@@ -1,4 +1,6 @@
-/** Runs a training program with LiteRT.js. `edgetrain/models/runtime/signatures.py` describes the program's signatures. */
+/**
+ * Runs a training program with LiteRT.js. `edgetrain/models/runtime/signatures.py` describes the program's signatures.
+ */
 
 import { type CompiledModel, loadAndCompile, Tensor } from "@litertjs/core";
 import { fields, list, number, text, Unexpected } from "../checks";

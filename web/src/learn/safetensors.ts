@@ -55,7 +55,9 @@ export function encode(
   return file;
 }
 
-/** Return all tensors of a file by name. Throws `Unexpected` if the file is invalid, or has tensors other than float32. */
+/**
+ * Return all tensors of a file by name. Throws `Unexpected` if the file is invalid, or has tensors other than float32.
+ */
 export function decode(file: Uint8Array): Map<string, Tensor> {
   const length =
     file.length < LENGTH_BYTES ? 0 : Number(new DataView(file.buffer, file.byteOffset).getBigUint64(0, true));

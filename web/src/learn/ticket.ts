@@ -20,7 +20,9 @@ export function reportedExamples({ privacy }: Ticket, examples: number): number 
   return privacy ? 1 : examples;
 }
 
-/** Check a ticket. Throws a `Failure` if it requires an unknown feature, or `Unexpected`, which names the invalid field. */
+/**
+ * Check a ticket. Throws a `Failure` if it requires an unknown feature, or `Unexpected`, which names the invalid field.
+ */
 export function parseTicket(value: unknown): Ticket {
   const required = list(fields(value, "ticket")["requires"] ?? [], "ticket.requires");
   if (!required.every((name) => FEATURES.includes(String(name)))) {

@@ -15,7 +15,10 @@ import type { Ticket } from "./ticket";
 export const BARS = 15;
 /** Prefix of the tensors with Adam's second moments (`MOMENTS` in `edgetrain/contracts/training_settings.py`). */
 const MOMENTS = "adam//";
-/** Statistics have the magnitude of the data, and may exceed the bound of weights by this factor (`edgetrain/federated/sums/large_numbers.py`). */
+/**
+ * Statistics have the magnitude of the data, and may exceed the bound of weights by this factor
+ * (`edgetrain/federated/sums/large_numbers.py`).
+ */
 const SUMMED = 2 ** 50;
 
 export interface Job {
@@ -72,7 +75,10 @@ export async function runJob(job: Job, onStep: (step: Step) => void): Promise<Tr
   const [base, roots] = [global.slice(0, spec.weights.length), global.slice(spec.weights.length)];
   const program = await Program.load(job.program, spec, examples);
   try {
-    /** Return a model's accuracy and its file. If its statistics are not shared, they are computed from the examples here. */
+    /**
+     * Return a model's accuracy and its file.
+     * If its statistics are not shared, they are computed from the examples here.
+     */
     const measured = async (weights: readonly Float32Array[]) => {
       const complete = keepsStatistics
         ? await withOwnStatistics(program, weights, examples.y.length, new Draws(0, 0, ticket.client))

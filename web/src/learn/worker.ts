@@ -1,4 +1,7 @@
-/** The worker that trains or guesses, so that the page is not blocked. It is a classic worker, like `src/device/worker.ts`. */
+/**
+ * The worker that trains or guesses, so that the page is not blocked.
+ * It is a classic worker, like `src/device/worker.ts`.
+ */
 
 import { RuntimeFailed, startRuntime } from "../device/runtime";
 import { UpdateTooLarge } from "./formats";

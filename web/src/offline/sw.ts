@@ -1,4 +1,7 @@
-/** The service worker, published as `sw.js` next to the page. `vite.config.ts` inserts the build's id and its list of files. */
+/**
+ * The service worker, published as `sw.js` next to the page.
+ * `vite.config.ts` inserts the build's id and its list of files.
+ */
 
 import { Shell } from "./shell";
 

@@ -20,7 +20,10 @@ export class Notice {
     button("notice-close").addEventListener("click", () => this.clear());
   }
 
-  /** Show a failure. `again` is called by the button `Try again`, which is shown only for failures that a retry may solve. */
+  /**
+   * Show a failure.
+   * `again` is called by the button `Try again`, which is shown only for failures that a retry may solve.
+   */
   show(failure: Failure, again: (() => void) | null = null): void {
     const { text, remedy } = messageFor(failure);
     this.#again = again;

@@ -139,7 +139,10 @@ export class Results {
     this.#correct.focus();
   }
 
-  /** Show the state of the model on this device. `share` is the progress from 0 to 1, or "unknown"; null if it is complete. */
+  /**
+   * Show the state of the model on this device. `share` is the progress from 0 to 1, or "unknown";
+   * null if it is complete.
+   */
   showDeviceStatus(words: string, share: number | "unknown" | null = null): void {
     setText(this.#deviceStatus, words);
     this.#progress.hidden = share === null;

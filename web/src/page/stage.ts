@@ -89,7 +89,9 @@ export class Stage {
     }
   }
 
-  /** Draw boxes over the image; the best one comes first. Boxes scale with the image, only their names have to be moved. */
+  /**
+   * Draw boxes over the image; the best one comes first. Boxes scale with the image, only their names have to be moved.
+   */
   draw(shown: readonly Detection[], labels: readonly string[]): void {
     this.#shown = shown;
     const boxes = shown.map((detection) => {

@@ -26,7 +26,9 @@ import { curlCommand } from "./samples";
 import { askService, servedTask, servedTasks } from "./service";
 import { Timeline } from "./timeline";
 
-/** Storage key of the switch. It holds for the tab, so that input is not sent after a reload or a change of the model. */
+/**
+ * Storage key of the switch. It holds for the tab, so that input is not sent after a reload or a change of the model.
+ */
 const ON_DEVICE = "edgetrain.predict-on-device";
 const STAYS = "Your input is not sent. The model is downloaded once.";
 const IS_SENT = "Your input is sent to the service. Switch this on to keep it in this browser.";
@@ -68,7 +70,10 @@ export async function showTrial(screen: Screen, name: string): Promise<void> {
   await showModel(screen, name, takes, (about) => make("p", {}, about));
 }
 
-/** Show the input that a live model `takes`, and its answer. `introduce` creates what stands above them, from a description. */
+/**
+ * Show the input that a live model `takes`, and its answer.
+ * `introduce` creates what stands above them, from a description.
+ */
 async function showModel(
   screen: Screen,
   name: string,

@@ -1,4 +1,7 @@
-/** A valid input of a model, and the `curl` command that sends it. `edgetrain/models/inference/sample_requests.py` writes the same command. */
+/**
+ * A valid input of a model, and the `curl` command that sends it.
+ * `edgetrain/models/inference/sample_requests.py` writes the same command.
+ */
 
 import { commandLine } from "../console/fleet/words";
 import { sizeOf } from "../prediction/arrays";

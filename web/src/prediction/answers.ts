@@ -1,4 +1,6 @@
-/** A model's answers in one form, from the API's reply or from logits (as in `edgetrain/models/inference/answers.py`). */
+/**
+ * A model's answers in one form, from the API's reply or from logits (as in `edgetrain/models/inference/answers.py`).
+ */
 
 import { number } from "../checks";
 import type { Detection } from "../detection/boxes";

@@ -1,10 +1,15 @@
-/** Turns a photograph or a drawing of one character into an example. A port of `edgetrain/inputs/images/characters.py`. */
+/**
+ * Turns a photograph or a drawing of one character into an example. A port of `edgetrain/inputs/images/characters.py`.
+ */
 
 import { inputFailure } from "../failures";
 
 const [INK_SHARE, MIN_CONTRAST, FULL_SHARE] = [0.4, 32, 0.6];
 
-/** Return the strokes of an image, centred in a square that they fill, as rows of numbers from `background` to `ink`. Throws `Failure`. */
+/**
+ * Return the strokes of an image, centred in a square that they fill, as rows of numbers from `background` to `ink`.
+ * Throws `Failure`.
+ */
 export function drawCharacter(
   { data, width, height }: Pick<ImageData, "data" | "width" | "height">,
   [rows = 1, columns = 1]: readonly number[],

@@ -1,4 +1,7 @@
-/** Finds input that is far outside the training data, like `edgetrain/models/inference/outliers.py` (golden vectors compare them). */
+/**
+ * Finds input that is far outside the training data, like `edgetrain/models/inference/outliers.py` (golden vectors
+ * compare them).
+ */
 
 import { fields, number } from "../checks";
 import { anyText, listOf, mapOf, optional, type Read, record } from "../console/readers";

@@ -9,7 +9,10 @@ import { MAX_DELAY, RESTARTS } from "./log_ordering";
 import { MAX_HOLIDAYS, NEAR } from "./log_timetable";
 import type { Remarks, Span, Window } from "./recording";
 
-/** A window has an outlier if its range is so many times that without this share of its lowest and of its highest samples. */
+/**
+ * A window has an outlier if its range is so many times that without this share of its lowest and of its
+ * highest samples.
+ */
 const OUTLYING = 100;
 const TRIMMED = 0.05;
 const HELD = "Windows in which a missing reading was replaced by the one before it";
@@ -26,7 +29,10 @@ function hasOutlier(samples: readonly number[]): boolean {
   return usual > 0 && measureRange(0) > OUTLYING * usual;
 }
 
-/** Return whether a window's samples may be counts that reach 0: whole numbers whose lowest is at most about half the highest. */
+/**
+ * Return whether a window's samples may be counts that reach 0:
+ * whole numbers whose lowest is at most about half the highest.
+ */
 function mayBeCounts(samples: readonly number[]): boolean {
   const lowest = Math.min(...samples);
   return samples.every(Number.isInteger) && lowest >= 0 && 2 * lowest <= Math.max(...samples) + 1;
@@ -80,7 +86,10 @@ class History {
     return this.getTime(last) === time ? last : last + 1;
   }
 
-  /** Return the position of the reading for each time: one that is `NEAR`, or else the one before. None is after the last time. */
+  /**
+   * Return the position of the reading for each time: one that is `NEAR`, or else the one before.
+   * None is after the last time.
+   */
   findReadings(wanted: readonly number[]): number[] {
     const last = this.findLast(wanted.at(-1) as number);
     return wanted.map((time) => {
@@ -191,7 +200,10 @@ export class ForecastCutter {
     return { start: dates.format(end, 1 - length), end: dates.format(end, 0), at };
   }
 
-  /** Return the positions of a further channel's samples. Those before its first reading in a window repeat that reading. */
+  /**
+   * Return the positions of a further channel's samples.
+   * Those before its first reading in a window repeat that reading.
+   */
   #findFurtherReadings(channel: number, wanted: readonly number[]): number[] {
     const history = this.#histories[channel] as History;
     const first = history.findFirst((wanted[0] as number) - NEAR * this.#step);

@@ -33,7 +33,10 @@ export function getCalendar({ steps, rate, working_days }: LogSettings): Calenda
   return calendar && { ...calendar, workingDays };
 }
 
-/** Return the calendar for a clock, or null if fixed seconds give the right times. Without `steps`, the rate may show one. */
+/**
+ * Return the calendar for a clock, or null if fixed seconds give the right times.
+ * Without `steps`, the rate may show one.
+ */
 function chooseCalendar(settings: LogSettings, clock: Clock): Calendar | null {
   if (settings.steps !== null || settings.ahead === 0 || clock.readLocalDates === undefined) {
     return getCalendar(settings);
@@ -42,7 +45,10 @@ function chooseCalendar(settings: LogSettings, clock: Clock): Calendar | null {
   return calendar?.unit === "months" || clock.zone ? calendar : null;
 }
 
-/** Return the dates of a log with these `readings` of the first channel; null if it follows no calendar. Throws `Failure`. */
+/**
+ * Return the dates of a log with these `readings` of the first channel; null if it follows no calendar.
+ * Throws `Failure`.
+ */
 export function readForecastDates(
   settings: LogSettings,
   clock: Clock,

@@ -1,4 +1,7 @@
-/** What forecasts take from a log's dates: local times, seasons and the order of rows, like `edgetrain/inputs/logs/calendar.py`. */
+/**
+ * What forecasts take from a log's dates: local times, seasons and the order of rows,
+ * like `edgetrain/inputs/logs/calendar.py`.
+ */
 
 import { inputFailure } from "../failures";
 import { DAY, parseZone, START } from "../tables/dates";
@@ -65,7 +68,10 @@ export function readSeasons(clock: Clock, calendar: Calendar | null, settings: L
   });
 }
 
-/** Sort rows that are usually a `step` apart. The hour that repeats when summer time ends stays behind its first occurrence. */
+/**
+ * Sort rows that are usually a `step` apart.
+ * The hour that repeats when summer time ends stays behind its first occurrence.
+ */
 export function sortDatedRows(rows: readonly Row[], step: number): Row[] {
   let newest = Number.NEGATIVE_INFINITY;
   let previous = Number.NaN;

@@ -85,7 +85,9 @@ function readSeries(settings: LogSettings, series: Series, rate: number | null, 
   return { parts, unused };
 }
 
-/** Count a log's rows if their hours are not those that the model has learned. Steps of days or months have no hours. */
+/**
+ * Count a log's rows if their hours are not those that the model has learned. Steps of days or months have no hours.
+ */
 function noteOtherZone({ zone }: Clock, rows: number, { steps, zones }: LogSettings, remarks: Remarks): void {
   const remark = describeOtherZone(zone === undefined ? UTC : (zone ?? LOCAL), steps === null ? zones : []);
   if (remark !== null) {
@@ -93,7 +95,9 @@ function noteOtherZone({ zone }: Clock, rows: number, { steps, zones }: LogSetti
   }
 }
 
-/** Name the lines of the rows that are dips or not `used`. Rows are known by their values, and `at` is their position. */
+/**
+ * Name the lines of the rows that are dips or not `used`. Rows are known by their values, and `at` is their position.
+ */
 function noteSkippedRows(
   rows: readonly (Row & { readonly at: number })[],
   { used, lone, dips }: { used: Set<Row["values"]>; lone: Row["values"][]; dips: Set<Row["values"]> },

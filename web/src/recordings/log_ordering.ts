@@ -1,4 +1,6 @@
-/** Gives each row of a whole log its own time, in rising order. `edgetrain/inputs/logs/ordering.py` explains the rules. */
+/**
+ * Gives each row of a whole log its own time, in rising order. `edgetrain/inputs/logs/ordering.py` explains the rules.
+ */
 
 import { joinsSensors, type LogSettings, type Row } from "./log_cutter";
 import { fillSlowChannels, mergeSimultaneous } from "./log_sensors";
@@ -51,7 +53,9 @@ export function splitAtRestarts(rows: readonly Row[], settings: LogSettings, rem
   });
 }
 
-/** Return the sorted rows of all sensors by their times. Those after a sensor's nth restart of the clock stay together. */
+/**
+ * Return the sorted rows of all sensors by their times. Those after a sensor's nth restart of the clock stay together.
+ */
 export function interleaveSensors(bySensor: readonly Row[][]): Row[] {
   const numbered = bySensor.flatMap((rows) => {
     const steps = rows.map((row, at) => compareTimes(row, rows[at - 1] ?? row));

@@ -43,7 +43,9 @@ export class NoWindow extends Error {
   }
 }
 
-/** Yield the parts of each series in turn, with its name. Those without a window are noted. Throws `Failure` if all are. */
+/**
+ * Yield the parts of each series in turn, with its name. Those without a window are noted. Throws `Failure` if all are.
+ */
 export function* joinSeries(
   all: readonly { readonly name: string | undefined; readonly parts: Iterable<Part> }[],
   remarks: Remarks,

@@ -1,4 +1,7 @@
-/** Rewrites periods such as `1949-01` and digits such as `20210101` in ISO 8601, like `edgetrain/inputs/logs/short_dates.py`. */
+/**
+ * Rewrites periods such as `1949-01` and digits such as `20210101` in ISO 8601,
+ * like `edgetrain/inputs/logs/short_dates.py`.
+ */
 
 import { findReadings, isGap } from "../tables/cells";
 import { DAY, parseMoment } from "../tables/dates";
@@ -24,7 +27,9 @@ const FORMS = [
   String.raw`${YEAR}[ -]?w(?<week>\d\d?)`,
 ].map((form) => new RegExp(`^${form}$`, "i"));
 
-/** Return a clock's cells in ISO 8601 if the first is a short date. A number is one only if the task has short dates. */
+/**
+ * Return a clock's cells in ISO 8601 if the first is a short date. A number is one only if the task has short dates.
+ */
 export function expandShortDates(cells: readonly string[], { missing, has_short_dates }: LogSettings): string[] {
   const isEmpty = (cell: string) => isGap(cell, []) || missing.includes(cell);
   const first = cells.find((cell) => !isEmpty(cell)) ?? "";
@@ -38,12 +43,16 @@ function expandIfValid(cell: string): string {
   return parseMoment(expanded.slice(0, "2024-12-31".length), false) === null ? cell : expanded;
 }
 
-/** Return `1990` for `1990.0`, as pandas writes the whole numbers of a column with gaps, and any other text as it is. */
+/**
+ * Return `1990` for `1990.0`, as pandas writes the whole numbers of a column with gaps, and any other text as it is.
+ */
 export function dropZeroFraction(text: string): string {
   return text.replace(/^(\d+)\.0$/, "$1");
 }
 
-/** Return a short date in ISO 8601, or null for any other text. The result may be impossible, as that of `20210230` is. */
+/**
+ * Return a short date in ISO 8601, or null for any other text. The result may be impossible, as that of `20210230` is.
+ */
 function expandShortDate(cell: string): string | null {
   const text = dropZeroFraction(stripped(cell));
   const parts = FORMS.find((form) => form.test(text))?.exec(text)?.groups;

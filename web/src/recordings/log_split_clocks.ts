@@ -12,7 +12,10 @@ const DIGITS = /^\d+$/;
 const YEAR = /^\d{1,4}$/;
 /** The plus sign between the columns of a clock. That in `Time (UTC+1)` belongs to one column's name. */
 const BETWEEN_COLUMNS = /(?<!utc|gmt)\+/i;
-/** The names of columns that divide a year otherwise than into months -> the letter before their numbers, as in `1990 Q1`. */
+/**
+ * The names of columns that divide a year otherwise than into months -> the letter before their numbers,
+ * as in `1990 Q1`.
+ */
 const PERIODS = new Map(Object.entries({ quarter: "Q", qtr: "Q", quartal: "Q", week: "W" }));
 
 /** Return the columns that a task's clock stands for. */
@@ -39,7 +42,9 @@ export function nameClock(table: Table, { time_column: name }: LogSettings): Tab
   return { ...table, names: table.names.map((own, at) => (own === "" && name === `${at + 1}` ? name : own)) };
 }
 
-/** Return the table with a further column for its clock, if that is in several columns. A missing part leaves it empty. */
+/**
+ * Return the table with a further column for its clock, if that is in several columns. A missing part leaves it empty.
+ */
 export function joinClock(table: Table, settings: LogSettings): Table {
   const names = listClockColumns(table, settings);
   const places = names.map((name) => placeOf(table, name));
@@ -55,7 +60,8 @@ export function joinClock(table: Table, settings: LogSettings): Table {
 }
 
 /**
- * Return one text from a year and its period, or from a date or its three parts, which a time or its numbers may follow.
+ * Return one text from a year and its period, or from a date or its three parts,
+ * which a time or its numbers may follow.
  * `letter` says which period a number after a year is.
  */
 function writeTime(parts: readonly string[], letter: string): string {

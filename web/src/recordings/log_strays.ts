@@ -41,7 +41,9 @@ export function dropStrays<T extends Row>(rows: readonly T[], settings: LogSetti
   return kept;
 }
 
-/** Return the first and the last of the `rows` if they were not `kept`, but are in order. Their times may well be right. */
+/**
+ * Return the first and the last of the `rows` if they were not `kept`, but are in order. Their times may well be right.
+ */
 export function findLoneRows<T extends Row>(kept: readonly T[], rows: readonly T[]): T[] {
   if (kept.length === rows.length) {
     return [];
@@ -53,7 +55,10 @@ export function findLoneRows<T extends Row>(kept: readonly T[], rows: readonly T
   return [...(isFirstLone ? [first] : []), ...(isLastLone ? [last] : [])];
 }
 
-/** Return the `rows` that were not `kept`, but fill holes between those. Their dates are right, and only their places wrong. */
+/**
+ * Return the `rows` that were not `kept`, but fill holes between those.
+ * Their dates are right, and only their places wrong.
+ */
 export function findMisplaced<T extends Row>(kept: readonly T[], rows: readonly T[], step: number): T[] {
   if (kept.length === rows.length) {
     return [];

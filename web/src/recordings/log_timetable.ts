@@ -1,6 +1,7 @@
 /**
- * Places dates on an axis on which a calendar's steps are equally long, and finds the dates that forecasts are for, like
- * `edgetrain/inputs/logs/{steps,timetable}.py`. Local times are seconds since the year 2000 on the clock that a row shows.
+ * Places dates on an axis on which a calendar's steps are equally long,
+ * and finds the dates that forecasts are for, like `edgetrain/inputs/logs/{steps,timetable}.py`.
+ * Local times are seconds since the year 2000 on the clock that a row shows.
  */
 
 import { DAY, START } from "../tables/dates";
@@ -22,7 +23,9 @@ export const MAX_HOLIDAYS = 7;
 /** The earlier steps that show on which day of its month a row is due. */
 const SHOWN_STEPS = 12;
 
-/** Steps of `size` days or months. With `workingDays`, which count from 0 for Monday, a step leads to the next of them. */
+/**
+ * Steps of `size` days or months. With `workingDays`, which count from 0 for Monday, a step leads to the next of them.
+ */
 export interface Calendar {
   readonly unit: "days" | "months";
   readonly size: number;

@@ -1,4 +1,6 @@
-/** Handles a log in another zone than those from which a forecast has learned, like `edgetrain/inputs/logs/zones.py`. */
+/**
+ * Handles a log in another zone than those from which a forecast has learned, like `edgetrain/inputs/logs/zones.py`.
+ */
 
 import { DAY } from "../tables/dates";
 
@@ -6,14 +8,19 @@ export const UTC = "+00:00";
 export const LOCAL = "local";
 const HOUR_MINUTES = 60;
 
-/** Return a local time, unless it is a midnight at one of the `offsets` that was converted to another zone: then that midnight. */
+/**
+ * Return a local time, unless it is a midnight at one of the `offsets` that was converted to another zone:
+ * then that midnight.
+ */
 export function restoreMidnight(local: number, utc: number, offsets: readonly number[]): number {
   const mayBeConverted = local % DAY !== 0 && (local === utc || !offsets.includes(local - utc));
   const offset = mayBeConverted ? offsets.find((one) => (utc + one) % DAY === 0) : undefined;
   return offset === undefined ? local : utc + offset;
 }
 
-/** Return a remark with the remedy for rows in a zone, or null if it fits one of those in which a model was `trained`. */
+/**
+ * Return a remark with the remedy for rows in a zone, or null if it fits one of those in which a model was `trained`.
+ */
 export function describeOtherZone(zone: string, trained: readonly string[]): string | null {
   if (trained.length === 0 || trained.some((one) => showSameHours(zone, one))) {
     return null;

@@ -4,10 +4,14 @@ import { Failure, mediaFailure } from "../failures";
 import workletUrl from "./microphone_worklet?worker&url";
 import type { LiveRecording } from "./recording";
 
-/** Browsers apply these for calls. They would remove the steady sounds that a model listens for, and change the others. */
+/**
+ * Browsers apply these for calls. They would remove the steady sounds that a model listens for, and change the others.
+ */
 const VOICE_PROCESSING = ["echoCancellation", "noiseSuppression", "autoGainControl", "voiceIsolation"];
 
-/** Pass samples to `hear` until the recording stops. Call it in a click's handler, as Safari requires. Throws `Failure`. */
+/**
+ * Pass samples to `hear` until the recording stops. Call it in a click's handler, as Safari requires. Throws `Failure`.
+ */
 export async function startMicrophone(
   live: LiveRecording,
   hear: (samples: Float32Array, rate: number) => void,

@@ -42,7 +42,9 @@ export const SENSORS: readonly Sensor[] = [
   ...listAxes("Gyroscope AXIS", ROTATION, (event, axis) => event.rotationRate?.[ANGLES[axis]]),
 ];
 
-/** Pass readings to `feel` until the recording stops. Call it in a click's handler, as iOS requires. Throws `Failure`. */
+/**
+ * Pass readings to `feel` until the recording stops. Call it in a click's handler, as iOS requires. Throws `Failure`.
+ */
 export async function startMotion(
   live: LiveRecording,
   feeds: readonly Feed[],

@@ -20,7 +20,9 @@ export interface Window extends Span {
 }
 
 export interface Recording {
-  /** The windows in their order, several at once. `done` is the share of a file that has been read. Throws `Failure`. */
+  /**
+   * The windows in their order, several at once. `done` is the share of a file that has been read. Throws `Failure`.
+   */
   readonly parts: Iterable<Part> | AsyncIterable<Part>;
   /** Return the remarks on what has been read so far. */
   readonly listNotes: () => readonly string[];

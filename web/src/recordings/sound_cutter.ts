@@ -1,4 +1,6 @@
-/** Cuts a sound into one example for a clip, or the windows of a recording, like `edgetrain/inputs/audio/cutting.py`. */
+/**
+ * Cuts a sound into one example for a clip, or the windows of a recording, like `edgetrain/inputs/audio/cutting.py`.
+ */
 
 import { number } from "../checks";
 import { type Read, record } from "../console/readers";

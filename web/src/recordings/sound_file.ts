@@ -1,4 +1,6 @@
-/** Decodes a sound file with the browser's decoders, at the file's own rate: each browser would resample it differently. */
+/**
+ * Decodes a sound file with the browser's decoders, at the file's own rate: each browser would resample it differently.
+ */
 
 import { inputFailure } from "../failures";
 import { SOUND_FILE_SAMPLES } from "../limits";

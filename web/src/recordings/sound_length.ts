@@ -1,4 +1,7 @@
-/** Measures a sound file by its structure. Browsers' decoders skip damaged parts, and may stop where two files were joined. */
+/**
+ * Measures a sound file by its structure.
+ * Browsers' decoders skip damaged parts, and may stop where two files were joined.
+ */
 
 const MP3_RATES = [44_100, 48_000, 32_000];
 const MPEG_1_KILOBITS = [32, 32, 40, 48, 56, 64, 80, 96, 112, 128, 160, 192, 224, 256, 320];

@@ -1,5 +1,6 @@
-/** Changes a sound's rate with a polyphase filter: a sinc under a Kaiser window. Each output sample is a weighted sum of the input
- * samples around it. `edgetrain/inputs/audio/resampling.py` gives the same numbers.
+/**
+ * Changes a sound's rate with a polyphase filter: a sinc under a Kaiser window. Each output sample is a weighted sum of
+ * the input samples around it. `edgetrain/inputs/audio/resampling.py` gives the same numbers.
  */
 
 import { concatenate } from "./recording";
@@ -10,7 +11,10 @@ const CUTOFF = 0.92;
 const ZERO_CROSSINGS = 32;
 /** The window's shape, which takes 80 dB from all above the Nyquist frequency. */
 const KAISER_BETA = 8;
-/** A phase is a position of an output sample between two input samples. Usual rates have at most 640; more are rounded down to these. */
+/**
+ * A phase is a position of an output sample between two input samples. Usual rates have at most 640;
+ * more are rounded down to these.
+ */
 const MAX_PHASES = 2048;
 
 export function sinc(x: number): number {
@@ -102,7 +106,10 @@ export class Resampler {
     return this.feed(new Float32Array(this.#filter.reach));
   }
 
-  /** Return the position of the first input sample that counts for an output sample, from the start of the leading silence. */
+  /**
+   * Return the position of the first input sample that counts for an output sample,
+   * from the start of the leading silence.
+   */
   #findFirstTap(outputSample: number): number {
     return Math.floor((outputSample * this.sourceRate) / this.targetRate);
   }

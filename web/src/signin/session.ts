@@ -188,7 +188,10 @@ export class Session {
   }
 }
 
-/** Return the failure with the error's code. Its description is not shown: it comes from the URL, which anybody can write. */
+/**
+ * Return the failure with the error's code. Its description is not shown:
+ * it comes from the URL, which anybody can write.
+ */
 function refused(code: unknown): Failure {
   return new Failure(
     "sign-in-refused",

@@ -1,5 +1,6 @@
-/** Reads a cell as a number or a gap, like `edgetrain/common/text/numbers.py` and `edgetrain/inputs/tables/cells.py`. NaN means that
- * it is not a number.
+/**
+ * Reads a cell as a number or a gap, like `edgetrain/common/text/numbers.py` and `edgetrain/inputs/tables/cells.py`.
+ * NaN means that it is not a number.
  */
 
 import { BOOLEANS, floatOf, stripped } from "./text";

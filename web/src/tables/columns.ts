@@ -1,4 +1,7 @@
-/** Encodes a table's columns as a model's inputs, like `edgetrain/inputs/tables/columns.py` (golden vectors compare them). */
+/**
+ * Encodes a table's columns as a model's inputs, like `edgetrain/inputs/tables/columns.py` (golden vectors
+ * compare them).
+ */
 
 import { type Fields, fields, flag, list, number, text, Unexpected } from "../checks";
 import { inputFailure } from "../failures";

@@ -16,7 +16,9 @@ const CODE_PAGES = [
 ];
 /** Excel's own first line, which names the separator. */
 const SEPARATOR_LINE = /^"?sep=.*/i;
-/** The places from which a spreadsheet would run text as a formula. One that splits at another separator ignores quotes. */
+/**
+ * The places from which a spreadsheet would run text as a formula. One that splits at another separator ignores quotes.
+ */
 const FORMULA = /(^|[,;|])(?=[\s"]*[=+\-@＝＋－＠])/g;
 /** Characters that end a cell or a row, or control a terminal. */
 const CONTROL = /[\p{Cc}\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/gu;
@@ -25,7 +27,9 @@ const NUMBER = /^\s*[+-]?[\d.,]*(\d[eE][+-]?\d+)?\s*$/;
 /** A number that ends before its first digit, or before that of its exponent. */
 const UNFINISHED = /^([+-][.,]?|[+-]?\d[\d.,]*[eE][+-]?)$/;
 
-/** Decode UTF-8, UTF-16 with a byte order mark, or the code page that gives the most `known` words. Throws `Failure`. */
+/**
+ * Decode UTF-8, UTF-16 with a byte order mark, or the code page that gives the most `known` words. Throws `Failure`.
+ */
 export function decoded(bytes: Uint8Array, known?: readonly string[]): string {
   const encoding = { "255,254": "utf-16le", "254,255": "utf-16be" }[bytes.subarray(0, 2).join()] ?? "utf-8";
   const text = decodeAs(bytes, encoding) ?? (known && decodeKnown(bytes, known));
@@ -58,7 +62,10 @@ function decodeKnown(bytes: Uint8Array, known: readonly string[]): string | unde
   return rivals.every(({ words }) => String(words) === String(best?.words)) ? best?.text : undefined;
 }
 
-/** Read a table. Its header is the line with the most `known` names, by any separator. `words` are categories. Throws `Failure`. */
+/**
+ * Read a table. Its header is the line with the most `known` names, by any separator. `words` are categories.
+ * Throws `Failure`.
+ */
 export function readCsv(
   written: string,
   known: readonly string[],

@@ -1,4 +1,6 @@
-/** Reads dates and times of day, like `edgetrain/inputs/tables/dates.py`, but only those in digits, with years of four. */
+/**
+ * Reads dates and times of day, like `edgetrain/inputs/tables/dates.py`, but only those in digits, with years of four.
+ */
 
 import { floatOf, stripped } from "./text";
 

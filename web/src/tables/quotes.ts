@@ -1,4 +1,6 @@
-/** Splits text into rows, so that no quote hides the rows below it, by the rules of `edgetrain/inputs/tables/quotes.py`. */
+/**
+ * Splits text into rows, so that no quote hides the rows below it, by the rules of `edgetrain/inputs/tables/quotes.py`.
+ */
 
 import { stripped } from "./text";
 

@@ -38,7 +38,10 @@ export function placeOf({ names }: Table, name: string): number {
   return place;
 }
 
-/** Return notes about the columns and lines of a table that are not used, except the columns that are `ignored` on purpose. */
+/**
+ * Return notes about the columns and lines of a table that are not used,
+ * except the columns that are `ignored` on purpose.
+ */
 export function listUnused(
   table: Table,
   columns: readonly string[],

@@ -12,7 +12,9 @@ const THOUSANDS = /^[-+]?[1-9]\d{0,2}[.,]\d{3}$/;
 const NO_NUMBER = ["none", "nil"];
 /** Number of a cell's characters that a message shows. */
 const MAX_SHOWN = 40;
-/** How many times as far from the mean the other reading has to be, so that the smaller or the larger one is certain. */
+/**
+ * How many times as far from the mean the other reading has to be, so that the smaller or the larger one is certain.
+ */
 const [FOR_SMALLER, FOR_LARGER] = [100, 3];
 /** In place of a category's position. */
 const UNKNOWN = -1;

@@ -1,4 +1,6 @@
-/** Splits free text into tokens and hashes them, like `edgetrain/inputs/tables/words.py` (golden vectors compare them). */
+/**
+ * Splits free text into tokens and hashes them, like `edgetrain/inputs/tables/words.py` (golden vectors compare them).
+ */
 
 import { textOf } from "./cells";
 import { plain } from "./text";

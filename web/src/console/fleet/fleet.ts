@@ -91,7 +91,9 @@ export class Devices extends Members<Device> {
     return isId ? ((await request(this.api, path`/devices?id=${id}`, pageOfDevices)).members[0] ?? null) : null;
   }
 
-  /** Fetch the changes of a device and of its fleet from a part of the record. `next` is set if there are earlier parts. */
+  /**
+   * Fetch the changes of a device and of its fleet from a part of the record. `next` is set if there are earlier parts.
+   */
   changes({ device, fleet }: Device, next: string | null): Promise<responses.ChangesDocument> {
     const query = new URLSearchParams({ device, ...(fleet !== null && { fleet }), ...(next !== null && { next }) });
     return request(this.api, `/changes?${query}`, responses.ChangesDocument);

@@ -118,7 +118,10 @@ export class Roster<M extends Member> {
     };
   }
 
-  /** Show newcomers and changes until the user leaves. A dialog stops that, because its button has to get the focus back. */
+  /**
+   * Show newcomers and changes until the user leaves.
+   * A dialog stops that, because its button has to get the focus back.
+   */
   async #follow(): Promise<void> {
     const { signal } = this.screen;
     const isWatched = () => !document.hidden && document.querySelector("dialog[open]") === null;

@@ -38,7 +38,8 @@ export function showSites(screen: Screen): Promise<void> {
       { title: "Masks", cell: masksOf },
       { title: "Refusals", look: "text", cell: ({ refusals }) => lines(refusals.map(refusal)) || "none" },
     ],
-    // The service remembers a site's work only for some days, so the time of joining may be long before its last request.
+    // The service remembers a site's work only for some days,
+    // so the time of joining may be long before its last request.
     lastSeen: ({ seen_at: seen }) => (seen === null ? "no recent work" : timeAgo(seen)),
     stateOf: siteState,
     changesOf: (site) => changesIn(siteState(site)),

@@ -21,7 +21,10 @@ const PLACES = {
   devices: "on the devices",
 } as const;
 
-/** Show how two versions compare. If they may have been measured on different examples, offer to measure both on the same. */
+/**
+ * Show how two versions compare. If they may have been measured on different examples,
+ * offer to measure both on the same.
+ */
 export async function compareVersions(
   screen: Screen,
   models: Models,
@@ -83,7 +86,10 @@ export async function compareVersions(
   closed.abort();
 }
 
-/** Start or resume a run, and return it when it has ended; null if `signal` is aborted first. `say` gets null while all is well. */
+/**
+ * Start or resume a run, and return it when it has ended; null if `signal` is aborted first.
+ * `say` gets null while all is well.
+ */
 async function finishRun(
   screen: Screen,
   input: object,

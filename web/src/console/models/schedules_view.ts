@@ -1,4 +1,7 @@
-/** Shows a task's schedules, what they have spent, and the outcomes of their latest attempts; and sets, pauses and resumes them. */
+/**
+ * Shows a task's schedules, what they have spent, and the outcomes of their latest attempts;
+ * and sets, pauses and resumes them.
+ */
 
 import { linkTo } from "../../links";
 import "./models.css";

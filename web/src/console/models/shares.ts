@@ -12,7 +12,9 @@ export interface FleetSize {
   readonly isExact: boolean;
 }
 
-/** Return the share that the dialog proposes: a trial of about one device or more, if the version replaces an older one. */
+/**
+ * Return the share that the dialog proposes: a trial of about one device or more, if the version replaces an older one.
+ */
 export function proposePercent(rollout: Rollout | null, version: number, { count }: FleetSize): number {
   if (rollout === null || version <= rollout.version || count === 0) {
     return 100;

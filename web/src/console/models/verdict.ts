@@ -10,7 +10,10 @@ import { type ChooseRow, tabulateTrades } from "./trades";
 
 export const VERDICT_TITLE = "How good it is";
 
-/** Create a paragraph for each sentence of a verdict, and its tables. The summary of a poor detector includes its warning. */
+/**
+ * Create a paragraph for each sentence of a verdict, and its tables.
+ * The summary of a poor detector includes its warning.
+ */
 export function verdictParts(verdict: Verdict, choose: ChooseRow | null = null): readonly HTMLElement[] {
   const { is_poor: isPoor, summary, training, warning, advice, remarks, assessment } = verdict;
   const sentences = [training, advice, ...remarks].flatMap((one) => (one === null ? [] : [paragraph(one)]));
@@ -76,7 +79,9 @@ function rankClients(found: ClientResults | null): readonly HTMLElement[] {
   ];
 }
 
-/** Create what an operator reads before a version goes live: its result beside that of the one in use, and its verdict. */
+/**
+ * Create what an operator reads before a version goes live: its result beside that of the one in use, and its verdict.
+ */
 export function beforeGoingLive(verdict: Verdict | null, comparison: Comparison | null = null): readonly HTMLElement[] {
   return listLiveSentences(verdict, comparison).map(([text, warns]) => paragraph(text, warns ? "warning" : ""));
 }
@@ -90,7 +95,10 @@ export function confirmChange(change: InterfaceChange | null = null): readonly H
   return [make("p", { className: "warning" }, change.summary), box];
 }
 
-/** Return the comparison, the verdict's warning or else its summary, and its caveats. The other texts do not repeat a caveat. */
+/**
+ * Return the comparison, the verdict's warning or else its summary, and its caveats.
+ * The other texts do not repeat a caveat.
+ */
 export function listLiveSentences(
   verdict: Pick<Verdict, "summary" | "warning" | "caveats"> | null,
   comparison: Pick<Comparison, "summary" | "is_worse"> | null,
@@ -156,7 +164,10 @@ function countCell(count: number, isRight: boolean): HTMLElement {
   return make("span", { className: count === 0 ? "none" : look }, plain(count));
 }
 
-/** Create a heading, and a table with a row for each name that scrolls sideways, or `stacks` on a phone; nothing without rows. */
+/**
+ * Create a heading, and a table with a row for each name that scrolls sideways, or `stacks` on a phone;
+ * nothing without rows.
+ */
 function titledTable<Value>(
   title: string,
   first: string,

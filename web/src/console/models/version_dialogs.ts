@@ -155,7 +155,9 @@ export function findVersionInUse({ endpoint, rollout }: Model, version: number):
   return live !== null && live !== version ? live : replacedOnDevices(rollout, version);
 }
 
-/** Return the version that devices run in place of a new one (`_settled` in `edgetrain/server/state/fleet/rollouts.py`). */
+/**
+ * Return the version that devices run in place of a new one (`_settled` in `edgetrain/server/state/fleet/rollouts.py`).
+ */
 function replacedOnDevices(rollout: Rollout | null, version: number): number | null {
   const isWhole = rollout?.state === "ROLLING" && rollout.percent === 100 && !isAdvancing(rollout);
   const settled = (isWhole ? rollout.version : rollout?.previous_version) ?? null;

@@ -133,7 +133,10 @@ const PRETRAINED = [
   ["huggingface:facebook/detr-resnet-50", "DETR ResNet-50"],
 ] as const;
 
-/** Describe where a version comes from: the `name` of a run, a training or a pretrained model, and the `link` to its page. */
+/**
+ * Describe where a version comes from: the `name` of a run, a training or a pretrained model,
+ * and the `link` to its page.
+ */
 export function originOf({ lineage }: Version): {
   readonly name: string | null;
   readonly link: string | null;

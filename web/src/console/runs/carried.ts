@@ -1,4 +1,6 @@
-/** The settings of an earlier run that the form has no field for. Each has a box, with which the user can leave it out. */
+/**
+ * The settings of an earlier run that the form has no field for. Each has a box, with which the user can leave it out.
+ */
 
 import { make } from "../../page/elements";
 import { hint, tick } from "../parts";

@@ -14,7 +14,10 @@ export interface Curves {
   readonly lines: readonly Line[];
 }
 
-/** Return a chart for the main metric of each task, and one for the loss. A single run also gets its band and its epsilon. */
+/**
+ * Return a chart for the main metric of each task, and one for the loss.
+ * A single run also gets its band and its epsilon.
+ */
 export function curvesOf(runs: readonly (readonly Round[])[]): readonly Curves[] {
   const last = runs.flatMap((rounds) => lastMeasured(rounds) ?? []);
   const own = [

@@ -142,7 +142,9 @@ export async function showNewRun(screen: Screen, like: string | null, task: stri
   await plan();
 }
 
-/** Why the console does not start a run: the service would refuse it or continue another one, or nobody could take part. */
+/**
+ * Why the console does not start a run: the service would refuse it or continue another one, or nobody could take part.
+ */
 function refusalOf({ refusal, is_name_taken: isTaken, too_few_devices: lack }: Plan): string | null {
   if (isTaken) {
     return "another run has this name: choose a different one, or leave the name empty";

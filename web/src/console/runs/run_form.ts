@@ -87,7 +87,8 @@ export class RunForm {
     this.#carried = earlier && new Carried(earlier);
     this.#task = menu(options.tasks.map(({ task }) => [task, task]));
     this.#task.value = (options.tasks.find(({ clients, devices }) => clients + devices > 0) ?? this.#chosen).task;
-    const strategies = options.strategies.filter((name) => name !== "own" || name === earlier?.strategy); // it needs a file
+    // It needs a file.
+    const strategies = options.strategies.filter((name) => name !== "own" || name === earlier?.strategy);
     this.#strategy = menu([["", "The task's default"], ...strategies.map((name) => [name, name] as const)]);
     const taskField = field("Task", this.#task);
     taskField.hidden = isTaskFixed;
@@ -195,7 +196,9 @@ export class RunForm {
     }
   }
 
-  /** Show only the fields that matter for the current choices. The others are disabled, so that they are not validated. */
+  /**
+   * Show only the fields that matter for the current choices. The others are disabled, so that they are not validated.
+   */
   adapt(): void {
     this.#switchDefaults();
     this.#carried?.adapt(this.choices);
@@ -245,7 +248,10 @@ export class RunForm {
     return defaults.dp_sgd !== null && (isRequired || this.#privacy.value === "example_privacy");
   }
 
-  /** Exchange the task's usual defaults and those of its `dp_sgd` when the run changes its kind, in the fields that still have them. */
+  /**
+   * Exchange the task's usual defaults and those of its `dp_sgd` when the run changes its kind,
+   * in the fields that still have them.
+   */
   #switchDefaults(): void {
     const { clients, defaults } = this.#chosen;
     const isPrivate = this.#getsDpSgd;

@@ -1,4 +1,7 @@
-/** Turns the choices in the form into a run's input, and an earlier run's input into choices (docs/reference/run-input.md). */
+/**
+ * Turns the choices in the form into a run's input,
+ * and an earlier run's input into choices (docs/reference/run-input.md).
+ */
 
 /** A value in an input, and the names that lead to it. Lists are single values. */
 export interface Setting {

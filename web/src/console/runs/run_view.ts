@@ -225,7 +225,9 @@ class RunView {
     }
   }
 
-  /** Open the run's current report. Browsers allow a new tab only directly after a click, so the tab is opened first. */
+  /**
+   * Open the run's current report. Browsers allow a new tab only directly after a click, so the tab is opened first.
+   */
   async #openReport(): Promise<void> {
     const tab = open();
     if (tab !== null) {

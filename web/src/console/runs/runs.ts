@@ -31,7 +31,10 @@ const STARTED = new Map<string, number>();
 export class Runs {
   constructor(private readonly api: Api) {}
 
-  /** Fetch a page of runs. `selection` has the other parameters of the query; without them it has all runs, newest first. */
+  /**
+   * Fetch a page of runs. `selection` has the other parameters of the query;
+   * without them it has all runs, newest first.
+   */
   page(next: string | null, selection = ""): Promise<Page> {
     const query = [selection, next === null ? "" : path`next=${next}`].filter(Boolean).join("&");
     return this.#request(query === "" ? "/runs" : `/runs?${query}`, responses.RunList);
@@ -68,7 +71,10 @@ export class Runs {
     return (await request(this.api, path`/runs/${run}/report`, responses.ReportLink, postRequest({}), kinds)).url;
   }
 
-  /** Fetch the strategies and the tasks, or one `task`, with which a run can start, and the settings of the run that it should be `like`. */
+  /**
+   * Fetch the strategies and the tasks, or one `task`, with which a run can start,
+   * and the settings of the run that it should be `like`.
+   */
   options(like: string | null, task: string | null = null): Promise<Options> {
     const query = [like !== null && path`like=${like}`, task !== null && path`task=${task}`].filter(Boolean).join("&");
     return this.#request(query === "" ? "/plans/options" : `/plans/options?${query}`, responses.PlanOptions);

@@ -6,7 +6,10 @@ import type { Details, Live, Round, Run, Runs } from "./runs";
 
 /** Seconds between two requests. */
 const SECONDS = 3;
-/** Number of requests within which a resumed run has to be running again, and the report of an ended one has to be stored. */
+/**
+ * Number of requests within which a resumed run has to be running again,
+ * and the report of an ended one has to be stored.
+ */
 const MAX_REQUESTS = 10;
 
 /** A run with all its rounds. */
@@ -81,7 +84,8 @@ export async function watchDetails(
     }
     const details = await runs.details(id);
     const covered = details.cost?.rounds ?? done;
-    const isGrowing = covered < done && covered > last.covered; // the cost of a long run is added up over several requests
+    // The cost of a long run is added up over several requests.
+    const isGrowing = covered < done && covered > last.covered;
     const lacksReport = readsReports && details.report === null && (status === "SUCCEEDED" || status === "FAILED");
     withoutReport = lacksReport ? withoutReport + 1 : 0;
     const asksAgain = isGrowing || (lacksReport && withoutReport < MAX_REQUESTS);

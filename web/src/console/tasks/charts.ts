@@ -20,7 +20,10 @@ export interface Quality {
   readonly points: readonly VersionPoint[];
 }
 
-/** Return the main metric of the newest measured version, with its value in each version that has it; null if none is measured. */
+/**
+ * Return the main metric of the newest measured version, with its value in each version that has it;
+ * null if none is measured.
+ */
 export function traceQuality(versions: readonly Version[]): Quality | null {
   const newest = versions.find(({ shown }) => shown !== null);
   const metric = newest?.shown;

@@ -130,7 +130,10 @@ function isIncluded(task: string): boolean {
   return isPretrainedTask(task) || task === DIGITS;
 }
 
-/** Sort tasks by name, within four groups: those that need attention, running ones, the user's others, and included ones. */
+/**
+ * Sort tasks by name, within four groups: those that need attention, running ones, the user's others,
+ * and included ones.
+ */
 function sortTasks(tasks: readonly TaskState[]): Row[] {
   const findGroup = ({ task, condition }: Row) =>
     [condition === "needs attention", condition === "running", !isIncluded(task), true].indexOf(true);

@@ -47,7 +47,10 @@ export async function showTask(screen: Screen, { task, section: wanted, names }:
   await VIEWS[section](screen, task, names);
 }
 
-/** Return the first task with imported data for the section of clients, and otherwise the user's first task with a model. */
+/**
+ * Return the first task with imported data for the section of clients,
+ * and otherwise the user's first task with a model.
+ */
 async function findFirstTask({ api, rights }: Screen, section: Section): Promise<string | undefined> {
   if (section === "clients" && rights.operates) {
     const { tasks } = await new Runs(api).options(null);

@@ -29,7 +29,9 @@ export interface TaskState {
   readonly training: TrainingEntry | null;
   readonly signals: readonly Attention[];
   readonly schedules: readonly ScheduleEntry[];
-  /** On a task's page its devices, or a sample of them. In the list of tasks only the unhealthy, silent and absent ones. */
+  /**
+   * On a task's page its devices, or a sample of them. In the list of tasks only the unhealthy, silent and absent ones.
+   */
   readonly devices: readonly Device[];
 }
 
@@ -41,7 +43,10 @@ export interface States {
   readonly gaps: readonly string[];
 }
 
-/** Fetch what the user may know about the task `only`, or about all tasks. Throws `Failure` if the models cannot be listed. */
+/**
+ * Fetch what the user may know about the task `only`, or about all tasks.
+ * Throws `Failure` if the models cannot be listed.
+ */
 export async function fetchStates(api: Api, rights: Rights, only: string | null): Promise<States> {
   const gaps: string[] = [];
   const orNull = <T>(what: string, fetching: Promise<T> | false) =>
@@ -78,7 +83,9 @@ export async function fetchStates(api: Api, rights: Rights, only: string | null)
   return { tasks, canRollOut: catalogue.can_roll_out, hasMoreDevices: Boolean(fleet?.next), gaps: gaps.sort() };
 }
 
-/** Fetch the newest runs. Among those of all tasks, a long run may be older than a whole page, so it is searched for. */
+/**
+ * Fetch the newest runs. Among those of all tasks, a long run may be older than a whole page, so it is searched for.
+ */
 async function fetchRuns(runs: Runs, ofTask: string): Promise<readonly Run[]> {
   const selections = ofTask === "" ? ["view=nested", "view=overview&search=running"] : [`view=nested&${ofTask}`];
   const pages = await Promise.all(selections.map((selection) => runs.page(null, selection)));

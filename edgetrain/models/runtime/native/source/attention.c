@@ -1,8 +1,10 @@
-/* Scaled dot-product attention with several heads (Vaswani et al., NeurIPS 2017). The sources are the projected queries, keys and values,
-   each [steps][heads][numbers]. Dropout applies to the probabilities, [heads][queries][keys].
-
-   Two further sources are masks: 0 for each query, and for each key, that is padding. As in Keras, a query without any key gives all keys
-   the same probability, or 0 if the layer has dropout. */
+/*
+ * Scaled dot-product attention with several heads (Vaswani et al., NeurIPS 2017). The sources are the projected
+ * queries, keys and values, each [steps][heads][numbers]. Dropout applies to the probabilities, [heads][queries][keys].
+ *
+ * Two further sources are masks: 0 for each query, and for each key, that is padding.
+ * As in Keras, a query without any key gives all keys the same probability, or 0 if the layer has dropout.
+ */
 #include <math.h>
 #include "functions.h"
 #include "network.h"
@@ -23,7 +25,8 @@ typedef struct {
 static Work work_in(const Network *net, const Node *node, Rooms *rooms) {
     const Step *s = &node->step;
     Work w = {.queries = s->in.width, .keys = s->other.width, .key_row = s->in.channels, .value_row = s->out.channels};
-    w.key_size = w.key_row / s->groups, w.value_size = w.value_row / s->groups, w.scale = (float)(1 / sqrt((double)w.key_size));
+    w.key_size = w.key_row / s->groups, w.value_size = w.value_row / s->groups,
+    w.scale = (float)(1 / sqrt((double)w.key_size));
     w.probabilities = floats(&rooms->own, w.queries * w.keys * s->groups * net->about.batch);
     w.dropped = floats(&rooms->local, w.queries * w.keys), w.due = floats(&rooms->local, w.queries * w.keys);
     return w;
@@ -38,16 +41,20 @@ static void softmax(const Work *w, int causal, float *scores) {
     for (long first = 0; first < w->queries; first += L) {
         vf highest[L], totals[L];
         const long count = least(L, w->queries - first);
-#define EACH_ROW for (long r = 0, at = first * keys, seen; seen = causal ? least(first + r + 1, keys) : keys, r < count; r++, at += keys)
+#define EACH_ROW                                                                                            \
+    for (long r = 0, at = first * keys, seen; seen = causal ? least(first + r + 1, keys) : keys, r < count; \
+         r++, at += keys)
         EACH_ROW {
             vf best = ZERO + scores[at];
-            for (long k = 0; k < seen; k += L) best = pick(lanes(seen - k) & (V(scores + at + k) > best), V(scores + at + k), best);
+            for (long k = 0; k < seen; k += L)
+                best = pick(lanes(seen - k) & (V(scores + at + k) > best), V(scores + at + k), best);
             highest[r] = highest_of(best);
         }
         EACH_ROW {
             vf sum = ZERO;
             for (long k = 0; k < keys; k += L) {
-                const vf e = k < seen ? kept(lanes(seen - k), exponential((V(scores + at + k) - highest[r]) * scale)) : ZERO;
+                const vf e =
+                    k < seen ? kept(lanes(seen - k), exponential((V(scores + at + k) - highest[r]) * scale)) : ZERO;
                 put(scores + at + k, e, keys - k);
                 sum += e;
             }
@@ -63,7 +70,8 @@ static void hide(const Node *node, const Work *w, long head, float *pairs, float
     const float *query_mask = node->from[3]->result + b * w->queries, *key_mask = node->from[4]->result + b * keys;
     for (long row = 0; row < w->queries; row++, pairs += keys) {
         const long seen = query_mask[row] == 0 ? 0 : node->step.causal ? row + 1 : keys;
-        for (long k = 0; k < keys; k += L) put(pairs + k, pick(lanes(seen - k) & (V(key_mask + k) != ZERO), V(pairs + k), ZERO + value), keys - k);
+        for (long k = 0; k < keys; k += L)
+            put(pairs + k, pick(lanes(seen - k) & (V(key_mask + k) != ZERO), V(pairs + k), ZERO + value), keys - k);
     }
 }
 static int is_masked(const Node *node) { return node->step.source_count > 3; }
@@ -102,16 +110,41 @@ static void forward_heads(const Pass *pass, Piece piece) {
     EACH_ITEM(head, piece) {
         const Head at = head_of(&w, node->step.groups, head);
         float *p = net->training ? w.probabilities + head * w.queries * w.keys : w.due;
-        multiply(&(Product){w.queries, w.keys, w.key_size, q + at.query, {w.key_row, 0}, {1, 0}, k + at.key, w.key_row, 1, p, {w.keys, 0}, 0, 0});
+        multiply(&(Product){w.queries,
+                            w.keys,
+                            w.key_size,
+                            q + at.query,
+                            {w.key_row, 0},
+                            {1, 0},
+                            k + at.key,
+                            w.key_row,
+                            1,
+                            p,
+                            {w.keys, 0},
+                            0,
+                            0});
         if (is_masked(node)) hide(node, &w, head, p, -1e30f);
         softmax(&w, node->step.causal && !is_masked(node), p);
         if (is_masked(node) && node->step.rate != 0) hide(node, &w, head, p, 0);
-        multiply(&(Product){w.queries, w.value_size, w.keys, dropped(net, node, &w, head, p, w.dropped), {w.keys, 0}, {1, 0},
-                            v + at.value, w.value_row, 0, node->result + at.result, {w.value_row, 0}, 0, 0});
+        multiply(&(Product){w.queries,
+                            w.value_size,
+                            w.keys,
+                            dropped(net, node, &w, head, p, w.dropped),
+                            {w.keys, 0},
+                            {1, 0},
+                            v + at.value,
+                            w.value_row,
+                            0,
+                            node->result + at.result,
+                            {w.value_row, 0},
+                            0,
+                            0});
     }
 }
 
-static void forward(Network *net, Node *node, int batch) { split_heads(&(Pass){.net = net, .node = node}, forward_heads, batch); }
+static void forward(Network *net, Node *node, int batch) {
+    split_heads(&(Pass){.net = net, .node = node}, forward_heads, batch);
+}
 
 /* Convert the gradient of a head's probabilities into that of its scores. */
 static void before_softmax(const Work *w, const float *p, float *due) {
@@ -134,15 +167,20 @@ static void backward_heads(const Pass *pass, Piece piece) {
     EACH_ITEM(head, piece) {
         const Head at = head_of(&w, node->step.groups, head);
         const float *p = w.probabilities + head * w.queries * w.keys, *d = node->due + at.result;
-        multiply(&(Product){w.queries, w.keys, w.value_size, d, value_rows, columns, v + at.value, w.value_row, 1, w.due, rows, 0, 0});
+        multiply(&(Product){w.queries, w.keys, w.value_size, d, value_rows, columns, v + at.value, w.value_row, 1,
+                            w.due, rows, 0, 0});
         dropped(net, node, &w, head, w.due, w.due);
         before_softmax(&w, p, w.due);
         if (is_masked(node)) hide(node, &w, head, w.due, 0);
-        if (dq.at) multiply(&(Product){w.queries, w.key_size, w.keys, w.due, rows, columns, k + at.key, w.key_row, 0, dq.at + at.query, key_rows, 0, dq.add});
-        if (dk.at) multiply(&(Product){w.keys, w.key_size, w.queries, w.due, columns, rows, q + at.query, w.key_row, 0, dk.at + at.key, key_rows, 0, dk.add});
+        if (dq.at)
+            multiply(&(Product){w.queries, w.key_size, w.keys, w.due, rows, columns, k + at.key, w.key_row, 0,
+                                dq.at + at.query, key_rows, 0, dq.add});
+        if (dk.at)
+            multiply(&(Product){w.keys, w.key_size, w.queries, w.due, columns, rows, q + at.query, w.key_row, 0,
+                                dk.at + at.key, key_rows, 0, dk.add});
         if (dv.at)
-            multiply(&(Product){w.keys, w.value_size, w.queries, dropped(net, node, &w, head, p, w.dropped), columns, rows, d, w.value_row, 0,
-                                dv.at + at.value, value_rows, 0, dv.add});
+            multiply(&(Product){w.keys, w.value_size, w.queries, dropped(net, node, &w, head, p, w.dropped), columns,
+                                rows, d, w.value_row, 0, dv.at + at.value, value_rows, 0, dv.add});
     }
 }
 

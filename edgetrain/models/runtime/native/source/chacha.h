@@ -1,7 +1,11 @@
-/* The key stream of ChaCha20 (Bernstein 2008; RFC 8439), with a 64-bit block counter and a nonce of zero: a key is used only once.
-
-   Published attacks reach 7 rounds, and some generators use 8 or 12. We keep all 20, as Linux does for the keys that `secrets` returns:
-   the noise then rests on no new assumption, and the cipher can be compared with other implementations. */
+/*
+ * The key stream of ChaCha20 (Bernstein 2008; RFC 8439), with a 64-bit block counter and a nonce of zero:
+ * a key is used only once.
+ *
+ * Published attacks reach 7 rounds, and some generators use 8 or 12.
+ * We keep all 20, as Linux does for the keys that `secrets` returns:
+ * the noise then rests on no new assumption, and the cipher can be compared with other implementations.
+ */
 #ifndef EDGETRAIN_CHACHA
 #define EDGETRAIN_CHACHA
 

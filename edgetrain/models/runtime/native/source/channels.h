@@ -1,5 +1,7 @@
-/* Numbers for each channel, applied to packed pixels. A table repeats them for a *period* of several pixels, so that vectors are full
-   for any number of channels. */
+/*
+ * Numbers for each channel, applied to packed pixels. A table repeats them for a *period* of several pixels,
+ * so that vectors are full for any number of channels.
+ */
 #ifndef EDGETRAIN_CHANNELS
 #define EDGETRAIN_CHANNELS
 
@@ -16,21 +18,31 @@ static inline long period_of(long channels, long shortest) {
 
 /* Repeat the first `channels` numbers of a table for its period. */
 static inline void repeat(float *table, long channels, long period) {
-    for (long filled = channels; filled < period; filled *= 2) memcpy(table + filled, table, 4 * least(filled, period - filled));
+    for (long filled = channels; filled < period; filled *= 2)
+        memcpy(table + filled, table, 4 * least(filled, period - filled));
 }
 
-/* Run statements for the vectors from `begin` to `end` of an array: `i` is the index in it, `j` that in a table, and `left` is for `get`
-   and `put`. They are compiled twice, so that whole vectors need no masks. */
-#define EACH_VECTOR(begin, end, period, ...)                                                                                     \
-    for (long base = (begin), stop = (end), stride = (period); base < stop; base += stride) {                                    \
-        const long length = least(stride, stop - base);                                                                          \
-        long i = base, j = 0;                                                                                                    \
-        for (const long left = L; j + L <= length; i += L, j += L) { __VA_ARGS__; }                                              \
-        const long left = length - j;                                                                                            \
-        if (left) { __VA_ARGS__; }                                                                                               \
+/*
+ * Run statements for the vectors from `begin` to `end` of an array: `i` is the index in it, `j` that in a table,
+ * and `left` is for `get` and `put`. They are compiled twice, so that whole vectors need no masks.
+ */
+#define EACH_VECTOR(begin, end, period, ...)                                                  \
+    for (long base = (begin), stop = (end), stride = (period); base < stop; base += stride) { \
+        const long length = least(stride, stop - base);                                       \
+        long i = base, j = 0;                                                                 \
+        for (const long left = L; j + L <= length; i += L, j += L) {                          \
+            __VA_ARGS__;                                                                      \
+        }                                                                                     \
+        const long left = length - j;                                                         \
+        if (left) {                                                                           \
+            __VA_ARGS__;                                                                      \
+        }                                                                                     \
     }
 
-/* A sum for each channel. Loops add to `part`, and call `fold` after at most FOLDED periods, before float32 loses digits. */
+/*
+ * A sum for each channel. Loops add to `part`, and call `fold` after at most FOLDED periods,
+ * before float32 loses digits.
+ */
 typedef struct { long channels, period; float *part; double *total; } Sums;
 enum { FOLDED = 128 };
 

@@ -1,4 +1,7 @@
-/* Steps that only move numbers: concatenation, upsampling, and cropping or padding. Each has one loop for both directions. */
+/*
+ * Steps that only move numbers: concatenation, upsampling, and cropping or padding.
+ * Each has one loop for both directions.
+ */
 #include "network.h"
 #include "operators.h"
 #include "pieces.h"
@@ -24,7 +27,8 @@ INLINE void concatenate(const Pass *pass, Piece piece, int back) {
         const long C = node->from[k]->size / pixels, end = (piece.first + piece.count) * pixels;
         float *dx = due_of(pass, piece, k);
         begin -= C;
-        for (long i = piece.first * pixels; (dx || !back) && i < end; i++) move(node, node->from[k], dx, i * C, i * N + begin, C);
+        for (long i = piece.first * pixels; (dx || !back) && i < end; i++)
+            move(node, node->from[k], dx, i * C, i * N + begin, C);
     }
 }
 
@@ -34,7 +38,8 @@ static void upsample(const Pass *pass, Piece piece) {
     const Step *s = &node->step;
     const long C = s->in.channels;
     float *dx = due_of(pass, piece, 0);
-    for (long y = piece.first * s->out.height, to = piece.first * node->size; y < (piece.first + piece.count) * s->out.height; y++)
+    for (long y = piece.first * s->out.height, to = piece.first * node->size;
+         y < (piece.first + piece.count) * s->out.height; y++)
         for (long x = 0, from = y / s->window.height * s->in.width * C; x < s->in.width; x++, from += C)
             for (long j = 0; j < s->window.width; j++, to += C) move(node, node->from[0], dx, from, to, C);
 }

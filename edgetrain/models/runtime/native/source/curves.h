@@ -8,10 +8,14 @@
 
 typedef struct { vf value, slope; } Point;
 
-/* x times the normal distribution function, by formula 26.2.17 of Abramowitz and Stegun (1964), whose error is below 7.5e-8. */
+/*
+ * x times the normal distribution function, by formula 26.2.17 of Abramowitz and Stegun (1964),
+ * whose error is below 7.5e-8.
+ */
 INLINE Point gelu(vf x) {
     const vf density = 0.398942280f * exponential(-0.5f * x * x), t = 1.f / (1.f + 0.2316419f * absolute(x));
-    const vf tail = density * t * (0.319381530f + t * (-0.356563782f + t * (1.781477937f + t * (-1.821255978f + t * 1.330274429f))));
+    const vf tail = density * t *
+                    (0.319381530f + t * (-0.356563782f + t * (1.781477937f + t * (-1.821255978f + t * 1.330274429f))));
     const vf below = pick(x < ZERO, tail, 1.f - tail);
     return (Point){x * below, below + x * density};
 }

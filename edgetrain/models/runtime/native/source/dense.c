@@ -1,5 +1,7 @@
-/* Dense layers on vectors: x [batch][K], weights [K][N] as in Keras. They have few rows and many weights, so a piece is rows of the
-   weights, and the backward pass visits each block of them once, and never holds their whole gradient. */
+/*
+ * Dense layers on vectors: x [batch][K], weights [K][N] as in Keras. They have few rows and many weights, so a piece is
+ * rows of the weights, and the backward pass visits each block of them once, and never holds their whole gradient.
+ */
 #include "dense.h"
 #include <string.h>
 #include "network.h"
@@ -11,7 +13,8 @@
 #include "updates.h"
 #include "vectors.h"
 
-enum { BLOCK = 64, LINE = 16 }; /* rows of the weights: while one block is multiplied, the next is fetched; those of a cache line of x */
+/* Rows of the weights: while one block is multiplied, the next is fetched; those of a cache line of x. */
+enum { BLOCK = 64, LINE = 16 };
 
 typedef struct {
     Factors factors;
@@ -40,14 +43,15 @@ static void lay(const Network *net, const Node *node, Rooms *rooms) { work_in(ne
 int is_factored(const Network *net, const Node *node) {
     const Step *s = &node->step;
     const Weight *weights = net->about.weights;
-    return s->operator == DENSE && !has_penalty(&weights[s->weight]) && (s->bias < 0 || !has_penalty(&weights[s->bias]));
+    return s->operator == DENSE && !has_penalty(&weights[s->weight]) &&
+           (s->bias < 0 || !has_penalty(&weights[s->bias]));
 }
 
 Factors factors_of(const Network *net, const Node *node) { return work_in(net, node, ROOMS(net, node, 0)).factors; }
 
 /* Loop over a piece's blocks: `rows` rows from k on. `next` is the number of weights in the block after it. */
-#define EACH_BLOCK(piece)                                                                                                        \
-    for (long k = piece.first * w.unit, end = least(K, k + piece.count * w.unit), rows, next;                                    \
+#define EACH_BLOCK(piece)                                                                     \
+    for (long k = piece.first * w.unit, end = least(K, k + piece.count * w.unit), rows, next; \
          rows = least(BLOCK, end - k), next = least(BLOCK, K - k - rows) * N, k < end; k += rows)
 
 static void forward_rows(const Pass *pass, Piece piece) {
@@ -57,8 +61,20 @@ static void forward_rows(const Pass *pass, Piece piece) {
     const float *weights = values_of(pass->net, node->step.weight), *bias = values_of(pass->net, node->step.bias);
     w.sums.size = batch * N;
     EACH_BLOCK(piece)
-        multiply_fetching(&(Product){batch, N, rows, node->from[0]->result + k, {K, 0}, {1, 0}, weights + k * N, N, 0,
-                                     term_of(w.sums, piece), {N, 0}, k ? 0 : bias, k > piece.first * w.unit}, weights + (k + rows) * N, next);
+        multiply_fetching(&(Product){batch,
+                                     N,
+                                     rows,
+                                     node->from[0]->result + k,
+                                     {K, 0},
+                                     {1, 0},
+                                     weights + k * N,
+                                     N,
+                                     0,
+                                     term_of(w.sums, piece),
+                                     {N, 0},
+                                     k ? 0 : bias,
+                                     k > piece.first * w.unit},
+                          weights + (k + rows) * N, next);
     close_term(w.sums, piece);
 }
 
@@ -73,8 +89,19 @@ static void forward(Network *net, Node *node, int batch) {
     const Pass pass = {.net = net, .node = node, .more = &w};
     const long K = node->from[0]->size, N = node->size;
     if (is_short(node))
-        multiply_split(&pass, &(Product){batch, N, K, node->from[0]->result, {K, 0}, {1, 0}, values_of(net, node->step.weight), N, 0,
-                                         node->result, {N, 0}, values_of(net, node->step.bias), 0});
+        multiply_split(&pass, &(Product){batch,
+                                         N,
+                                         K,
+                                         node->from[0]->result,
+                                         {K, 0},
+                                         {1, 0},
+                                         values_of(net, node->step.weight),
+                                         N,
+                                         0,
+                                         node->result,
+                                         {N, 0},
+                                         values_of(net, node->step.bias),
+                                         0});
     else {
         split(&(Pass){.net = net, .node = node, .more = &batch}, forward_rows, w.units, w.pieces);
         split(&pass, add_sums, batch, pieces_for(net, batch, N * w.pieces));
@@ -95,9 +122,23 @@ static void backward_rows(const Pass *pass, Piece piece) {
     EACH_BLOCK(piece) {
         const long early = dx.at ? next / 2 : 0;
         const float *block = values_of(net, weight) + k * N, *ahead = block + rows * N;
-        if (dx.at) multiply_fetching(&(Product){batch, rows, N, d, {N, 0}, {1, 0}, block, N, 1, dx.at + k, {K, 0}, 0, dx.add}, ahead, early);
+        if (dx.at)
+            multiply_fetching(&(Product){batch, rows, N, d, {N, 0}, {1, 0}, block, N, 1, dx.at + k, {K, 0}, 0, dx.add},
+                              ahead, early);
         if (keeps_factors(net, node)) continue;
-        multiply_fetching(&(Product){rows, N, batch, x + k, {1, 0}, {K, 0}, d, N, 0, direct.at ? direct.at + k * N : w.change, {N, 0}, 0, direct.add},
+        multiply_fetching(&(Product){rows,
+                                     N,
+                                     batch,
+                                     x + k,
+                                     {1, 0},
+                                     {K, 0},
+                                     d,
+                                     N,
+                                     0,
+                                     direct.at ? direct.at + k * N : w.change,
+                                     {N, 0},
+                                     0,
+                                     direct.add},
                           ahead + early, next - early);
         if (!direct.at) commit(net, weight, k * N, rows * N, w.change);
     }

@@ -1,4 +1,7 @@
-/* A dense layer's gradient for one example is the outer product of its input and its sums' gradient. DP-SGD keeps only those two. */
+/*
+ * A dense layer's gradient for one example is the outer product of its input and its sums' gradient.
+ * DP-SGD keeps only those two.
+ */
 #ifndef EDGETRAIN_DENSE
 #define EDGETRAIN_DENSE
 

@@ -1,5 +1,8 @@
-/* Convolutions with one filter for each channel. The sums have the width of a frame's plane, so each element of the kernel is one offset
-   in flat arrays, and vectors are full for any number of channels. The surplus columns are dropped; in a gradient they are zeros. */
+/*
+ * Convolutions with one filter for each channel. The sums have the width of a frame's plane,
+ * so each element of the kernel is one offset in flat arrays, and vectors are full for any number of channels.
+ * The surplus columns are dropped; in a gradient they are zeros.
+ */
 #include <stdint.h>
 #include <string.h>
 #include "channels.h"
@@ -12,14 +15,16 @@
 #include "updates.h"
 #include "vectors.h"
 
-enum { AT_ONCE = 4, ELEMENTS_AT_ONCE = 5, SUMMED = 32 }; /* periods of results; elements of the kernel, and periods, for its gradient */
+/* Periods of results; elements of the kernel, and periods, for its gradient. */
+enum { AT_ONCE = 4, ELEMENTS_AT_ONCE = 5, SUMMED = 32 };
 enum { FEWEST_PIXELS = 32 };                              /* of a piece */
 
 /* An element of the kernel: its index, and its offset in the array that it multiplies. */
 typedef struct { long index, offset; } Element;
 
 typedef struct {
-    long count, period, margin, length, overrun; /* elements of the kernel; numbers before `wide`, in it, and read after an array */
+    long count, period, margin, length,
+        overrun; /* elements of the kernel; numbers before `wide`, in it, and read after an array */
     Frame frame, sums;                          /* the image; and the sums in `wide` */
     float *kernel, *change;                     /* [element][period] */
     float *framed, *back, *wide;
@@ -37,13 +42,16 @@ static Work work_in(const Network *net, const Node *node, Rooms *rooms) {
     const Step *s = &node->step;
     Room *scratch = &rooms->local;
     const Window k = s->window;
-    const long C = s->in.channels, below = (k.height - 1l) * k.apart_down / k.down, beside = (k.width - 1l) * k.apart_right / k.right;
+    const long C = s->in.channels, below = (k.height - 1l) * k.apart_down / k.down,
+               beside = (k.width - 1l) * k.apart_right / k.right;
     Work w = {.count = (long)k.height * k.width, .period = period_of(C, 1)};
     w.frame = (Frame){s->in, s->computed.height + below, s->computed.width + beside, k.down, k.right, k.top, k.left};
     w.sums = (Frame){s->computed, s->computed.height, w.frame.width, 1, 1, 0, 0};
-    w.margin = padded((below * w.frame.width + beside) * C), w.length = frame_size(&w.sums), w.overrun = AT_ONCE * w.period + beside * C + L;
+    w.margin = padded((below * w.frame.width + beside) * C), w.length = frame_size(&w.sums),
+    w.overrun = AT_ONCE * w.period + beside * C + L;
     w.kernel = floats(scratch, w.count * w.period), w.change = floats(scratch, w.count * w.period);
-    w.framed = floats(scratch, frame_size(&w.frame) + w.overrun), w.back = floats(scratch, frame_size(&w.frame) + w.overrun);
+    w.framed = floats(scratch, frame_size(&w.frame) + w.overrun),
+    w.back = floats(scratch, frame_size(&w.frame) + w.overrun);
     w.wide = floats(scratch, w.margin + plane_size(&w.frame) + w.overrun);
     w.elements = take(scratch, w.count * sizeof(Element)), w.of_plane = take(scratch, w.count * sizeof(Element));
     w.kernel_change = terms_in(net, &rooms->shared, w.count * C, pieces_in(net, s, net->about.batch));
@@ -60,7 +68,8 @@ static Work prepared(const Network *net, const Node *node, Piece piece) {
     const long C = node->step.in.channels;
     if (!piece.is_new) return w;
     for (long e = 0; e < w.count; e++) {
-        const long y = e / k.width * k.apart_down, x = e % k.width * k.apart_right, plane = y % k.down * k.right + x % k.right;
+        const long y = e / k.width * k.apart_down, x = e % k.width * k.apart_right,
+                   plane = y % k.down * k.right + x % k.right;
         w.elements[e] = (Element){e, plane * plane_size(&w.frame) + (y / k.down * w.frame.width + x / k.right) * C};
         memcpy(w.kernel + e * w.period, values_of(net, node->step.weight) + e * C, 4 * C);
         repeat(w.kernel + e * w.period, C, w.period);
@@ -69,8 +78,12 @@ static Work prepared(const Network *net, const Node *node, Piece piece) {
     return w;
 }
 
-/* Compute y[i] = bias + the sum over the elements of kernel times x[offset + i], for `length` numbers and up to AT_ONCE periods more. */
-static void correlate(const Work *w, const Element *elements, long count, const float *x, const float *bias, float *y, long length) {
+/*
+ * Compute y[i] = bias + the sum over the elements of kernel times x[offset + i],
+ * for `length` numbers and up to AT_ONCE periods more.
+ */
+static void correlate(const Work *w, const Element *elements, long count, const float *x, const float *bias, float *y,
+                      long length) {
     const long period = w->period;
     const float *kernel = w->kernel;
     for (long base = 0; base < length; base += AT_ONCE * period) for (long j = 0; j < period; j += L) {
@@ -107,20 +120,22 @@ static void forward(Network *net, Node *node, int batch) {
 /* Add the products of the framed image and the gradient d of its sums to the kernel's gradient. */
 static void add_to_change(const Work *w, const float *d) {
     const long period = w->period;
-    for (long base = 0; base < w->length; base += SUMMED * period) for (long first = 0; first < w->count; first += ELEMENTS_AT_ONCE) {
-        const long end = least(w->length, base + SUMMED * period);
-        const float *from[ELEMENTS_AT_ONCE];
-        UNROLL for (int e = 0; e < ELEMENTS_AT_ONCE; e++) from[e] = w->framed + w->elements[least(first + e, w->count - 1)].offset;
-        for (long j = 0; j < period; j += L) {
-            vf sums[ELEMENTS_AT_ONCE] = {ZERO};
-            for (long i = base + j; i < end; i += period) {
-                const vf due = V(d + i);
-                UNROLL for (int e = 0; e < ELEMENTS_AT_ONCE; e++) sums[e] += due * V(from[e] + i);
+    for (long base = 0; base < w->length; base += SUMMED * period)
+        for (long first = 0; first < w->count; first += ELEMENTS_AT_ONCE) {
+            const long end = least(w->length, base + SUMMED * period);
+            const float *from[ELEMENTS_AT_ONCE];
+            UNROLL for (int e = 0; e < ELEMENTS_AT_ONCE; e++) from[e] =
+                w->framed + w->elements[least(first + e, w->count - 1)].offset;
+            for (long j = 0; j < period; j += L) {
+                vf sums[ELEMENTS_AT_ONCE] = {ZERO};
+                for (long i = base + j; i < end; i += period) {
+                    const vf due = V(d + i);
+                    UNROLL for (int e = 0; e < ELEMENTS_AT_ONCE; e++) sums[e] += due * V(from[e] + i);
+                }
+                UNROLL for (int e = 0; e < ELEMENTS_AT_ONCE; e++) if (first + e < w->count)
+                    give(w->change + (first + e) * period + j, sums[e], period - j, 1);
             }
-            UNROLL for (int e = 0; e < ELEMENTS_AT_ONCE; e++)
-                if (first + e < w->count) give(w->change + (first + e) * period + j, sums[e], period - j, 1);
         }
-    }
 }
 
 /* Compute the gradient of each plane, in order: what is written past a plane's end is overwritten by the next. */
@@ -129,7 +144,8 @@ static void give_to_planes(const Work *w, const float *d) {
     for (long begin = 0; begin < frame_size(&w->frame); begin += size) {
         long count = 0;
         for (const Element *e = w->elements; e < w->elements + w->count; e++)
-            if (e->offset >= begin && e->offset < begin + size) w->of_plane[count++] = (Element){e->index, begin - e->offset};
+            if (e->offset >= begin && e->offset < begin + size)
+                w->of_plane[count++] = (Element){e->index, begin - e->offset};
         correlate(w, w->of_plane, count, d, 0, w->back + begin, size);
     }
 }
@@ -152,7 +168,8 @@ static void backward_examples(const Pass *pass, Piece piece) {
         unframe(&w.frame, w.back, dx.at + b * size, dx.add);
     }
     for (long e = 0; e < w.count; e++)
-        for (long j = 0; j < w.period; j += C) copy(term_of(w.kernel_change, piece) + e * C, w.change + e * w.period + j, C, j > 0);
+        for (long j = 0; j < w.period; j += C)
+            copy(term_of(w.kernel_change, piece) + e * C, w.change + e * w.period + j, C, j > 0);
     close_term(w.kernel_change, piece);
 }
 

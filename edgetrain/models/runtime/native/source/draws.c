@@ -1,5 +1,7 @@
-/* The uniform float32 numbers of NumPy's PCG64 (M. E. O'Neill, 2014), for dropout. STREAMS interleaved copies of the generator do not wait
-   for each other's multiplications. */
+/*
+ * The uniform float32 numbers of NumPy's PCG64 (M. E. O'Neill, 2014), for dropout.
+ * STREAMS interleaved copies of the generator do not wait for each other's multiplications.
+ */
 #include <stdint.h>
 #include "linkage.h"
 #include "threads.h"
@@ -23,7 +25,8 @@ static void draw_blocks(const void *given, Piece piece) {
     const wide increment = draws->increment;
     const int64_t pairs = least(draws->pairs, (piece.first + piece.count) * BLOCK);
     float *out = draws->out;
-    wide states[STREAMS], state = advanced(draws->state, increment, piece.first * BLOCK), far_multiplier = 1, far_increment = 0;
+    wide states[STREAMS], state = advanced(draws->state, increment, piece.first * BLOCK), far_multiplier = 1,
+                          far_increment = 0;
     UNROLL for (int s = 0; s < STREAMS; s++) {
         states[s] = state = state * MULTIPLIER + increment;
         far_multiplier *= MULTIPLIER, far_increment = far_increment * MULTIPLIER + increment;
@@ -39,11 +42,14 @@ static void draw_blocks(const void *given, Piece piece) {
             const uint64_t mixed = lows[i] ^ highs[i], turn = highs[i] >> 58;
             drawn.words[i] = mixed >> turn | mixed << (-turn & 63);
         }
-        for (long i = 0; i < 2 * least(BLOCK, pairs - begin); i++) out[2 * begin + i] = (int32_t)(drawn.halves[i] >> 8) * 0x1p-24f;
+        for (long i = 0; i < 2 * least(BLOCK, pairs - begin); i++)
+            out[2 * begin + i] = (int32_t)(drawn.halves[i] >> 8) * 0x1p-24f;
     }
 }
 
-/* Write two numbers for each of `pairs` steps. `given` has the state and the increment, each with its low word first. */
+/*
+ * Write two numbers for each of `pairs` steps. `given` has the state and the increment, each with its low word first.
+ */
 void PUBLIC(draws_fill)(const uint64_t *given, float *out, int64_t pairs, int threads) {
     const Draws draws = {(wide)given[1] << 64 | given[0], (wide)given[3] << 64 | given[2], out, pairs};
     const long blocks = parts_of(pairs, BLOCK);

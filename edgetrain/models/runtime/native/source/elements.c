@@ -6,8 +6,9 @@
 #include "vectors.h"
 
 enum { CHUNK = 2048 }; /* numbers that stay in the first-level cache from one loop to the next */
-#define EACH_CHUNK(piece)                                                                                                        \
-    for (long begin = piece.first * node->size, last = begin + piece.count * node->size, end; end = least(begin + CHUNK, last), begin < end; begin = end)
+#define EACH_CHUNK(piece)                                                                     \
+    for (long begin = piece.first * node->size, last = begin + piece.count * node->size, end; \
+         end = least(begin + CHUNK, last), begin < end; begin = end)
 #define EACH_OF_CHUNK for (long i = begin; i < end; i += L)
 
 static void single_forward(const Pass *pass, Piece piece) {
@@ -34,7 +35,8 @@ BY_EXAMPLES(single_operator, 0, single_forward, single_backward, 1);
 
 /* A number is kept if its random number is at least the rate, as in TensorFlow. */
 static void drop(const Network *net, const Node *node, Piece piece, const float *x, Due to) {
-    const float rate = node->step.rate, factor = 1 / (1 - rate), *noise = net->noise + node->step.noise + net->first * node->size;
+    const float rate = node->step.rate, factor = 1 / (1 - rate),
+                *noise = net->noise + node->step.noise + net->first * node->size;
     EACH_CHUNK(piece) EACH_OF_CHUNK give(to.at + i, kept(V(noise + i) >= rate, V(x + i) * factor), end - i, to.add);
 }
 
@@ -44,21 +46,33 @@ static void dropout_forward(const Pass *pass, Piece piece) {
     else EACH_CHUNK(piece) copy(node->result + begin, node->from[0]->result + begin, end - begin, 0);
 }
 
-static void dropout_backward(const Pass *pass, Piece piece) { drop(pass->net, pass->node, piece, pass->node->due, pass->dx[0]); }
+static void dropout_backward(const Pass *pass, Piece piece) {
+    drop(pass->net, pass->node, piece, pass->node->due, pass->dx[0]);
+}
 
 BY_EXAMPLES(dropout_operator, 0, dropout_forward, dropout_backward, 1);
 
-/* --- sums and products: of sources with one shape, or of two, of which the second is repeated along its axes of length 1 ---------- */
+/*
+ * --- sums and products: of sources with one shape, or of two,
+ * of which the second is repeated along its axes of length 1 ----------
+ */
 
 static int is_broadcast(const Node *node) { return node->step.source_count > 1 && node->from[1]->size != node->size; }
 
-/* Loop over the vectors of a result: `i` is the index in it, `j` that in the second source, and `left` is for `get` and `put`. */
-#define EACH_PAIR(s, piece)                                                                                                      \
-    for (long b = piece.first, at = b * node->size, C = s->out.channels, wide = s->other.channels > 1; b < piece.first + piece.count; b++) \
-        for (long y = 0; y < s->out.height; y++) for (long x = 0; x < s->out.width; x++, at += C)                                \
-            for (long i = at, left = C, j = ((b * s->other.height + (s->other.height > 1) * y) * s->other.width + (s->other.width > 1) * x) * \
-                                            s->other.channels;                                                                   \
-                 left > 0; i += L, left -= L, j += wide * L)
+/*
+ * Loop over the vectors of a result: `i` is the index in it, `j` that in the second source,
+ * and `left` is for `get` and `put`.
+ */
+#define EACH_PAIR(s, piece)                                                                            \
+    for (long b = piece.first, at = b * node->size, C = s->out.channels, wide = s->other.channels > 1; \
+         b < piece.first + piece.count; b++)                                                           \
+        for (long y = 0; y < s->out.height; y++)                                                       \
+            for (long x = 0; x < s->out.width; x++, at += C)                                           \
+                for (long i = at, left = C,                                                            \
+                          j = ((b * s->other.height + (s->other.height > 1) * y) * s->other.width +    \
+                               (s->other.width > 1) * x) *                                             \
+                              s->other.channels;                                                       \
+                     left > 0; i += L, left -= L, j += wide * L)
 #define SECOND (wide ? V(second + j) : ZERO + second[j])
 
 static void combining_forward(const Pass *pass, Piece piece) {
@@ -69,14 +83,16 @@ static void combining_forward(const Pass *pass, Piece piece) {
     if (is_broadcast(node)) {
         const float *second = node->from[1]->result;
         EACH_PAIR(s, piece) put(result + i, s->operator == ADD ? V(first + i) + SECOND : V(first + i) * SECOND, left);
-        activate(pass->net, node, result + piece.first * node->size, piece.first * node->size, piece.count * node->size);
+        activate(pass->net, node, result + piece.first * node->size, piece.first * node->size,
+                 piece.count * node->size);
         return;
     }
     EACH_CHUNK(piece) {
         const float *before = first;
         for (int k = 1; k < s->source_count; k++, before = result) {
             const float *x = node->from[k]->result;
-            EACH_OF_CHUNK put(result + i, s->operator == ADD ? V(before + i) + V(x + i) : V(before + i) * V(x + i), end - i);
+            EACH_OF_CHUNK put(result + i, s->operator == ADD ? V(before + i) + V(x + i) : V(before + i) * V(x + i),
+                              end - i);
         }
         activate(pass->net, node, before + begin, begin, end - begin);
     }

@@ -1,5 +1,8 @@
-/* An image with a border of zeros. With strides, the frame has one plane for each phase: plane (i, j) has the rows i, i + down, ... and
-   the columns j, j + right, ... of the bordered image, so that a kernel's element meets neighbouring pixels of one plane. */
+/*
+ * An image with a border of zeros. With strides, the frame has one plane for each phase:
+ * plane (i, j) has the rows i, i + down, ... and the columns j, j + right, ...
+ * of the bordered image, so that a kernel's element meets neighbouring pixels of one plane.
+ */
 #ifndef EDGETRAIN_FRAMES
 #define EDGETRAIN_FRAMES
 

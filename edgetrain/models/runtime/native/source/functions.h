@@ -18,7 +18,8 @@ INLINE vf root(vf x) {
 INLINE vf exponential(vf x) {
     typedef uint32_t bits __attribute__((vector_size(4 * L)));
     x = pick(x < -87.f, ZERO - 87.f, pick(x > 87.f, ZERO + 87.f, x));
-    const vf shifted = x * 1.44269504f + 12582912.f, whole = shifted - 12582912.f; /* n is in the last bits of `shifted` */
+    const vf shifted = x * 1.44269504f + 12582912.f,
+             whole = shifted - 12582912.f; /* n is in the last bits of `shifted` */
     const vf r = (x - whole * 0.693359375f) + whole * 2.12194440e-4f;
     vf sum = ZERO + 1.f / 5040;
     sum = sum * r + 1.f / 720;

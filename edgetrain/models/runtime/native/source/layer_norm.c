@@ -15,13 +15,16 @@ static Work work_in(const Network *net, const Node *node, Rooms *rooms) {
     Work w;
     w.means = floats(&rooms->own, rows), w.inverses = floats(&rooms->own, rows);
     w.gamma_sums = sums_in(&rooms->local, C, C), w.beta_sums = sums_in(&rooms->local, C, C);
-    w.gamma_change = terms_in(net, &rooms->shared, C, MOST_PIECES), w.beta_change = terms_in(net, &rooms->shared, C, MOST_PIECES);
+    w.gamma_change = terms_in(net, &rooms->shared, C, MOST_PIECES),
+    w.beta_change = terms_in(net, &rooms->shared, C, MOST_PIECES);
     return w;
 }
 
 static void lay(const Network *net, const Node *node, Rooms *rooms) { work_in(net, node, rooms); }
 
-static long pieces_in(const Network *net, const Node *node, long rows) { return pieces_for(net, rows, 2l * node->step.in.channels); }
+static long pieces_in(const Network *net, const Node *node, long rows) {
+    return pieces_for(net, rows, 2l * node->step.in.channels);
+}
 
 static void forward_rows(const Pass *pass, Piece piece) {
     const Network *net = pass->net;
@@ -30,7 +33,8 @@ static void forward_rows(const Pass *pass, Piece piece) {
     const Work w = work_in(net, node, ROOMS(net, node, piece.thread));
     const long C = s->in.channels, rows = piece.first + piece.count;
     const float *gamma = values_of(net, s->weight), *beta = values_of(net, s->bias), share = 1.f / C;
-    for (long first = piece.first; first < rows; first += L) { /* L rows at a time, so that their sums do not wait for each other */
+    /* L rows at a time, so that their sums do not wait for each other. */
+    for (long first = piece.first; first < rows; first += L) {
         const long end = least(first + L, rows);
         for (long row = first; row < end; row++) {
             vf sum = ZERO;
@@ -71,7 +75,8 @@ static void backward_rows(const Pass *pass, Piece piece) {
     const Due dx = pass->dx[0];
     clear(w.gamma_sums), clear(w.beta_sums);
     EACH_ITEM(row, piece) {
-        const float *x = node->from[0]->result + row * C, *due = node->due + row * C, mean = w.means[row], inverse = w.inverses[row];
+        const float *x = node->from[0]->result + row * C, *due = node->due + row * C, mean = w.means[row],
+                    inverse = w.inverses[row];
         vf level = ZERO, tilt = ZERO;
         for (long c = 0; c < C; c += L) {
             const vf normal = kept(lanes(C - c), (V(x + c) - mean) * inverse), d = get(due + c, C - c);
@@ -87,7 +92,8 @@ static void backward_rows(const Pass *pass, Piece piece) {
         if ((row + 1) % FOLDED == 0) fold(w.gamma_sums), fold(w.beta_sums);
     }
     fold(w.gamma_sums), fold(w.beta_sums);
-    round_totals(w.gamma_sums, term_of(w.gamma_change, piece)), round_totals(w.beta_sums, term_of(w.beta_change, piece));
+    round_totals(w.gamma_sums, term_of(w.gamma_change, piece)),
+        round_totals(w.beta_sums, term_of(w.beta_change, piece));
     close_term(w.gamma_change, piece), close_term(w.beta_change, piece);
 }
 

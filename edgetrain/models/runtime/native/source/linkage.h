@@ -1,4 +1,6 @@
-/* Names of functions in the library. It has one build for each processor level, so every name gets that level's SUFFIX. */
+/*
+ * Names of functions in the library. It has one build for each processor level, so every name gets that level's SUFFIX.
+ */
 #ifndef EDGETRAIN_LINKAGE
 #define EDGETRAIN_LINKAGE
 

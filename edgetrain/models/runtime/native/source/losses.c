@@ -49,7 +49,8 @@ static double by_number(int kind, const float *z, const float *y, long count, fl
 }
 
 /* A row has one weight: it is a step with its class, or else an example or a step with all its numbers. */
-typedef struct { long each, terms; double *losses; } Rows; /* rows of an example; terms of the mean; the sum of each piece */
+/* Rows of an example; terms of the mean; the sum of each piece. */
+typedef struct { long each, terms; double *losses; } Rows;
 
 static void add_rows(const Pass *pass, Piece piece) {
     const Network *net = pass->net;
@@ -64,7 +65,8 @@ static void add_rows(const Pass *pass, Piece piece) {
         const float *z = last->result + row * size, *y = net->labels + given * labels;
         float *d = last->due + row * size;
         if (about->loss == SOFTMAX) loss += factor * softmax_cross_entropy(z, *y, size, own_rate, d);
-        else if (about->loss >= CENTRES) loss += factor * detection_loss(net, net->local[piece.thread], last->step.out, z, y, own_rate, d);
+        else if (about->loss >= CENTRES)
+            loss += factor * detection_loss(net, net->local[piece.thread], last->step.out, z, y, own_rate, d);
         else loss += factor * by_number(about->loss, z, y, size, own_rate, d);
     }
     rows->losses[piece.index] = loss;

@@ -10,24 +10,41 @@
 #include "vectors.h"
 
 static const Operator *const OPERATORS[] = {
-    [CONVOLUTION] = &convolution_operator, [DEPTHWISE] = &depthwise_operator, [DENSE] = &dense_operator,
-    [MAX_POOLING] = &pooling_operator, [AVERAGE_POOLING] = &pooling_operator, [ACTIVATION] = &single_operator,
-    [RESCALING] = &single_operator, [UPSAMPLING] = &upsampling_operator, [ADD] = &combining_operator, [MULTIPLY] = &combining_operator,
-    [CONCATENATE] = &concatenate_operator, [CROP] = &crop_operator, [DROPOUT] = &dropout_operator,
-    [BATCH_NORMALIZATION] = &batch_norm_operator, [GROUP_NORMALIZATION] = &group_norm_operator,
-    [LAYER_NORMALIZATION] = &layer_norm_operator, [ATTENTION] = &attention_operator, [EMBEDDING] = &embedding_operator,
-    [PARAMETER] = &parameter_operator, [CONSTANT] = &constant_operator, [RECURRENT] = &recurrent_operator,
+    [CONVOLUTION] = &convolution_operator,
+    [DEPTHWISE] = &depthwise_operator,
+    [DENSE] = &dense_operator,
+    [MAX_POOLING] = &pooling_operator,
+    [AVERAGE_POOLING] = &pooling_operator,
+    [ACTIVATION] = &single_operator,
+    [RESCALING] = &single_operator,
+    [UPSAMPLING] = &upsampling_operator,
+    [ADD] = &combining_operator,
+    [MULTIPLY] = &combining_operator,
+    [CONCATENATE] = &concatenate_operator,
+    [CROP] = &crop_operator,
+    [DROPOUT] = &dropout_operator,
+    [BATCH_NORMALIZATION] = &batch_norm_operator,
+    [GROUP_NORMALIZATION] = &group_norm_operator,
+    [LAYER_NORMALIZATION] = &layer_norm_operator,
+    [ATTENTION] = &attention_operator,
+    [EMBEDDING] = &embedding_operator,
+    [PARAMETER] = &parameter_operator,
+    [CONSTANT] = &constant_operator,
+    [RECURRENT] = &recurrent_operator,
 };
 
 #define EACH_NODE for (Node *node = net->nodes + 1; node <= net->nodes + net->about.step_count; node++)
 
-/* Connect the nodes, and let a layer with weights share its passes with a batch normalisation that is its only reader. */
+/*
+ * Connect the nodes, and let a layer with weights share its passes with a batch normalisation that is its only reader.
+ */
 static void connect(Network *net) {
     net->nodes[0].size = net->about.input_size;
     EACH_NODE {
         const Step *s = &net->about.steps[node - net->nodes - 1];
         node->step = *s, node->size = size_of(s->out), node->learns = s->weight >= 0 || s->bias >= 0;
-        node->operator = s->operator == CONVOLUTION && is_tiled(s, net->about.batch) ? &winograd_operator : OPERATORS[s->operator];
+        node->operator =
+            s->operator == CONVOLUTION && is_tiled(s, net->about.batch) ? &winograd_operator : OPERATORS[s->operator];
         for (int k = 0; k < s->source_count; k++) {
             node->from[k] = net->nodes + s->sources[k];
             node->from[k]->readers++;
@@ -36,7 +53,8 @@ static void connect(Network *net) {
     }
     EACH_NODE {
         Node *source = node->from[0];
-        if (node->step.operator == BATCH_NORMALIZATION && source != net->nodes && source->readers == 1 && source->step.operator <= DENSE)
+        if (node->step.operator == BATCH_NORMALIZATION && source != net->nodes && source->readers == 1 &&
+            source->step.operator <= DENSE)
             source->normalization = node;
     }
 }
@@ -51,7 +69,9 @@ static int free_slot(const Network *net, const Node *node) {
     return slot;
 }
 
-/* Give each gradient a slot, and return their number. A gradient is needed only from its last reader to its own step. */
+/*
+ * Give each gradient a slot, and return their number. A gradient is needed only from its last reader to its own step.
+ */
 static int share_slots(Network *net) {
     int count = net->nodes[net->about.step_count].slot = 1;
     for (Node *node = net->nodes + net->about.step_count; node > net->nodes; node--)
@@ -64,7 +84,10 @@ static int share_slots(Network *net) {
     return count;
 }
 
-/* Set all pointers of `net` to places in `room`; return the number of bytes needed. A copy shares what Python writes with its `original`. */
+/*
+ * Set all pointers of `net` to places in `room`; return the number of bytes needed.
+ * A copy shares what Python writes with its `original`.
+ */
 static int64_t lay(Network *net, const Network *original, Room room) {
     const Description *about = &net->about;
     const int64_t batch = about->batch;
@@ -75,11 +98,14 @@ static int64_t lay(Network *net, const Network *original, Room room) {
     net->labels = original ? original->labels : floats(&room, about->label_size * batch);
     net->factors = original ? original->factors : floats(&room, about->factor_size * batch);
     net->noise = original ? original->noise : floats(&room, about->noise_size);
-    for (Weight *w = about->weights; !original && w < about->weights + about->weight_count; w++) w->values = floats(&room, w->size);
-    for (Weight *w = about->weights; w < about->weights + about->weight_count; w++) w->gradient = floats(&room, w->size);
+    for (Weight *w = about->weights; !original && w < about->weights + about->weight_count; w++)
+        w->values = floats(&room, w->size);
+    for (Weight *w = about->weights; w < about->weights + about->weight_count; w++)
+        w->gradient = floats(&room, w->size);
     EACH_NODE {
         Rooms rooms = {{0, 0}, {0, 0}, {0, 0}};
-        node->result = original && node->step.operator == CONSTANT ? original->nodes[node - net->nodes].result : floats(&room, node->size * batch);
+        node->result = original && node->step.operator == CONSTANT ? original->nodes[node - net->nodes].result
+                                                                   : floats(&room, node->size * batch);
         if (is_curved(&node->step)) node->slopes = floats(&room, node->size * batch);
         if (node->operator->lay) node->operator->lay(net, node, &rooms);
         node->own.base = (uintptr_t)take(&room, (int64_t)rooms.own.used);
@@ -93,11 +119,14 @@ static int64_t lay(Network *net, const Network *original, Room room) {
     }
     if (about->loss >= CENTRES) lay_detection(net->nodes[about->step_count].step.out, &local);
     net->shared.base = (uintptr_t)take(&room, most_shared);
-    for (int i = 0; i < about->threads; i++) net->local[i].base = (uintptr_t)take(&room, most(most_local, (long)local.used));
+    for (int i = 0; i < about->threads; i++)
+        net->local[i].base = (uintptr_t)take(&room, most(most_local, (long)local.used));
     return (int64_t)room.used;
 }
 
-static int64_t head_bytes(const Description *about) { return parts_of(sizeof(Network) + (about->step_count + 1) * sizeof(Node), 64) * 64; }
+static int64_t head_bytes(const Description *about) {
+    return parts_of(sizeof(Network) + (about->step_count + 1) * sizeof(Node), 64) * 64;
+}
 
 /* Create the structures in `head`, which has only zeros, and lay out the arrays from `base` on. */
 static int64_t make(void *head, uintptr_t base, const Description *about) {
@@ -122,7 +151,9 @@ static int64_t make_copy(void *head, uintptr_t base, const Network *original) {
 }
 
 /* Return a number that changes with the shared structures, and must be equal in C and Python. */
-int64_t PUBLIC(network_format)(void) { return ((sizeof(Step) * 1000 + sizeof(Weight)) * 1000 + sizeof(Rule)) * 1000 + sizeof(Description); }
+int64_t PUBLIC(network_format)(void) {
+    return ((sizeof(Step) * 1000 + sizeof(Weight)) * 1000 + sizeof(Rule)) * 1000 + sizeof(Description);
+}
 
 /* Return the number of bytes that a network needs; 0 if there is not enough memory. */
 int64_t PUBLIC(network_bytes)(const Description *about) {
@@ -132,8 +163,10 @@ int64_t PUBLIC(network_bytes)(const Description *about) {
     return bytes;
 }
 
-/* Create a network in `memory`, which must have `network_bytes` zeros and be aligned to 64. Write the addresses that Python needs: of the
-   labels, their weights and the random numbers, then of the input and of each step's result. */
+/*
+ * Create a network in `memory`, which must have `network_bytes` zeros and be aligned to 64. Write the addresses that
+ * Python needs: of the labels, their weights and the random numbers, then of the input and of each step's result.
+ */
 void PUBLIC(network_make)(void *memory, const Description *about, float **addresses) {
     const Network *net = memory;
     make(memory, (uintptr_t)memory, about);

@@ -8,14 +8,54 @@
 #include "threads.h"
 
 enum {
-    CONVOLUTION, DEPTHWISE, DENSE, MAX_POOLING, AVERAGE_POOLING, ACTIVATION, RESCALING, UPSAMPLING, ADD, MULTIPLY, CONCATENATE, CROP,
-    DROPOUT, BATCH_NORMALIZATION, GROUP_NORMALIZATION, LAYER_NORMALIZATION, ATTENTION, EMBEDDING, PARAMETER, CONSTANT, RECURRENT
+    CONVOLUTION,
+    DEPTHWISE,
+    DENSE,
+    MAX_POOLING,
+    AVERAGE_POOLING,
+    ACTIVATION,
+    RESCALING,
+    UPSAMPLING,
+    ADD,
+    MULTIPLY,
+    CONCATENATE,
+    CROP,
+    DROPOUT,
+    BATCH_NORMALIZATION,
+    GROUP_NORMALIZATION,
+    LAYER_NORMALIZATION,
+    ATTENTION,
+    EMBEDDING,
+    PARAMETER,
+    CONSTANT,
+    RECURRENT
 };
-enum { LINEAR, RELU, SIGMOID, TANH, GELU, GELU_TANH, SILU, HARD_SIGMOID, HARD_SILU, ELU, SELU, SOFTPLUS, SOFTSIGN, MISH, RECIPROCAL, NONZERO };
-enum { SOFTMAX, BINARY, SQUARED, ABSOLUTE, HUBER, HINGE, SQUARED_HINGE, CENTRES, REGIONS, SOFT_REGIONS }; /* those of detectors are last */
+enum {
+    LINEAR,
+    RELU,
+    SIGMOID,
+    TANH,
+    GELU,
+    GELU_TANH,
+    SILU,
+    HARD_SIGMOID,
+    HARD_SILU,
+    ELU,
+    SELU,
+    SOFTPLUS,
+    SOFTSIGN,
+    MISH,
+    RECIPROCAL,
+    NONZERO
+};
+/* Those of detectors are last. */
+enum { SOFTMAX, BINARY, SQUARED, ABSOLUTE, HUBER, HINGE, SQUARED_HINGE, CENTRES, REGIONS, SOFT_REGIONS };
 enum { SIMPLE, LSTM, GRU, GRU_RESET_BEFORE };
 enum { SGD, MOMENTUM, RMSPROP, ADAM };
-/* What a pass does with gradients: add them to the weights, store them, add them to the stored ones, apply the `Rule`, or compute none. */
+/*
+ * What a pass does with gradients: add them to the weights, store them, add them to the stored ones, apply the `Rule`,
+ * or compute none.
+ */
 enum { DESCEND, STORE, ACCUMULATE, UPDATE, MEASURE };
 enum { MOST_SOURCES = 8 };
 
@@ -52,24 +92,28 @@ typedef struct {
 /* How a gradient changes a weight. `edgetrain/models/runtime/steps.py` and `optimizers.py` have the equations. */
 typedef struct {
     int32_t optimizer, nesterov;
-    float rate, shrink, pull, longest;          /* learning rate, weight decay times that, FedProx's mu, and the clip norm or 0 */
+    /* Learning rate, weight decay times that, FedProx's mu, and the clip norm or 0. */
+    float rate, shrink, pull, longest;
     float momentum, first_share, second_share, epsilon; /* a share is 1 - beta */
 } Rule;
 
 typedef struct {
     const Step *steps;
-    Weight *weights;                            /* stays in Python's memory; `network_make` sets `values` and `gradient` */
+    Weight *weights; /* stays in Python's memory; `network_make` sets `values` and `gradient` */
     const Rule *rule;                           /* the same */
     int64_t input_size, label_size, factor_size; /* floats of one example; the factors are its labels' weights */
     int64_t noise_size;                         /* of a batch */
     int32_t step_count, weight_count, batch, loss;
-    int32_t threads, magnified;                 /* work counts `magnified` times when it is split; only tests set more than 1 */
+    int32_t threads, magnified; /* work counts `magnified` times when it is split; only tests set more than 1 */
 } Description;
 
 typedef struct Node Node;
 typedef struct Network Network;
 
-/* The memory that a node keeps from pass to pass; and the scratch memory of all nodes: one for all threads, and one for each. */
+/*
+ * The memory that a node keeps from pass to pass; and the scratch memory of all nodes:
+ * one for all threads, and one for each.
+ */
 typedef struct { Room own, shared, local; } Rooms;
 
 typedef struct {
@@ -86,13 +130,15 @@ struct Node {
     Step step;
     const Operator *operator;
     Node *from[MOST_SOURCES];
-    Node *normalization;                        /* a batch normalisation whose work is partly done in this node's passes, or 0 */
+    /* a batch normalisation whose work is partly done in this node's passes, or 0. */
+    Node *normalization;
     int64_t size;                               /* floats of one example's result */
     int32_t readers, slot;                      /* number of uses of the result, and which shared array is `due` */
     int32_t learns;                             /* this node or one that it depends on has weights */
     int32_t has_due;                            /* `due` has a gradient in this pass */
     int64_t splits;                             /* how many of its jobs had several pieces */
-    float *result, *due, *slopes;               /* [batch][size]: the result, the loss's gradient by it, the activation's derivative */
+    /* [batch][size]: the result, the loss's gradient by it, the activation's derivative. */
+    float *result, *due, *slopes;
     Room own;
 };
 
@@ -101,7 +147,8 @@ struct Network {
     Node *nodes;                                /* [0] is the input */
     float *labels, *factors, *noise;
     Room shared, local[MOST_THREADS];
-    Network *copies[MOST_THREADS];              /* for DP-SGD: each has room for one example, and shares the input and the weights */
+    /* For DP-SGD: each has room for one example, and shares the input and the weights. */
+    Network *copies[MOST_THREADS];
     int32_t *clipped;                           /* in a copy: its share of DP-SGD's sum */
     /* Of the pass in progress: */
     int32_t training, mode;
@@ -117,7 +164,9 @@ struct Network {
 static inline long pixels_of(Shape shape) { return (long)shape.height * shape.width; }
 static inline long size_of(Shape shape) { return pixels_of(shape) * shape.channels; }
 /* Return a weight's values, or 0 for the index -1. */
-static inline const float *values_of(const Network *net, int weight) { return weight < 0 ? 0 : net->about.weights[weight].values; }
+static inline const float *values_of(const Network *net, int weight) {
+    return weight < 0 ? 0 : net->about.weights[weight].values;
+}
 
 /* Where a source's gradient goes, 0 if it needs none; and whether it is added to what is there. */
 typedef struct { float *at; int add; } Due;

@@ -1,5 +1,7 @@
-/* Secret discrete Gaussian noise, computed with whole numbers only. `noise.py` explains the method, makes the tables and proves the
-   bound. A key gives the same numbers for any L, and for any number of threads. */
+/*
+ * Secret discrete Gaussian noise, computed with whole numbers only. `noise.py` explains the method,
+ * makes the tables and proves the bound. A key gives the same numbers for any L, and for any number of threads.
+ */
 #include <stdint.h>
 #include <string.h>
 #include "chacha.h"
@@ -7,11 +9,17 @@
 #include "threads.h"
 #include "vectors.h"
 
-/* A number's first word has, from its lowest bit: a column of the alias table, a height in it, the sign, and SPARE_BITS of the place. */
+/*
+ * A number's first word has, from its lowest bit: a column of the alias table, a height in it, the sign,
+ * and SPARE_BITS of the place.
+ */
 enum { COLUMN_BITS = 10, HEIGHT_BITS = 11, SIGN_BIT = COLUMN_BITS + HEIGHT_BITS, SPARE_BITS = 31 - SIGN_BIT };
 enum { COLUMNS = 1 << COLUMN_BITS, REST = COLUMNS - 1, MOST_STRIPS = 4096 };
 enum { BATCH = 2 * PAGE, PROPOSALS = PAGE / 4 }; /* numbers, and points for the rest, that are drawn together */
-/* Numbers that use one section of the key's stream, and the bits that count its blocks. They need about 2^12 of those 2^32 blocks. */
+/*
+ * Numbers that use one section of the key's stream, and the bits that count its blocks.
+ * They need about 2^12 of those 2^32 blocks.
+ */
 enum { SECTION = 64 * BATCH, SECTION_BITS = 32 };
 
 /* The class `Tables` of `noise.py`. */
@@ -27,8 +35,11 @@ typedef struct { int64_t numbers[PROPOSALS]; int count; } Reserve;
 /* Multiply by a fraction in units of 2^-64. */
 INLINE uint64_t times(uint64_t a, uint64_t b) { return (uint64_t)((unsigned __int128)a * b >> 64); }
 
-/* Return how far the curve has fallen, `offset` numbers after the start of a strip: top * (1 - e^-t). The error is below 6 units: 2
-   from t, which is below 0.071; 2 from the ten terms of the series; 1 from the top; and 1 from the last product. */
+/*
+ * Return how far the curve has fallen, `offset` numbers after the start of a strip: top * (1 - e^-t).
+ * The error is below 6 units: 2 from t, which is below 0.071; 2 from the ten terms of the series; 1 from the top;
+ * and 1 from the last product.
+ */
 INLINE uint64_t fall(const Tables *tables, uint64_t strip, uint64_t offset) {
     const uint64_t part = offset << (50 - tables->shift); /* of the strip's width, in units of 2^-50 */
     const uint64_t t = times((uint64_t)((unsigned __int128)part * ((strip << 51) + part) >> 50), tables->curvature);
@@ -40,11 +51,13 @@ INLINE uint64_t fall(const Tables *tables, uint64_t strip, uint64_t offset) {
 /* Fill the empty reserve: propose points in the strips' caps, and keep those under the curve. */
 static void draw_rest(const Tables *tables, Stream *stream, Reserve *reserve) {
     union { uint32_t words[PAGE]; struct { uint64_t points[PROPOSALS], bits[PROPOSALS]; }; } random;
-    uint64_t strips[PROPOSALS] = {0}; /* the last one that starts at or before the point; unused ones start at UINT64_MAX */
+    /* The last one that starts at or before the point; unused ones start at UINT64_MAX. */
+    uint64_t strips[PROPOSALS] = {0};
     int count = 0;
     next_pages(stream, random.words, 1);
     for (int step = MOST_STRIPS / 2; step; step /= 2)
-        for (int i = 0; i < PROPOSALS; i++) strips[i] += tables->starts[strips[i] + step] <= random.points[i] ? step : 0;
+        for (int i = 0; i < PROPOSALS; i++)
+            strips[i] += tables->starts[strips[i] + step] <= random.points[i] ? step : 0;
     for (int i = 0; i < PROPOSALS; i++) {
         const uint64_t strip = strips[i], point = random.points[i];
         const uint64_t negative = random.bits[i] >> 63, place = random.bits[i] & ((1ull << tables->shift) - 1);
@@ -62,7 +75,8 @@ INLINE void draw(const Tables *tables, Stream *stream, Reserve *reserve, int64_t
     next_pages(stream, random.words, wide ? 4 : 3);
     for (int i = 0; i < count; i++) {
         const uint32_t word = random.words[i], column = word % COLUMNS, entry = tables->columns[column];
-        const uint32_t strip = (word >> COLUMN_BITS) % (1 << HEIGHT_BITS) < entry >> COLUMN_BITS ? column : entry % COLUMNS;
+        const uint32_t strip =
+            (word >> COLUMN_BITS) % (1 << HEIGHT_BITS) < entry >> COLUMN_BITS ? column : entry % COLUMNS;
         const uint64_t further = wide ? random.words[BATCH + i] : random.halves[2 * BATCH + i];
         const uint64_t place = (further << SPARE_BITS | word >> (SIGN_BIT + 1)) & mask, negative = word >> SIGN_BIT & 1;
         out[i] = (int64_t)(((uint64_t)strip << shift | place) ^ -negative);
@@ -75,7 +89,8 @@ INLINE void draw(const Tables *tables, Stream *stream, Reserve *reserve, int64_t
 }
 
 /* Draw a section's numbers. Inlined, its loops run out of registers. */
-static __attribute__((noinline)) void draw_section(const Tables *tables, const uint8_t *key, uint64_t section, int64_t *out, int64_t count) {
+static __attribute__((noinline)) void draw_section(const Tables *tables, const uint8_t *key, uint64_t section,
+                                                   int64_t *out, int64_t count) {
     Stream stream = {.block = section << SECTION_BITS};
     Reserve reserve;
     memcpy(stream.key, key, sizeof stream.key);
@@ -92,7 +107,8 @@ typedef struct { const Tables *tables; const uint8_t *key; int64_t *out, count; 
 static void draw_sections(const void *given, Piece piece) {
     const Noise *noise = given;
     for (long i = piece.first; i < piece.first + piece.count; i++)
-        draw_section(noise->tables, noise->key, i, noise->out + i * SECTION, least(SECTION, noise->count - i * SECTION));
+        draw_section(noise->tables, noise->key, i, noise->out + i * SECTION,
+                     least(SECTION, noise->count - i * SECTION));
 }
 
 /* Overwrite `out` with the noise of a key of 32 bytes. */

@@ -1,7 +1,9 @@
-/* Batch normalisation (Ioffe, Szegedy, ICML 2015) and group normalisation (Wu, He, ECCV 2018), with a residual sum and an activation in
-   the same pass: y = activation((x - mean) gamma / sqrt(variance + epsilon) + beta + second source).
-
-   A *span* is what shares statistics: the whole batch with one group for each channel, or one example. */
+/*
+ * Batch normalisation (Ioffe, Szegedy, ICML 2015) and group normalisation (Wu, He, ECCV 2018), with a residual sum and
+ * an activation in the same pass: y = activation((x - mean) gamma / sqrt(variance + epsilon) + beta + second source).
+ *
+ * A *span* is what shares statistics: the whole batch with one group for each channel, or one example.
+ */
 #include "normalization.h"
 #include <string.h>
 #include "activations.h"
@@ -16,7 +18,8 @@
 
 typedef struct {
     long channels, period, members;             /* `members`: channels in a group */
-    float *centre, *gain, *bend, *shift;        /* a span's tables: y = gain (x - centre) + shift; dx = gain g + bend (x - centre) + shift */
+    /* a span's tables: y = gain (x - centre) + shift; dx = gain g + bend (x - centre) + shift. */
+    float *centre, *gain, *bend, *shift;
     float *means, *inverses;                    /* [span][channels]; an inverse is 1 / sqrt(variance + epsilon) */
     long *examples;                             /* of each piece of a batch */
     float *statistics;                          /* the means and the variances of each piece of a batch */
@@ -32,18 +35,22 @@ Moments moments_in(Room *local, const Node *node) {
 }
 
 static Work work_in(const Network *net, const Node *node, Rooms *rooms) {
-    const long C = node->step.in.channels, period = period_of(C, 8 * L), by_example = node->step.operator == GROUP_NORMALIZATION;
+    const long C = node->step.in.channels, period = period_of(C, 8 * L),
+               by_example = node->step.operator == GROUP_NORMALIZATION;
     const long spans = by_example ? net->about.batch : 1, pieces = least(MOST_PIECES, net->about.batch);
     Room *const own = &rooms->own, *const tables = by_example ? &rooms->local : own;
     Work w = {.channels = C, .period = period, .members = by_example ? C / node->step.groups : 1};
-    w.centre = floats(tables, period), w.gain = floats(tables, period), w.bend = floats(tables, period), w.shift = floats(tables, period);
+    w.centre = floats(tables, period), w.gain = floats(tables, period), w.bend = floats(tables, period),
+    w.shift = floats(tables, period);
     w.means = floats(own, C * spans), w.inverses = floats(own, C * spans);
     if (!by_example) w.examples = take(own, pieces * sizeof(long)), w.statistics = floats(own, pieces * 2 * C);
     w.moments = moments_in(&rooms->local, node);
     w.gamma_change = terms_in(net, &rooms->shared, C, pieces), w.beta_change = terms_in(net, &rooms->shared, C, pieces);
     return w;
 }
-static Work work_of(const Pass *pass, int thread) { return work_in(pass->net, pass->node, ROOMS(pass->net, pass->node, thread)); }
+static Work work_of(const Pass *pass, int thread) {
+    return work_in(pass->net, pass->node, ROOMS(pass->net, pass->node, thread));
+}
 /* Return the work of which only the node's own memory may be used: the scratch memory is another node's now. */
 static Work kept_work(const Network *net, const Node *node) { return work_in(net, node, &(Rooms){.own = node->own}); }
 
@@ -78,18 +85,21 @@ INLINE void settle(const Moments m, long members, long pixels, float *restrict m
             const double off = m.centre[c] - mean;
             variance += (second[c] + off * (2 * first[c] + off * pixels)) * share;
         }
-        for (long c = begin; c < begin + members; c++) means[c] = (float)mean, variances[c] = variance < 0 ? 0 : (float)variance;
+        for (long c = begin; c < begin + members; c++)
+            means[c] = (float)mean, variances[c] = variance < 0 ? 0 : (float)variance;
     }
 }
 
 /* Fill the tables for y. The span's `inverses` have its variances, and are overwritten. */
 static void forward_tables(const Network *net, const Step *s, const Work w, long span) {
-    const float *gamma = values_of(net, s->weight), *beta = values_of(net, s->bias), *means = w.means + span * w.channels;
+    const float *gamma = values_of(net, s->weight), *beta = values_of(net, s->bias),
+                *means = w.means + span * w.channels;
     float *inverses = w.inverses + span * w.channels;
     for (long c = 0; c < w.channels; c += L) {
         const vf inverse = 1.f / root(V(inverses + c) + s->epsilon);
         put(inverses + c, inverse, w.channels - c);
-        V(w.centre + c) = V(means + c), V(w.gain + c) = gamma ? V(gamma + c) * inverse : inverse, V(w.shift + c) = beta ? V(beta + c) : ZERO;
+        V(w.centre + c) = V(means + c), V(w.gain + c) = gamma ? V(gamma + c) * inverse : inverse,
+                     V(w.shift + c) = beta ? V(beta + c) : ZERO;
     }
     repeat(w.centre, w.channels, w.period), repeat(w.gain, w.channels, w.period), repeat(w.shift, w.channels, w.period);
 }
@@ -97,7 +107,8 @@ static void forward_tables(const Network *net, const Step *s, const Work w, long
 /* Normalise `count` numbers from `begin` on. */
 static void normalize(const Network *net, const Node *node, const Work w, long begin, long count) {
     const Step *s = &node->step;
-    const float *x = node->from[0]->result, *residual = s->source_count > 1 ? node->from[1]->result : 0, leak = s->leak, cap = s->cap;
+    const float *x = node->from[0]->result, *residual = s->source_count > 1 ? node->from[1]->result : 0, leak = s->leak,
+                cap = s->cap;
     const int is_ramp = s->activation == RELU;
     float *y = node->result;
     for (long from = begin, to; from < begin + count; from = to) {
@@ -111,9 +122,12 @@ static void normalize(const Network *net, const Node *node, const Work w, long b
     }
 }
 
-/* Replace numbers of a span's gradient by g, the one before the activation, and give it to the residual source. Write each channel's
-   sum of g to `first`, and that of g (x - mean) to `second`. */
-static void reduce(const Node *node, const Work w, long span, Due residual, long begin, long count, float *first, float *second) {
+/*
+ * Replace numbers of a span's gradient by g, the one before the activation, and give it to the residual source.
+ * Write each channel's sum of g to `first`, and that of g (x - mean) to `second`.
+ */
+static void reduce(const Node *node, const Work w, long span, Due residual, long begin, long count, float *first,
+                   float *second) {
     const Step *s = &node->step;
     const Moments m = w.moments;
     const float *x = node->from[0]->result, *y = node->result, *slopes = node->slopes, leak = s->leak, cap = s->cap;
@@ -123,7 +137,8 @@ static void reduce(const Node *node, const Work w, long span, Due residual, long
     for (long from = begin; from < begin + count; from += FOLDED * w.period) {
         EACH_VECTOR(from, least(begin + count, from + FOLDED * w.period), w.period, {
             vf g = V(due + i);
-            if (is_ramp || slopes) put(due + i, g = is_ramp ? before_ramp(g, V(y + i), leak, cap) : g * V(slopes + i), left);
+            if (is_ramp || slopes)
+                put(due + i, g = is_ramp ? before_ramp(g, V(y + i), leak, cap) : g * V(slopes + i), left);
             if (residual.at) give(residual.at + i, g, left, residual.add);
             V(m.first.part + j) += kept(lanes(left), g);
             V(m.second.part + j) += kept(lanes(left), g * (V(x + i) - V(m.centre + j)));
@@ -133,8 +148,12 @@ static void reduce(const Node *node, const Work w, long span, Due residual, long
     round_totals(m.first, first), round_totals(m.second, second);
 }
 
-/* Fill the tables for dx, from the sums of `reduce` over a span of `pixels` pixels. `second` becomes the span's change of gamma. */
-INLINE void backward_tables(const float *gamma, const Work w, long members, long span, long pixels, const float *first, float *restrict second) {
+/*
+ * Fill the tables for dx, from the sums of `reduce` over a span of `pixels` pixels.
+ * `second` becomes the span's change of gamma.
+ */
+INLINE void backward_tables(const float *gamma, const Work w, long members, long span, long pixels, const float *first,
+                            float *restrict second) {
     const float *inverses = w.inverses + span * w.channels;
     const double share = 1.0 / (pixels * members);
     float *restrict gains = w.gain, *restrict bends = w.bend, *restrict shifts = w.shift;
@@ -146,7 +165,8 @@ INLINE void backward_tables(const float *gamma, const Work w, long members, long
             level += gain * first[c], tilt += gain * second[c], gains[c] = (float)gain;
             second[c] = (float)(second[c] * inverse);
         }
-        for (long c = group; c < group + members; c++) shifts[c] = (float)(-level * share), bends[c] = (float)(-tilt * share * inverse * inverse);
+        for (long c = group; c < group + members; c++)
+            shifts[c] = (float)(-level * share), bends[c] = (float)(-tilt * share * inverse * inverse);
     }
     repeat(w.gain, w.channels, w.period), repeat(w.bend, w.channels, w.period), repeat(w.shift, w.channels, w.period);
 }
@@ -154,7 +174,8 @@ INLINE void backward_tables(const float *gamma, const Work w, long members, long
 static void propagate(const Node *node, const Work w, const float *centre, Due dx, long begin, long count) {
     const float *x = node->from[0]->result, *g = node->due;
     EACH_VECTOR(begin, begin + count, w.period,
-                give(dx.at + i, V(w.gain + j) * V(g + i) + V(w.bend + j) * (V(x + i) - V(centre + j)) + V(w.shift + j), left, dx.add))
+                give(dx.at + i, V(w.gain + j) * V(g + i) + V(w.bend + j) * (V(x + i) - V(centre + j)) + V(w.shift + j),
+                     left, dx.add))
 }
 
 static Pass backward_pass(Network *net, Node *node) {
@@ -180,10 +201,12 @@ void propagate_normalized(const Network *net, const Node *node, long first, long
     propagate(node, w, w.centre, (Due){node->due, 0}, first * node->size, count * node->size);
 }
 
-/* Compute the batch's means and variances from those of its pieces. Differences from the first piece's mean keep their digits. */
+/*
+ * Compute the batch's means and variances from those of its pieces.
+ * Differences from the first piece's mean keep their digits.
+ */
 static void join_statistics(const Work w, int batch) {
-#define EACH_PIECE                                                                                                               \
-    for (long i = 0, done = 0, at = c; done < batch; done += w.examples[i++], at += 2 * w.channels)
+#define EACH_PIECE for (long i = 0, done = 0, at = c; done < batch; done += w.examples[i++], at += 2 * w.channels)
     for (long c = 0; c < w.channels; c += L) {
         const vf base = V(w.statistics + c);
         vf off = ZERO, variance = ZERO;
@@ -209,7 +232,8 @@ static void gather_piece(const Pass *pass, Piece piece) {
 }
 
 static void normalize_piece(const Pass *pass, Piece piece) {
-    normalize(pass->net, pass->node, work_of(pass, piece.thread), piece.first * pass->node->size, piece.count * pass->node->size);
+    normalize(pass->net, pass->node, work_of(pass, piece.thread), piece.first * pass->node->size,
+              piece.count * pass->node->size);
 }
 
 static void batch_forward(Network *net, Node *node, int batch) {
@@ -231,7 +255,8 @@ static void batch_forward(Network *net, Node *node, int batch) {
 static void reduce_piece(const Pass *pass, Piece piece) {
     const Work w = work_of(pass, piece.thread);
     const long size = pass->node->size;
-    reduce(pass->node, w, 0, pass->dx[1], piece.first * size, piece.count * size, term_of(w.beta_change, piece), term_of(w.gamma_change, piece));
+    reduce(pass->node, w, 0, pass->dx[1], piece.first * size, piece.count * size, term_of(w.beta_change, piece),
+           term_of(w.gamma_change, piece));
     close_term(w.beta_change, piece), close_term(w.gamma_change, piece);
 }
 
@@ -246,7 +271,8 @@ static void batch_backward(Network *net, Node *node, int batch) {
     const Work w = work_of(&pass, 0);
     const long pieces = pieces_for(net, batch, node->size);
     split(&pass, reduce_piece, batch, pieces);
-    float *beta_change = added_terms(w.beta_change, pieces, 0, w.channels), *gamma_change = added_terms(w.gamma_change, pieces, 0, w.channels);
+    float *beta_change = added_terms(w.beta_change, pieces, 0, w.channels),
+          *gamma_change = added_terms(w.gamma_change, pieces, 0, w.channels);
     backward_tables(values_of(net, s->weight), w, 1, 0, batch * pixels_of(s->in), beta_change, gamma_change);
     if (pass.dx[0].at && node->from[0]->normalization != node) split(&pass, propagate_piece, batch, pieces);
     if (s->weight >= 0) commit(net, s->weight, 0, w.channels, gamma_change);
@@ -270,7 +296,9 @@ static void group_forward_piece(const Pass *pass, Piece piece) {
     }
 }
 
-static void group_forward(Network *net, Node *node, int batch) { split_examples(&(Pass){.net = net, .node = node}, group_forward_piece, batch); }
+static void group_forward(Network *net, Node *node, int batch) {
+    split_examples(&(Pass){.net = net, .node = node}, group_forward_piece, batch);
+}
 
 static void group_backward_piece(const Pass *pass, Piece piece) {
     const Node *node = pass->node;
@@ -278,7 +306,8 @@ static void group_backward_piece(const Pass *pass, Piece piece) {
     float *first = w.moments.first.part, *second = w.moments.second.part;
     EACH_ITEM(b, piece) {
         reduce(node, w, b, pass->dx[1], b * node->size, node->size, first, second);
-        backward_tables(values_of(pass->net, node->step.weight), w, w.members, b, pixels_of(node->step.in), first, second);
+        backward_tables(values_of(pass->net, node->step.weight), w, w.members, b, pixels_of(node->step.in), first,
+                        second);
         copy(term_of(w.beta_change, piece), first, w.channels, b > piece.first);
         copy(term_of(w.gamma_change, piece), second, w.channels, b > piece.first);
         if (pass->dx[0].at) propagate(node, w, w.moments.centre, pass->dx[0], b * node->size, node->size);

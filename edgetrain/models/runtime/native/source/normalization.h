@@ -13,7 +13,8 @@ typedef struct { Sums first, second; float *centre; } Moments;
 Moments moments_in(Room *local, const Node *node) LINKED(moments_in);
 
 /* Add examples of the node's source to the statistics of their piece, which passes them in order. */
-void gather_statistics(const Network *net, const Node *node, Moments moments, Piece piece, long first, long count) LINKED(gather_statistics);
+void gather_statistics(const Network *net, const Node *node, Moments moments, Piece piece, long first, long count)
+    LINKED(gather_statistics);
 /* Convert examples of the node's gradient into its source's, in place. */
 void propagate_normalized(const Network *net, const Node *node, long first, long count) LINKED(propagate_normalized);
 

@@ -20,7 +20,8 @@ double learn(Network *net, int batch) {
     answer(net, batch);
     const double loss = mean_loss(net, last, batch);
     for (Node *node = input; node <= last; node++) node->has_due = 0;
-    for (Node *node = last; node > input && net->mode != MEASURE; node--) if (node->learns) node->operator->backward(net, node, batch);
+    for (Node *node = last; node > input && net->mode != MEASURE; node--)
+        if (node->learns) node->operator->backward(net, node, batch);
     input->result -= net->first * input->size;
     return loss;
 }
@@ -33,8 +34,10 @@ void PUBLIC(network_answer)(Network *net, int batch) {
     restore_subnormals(before);
 }
 
-/* Return the mean loss of the examples in the input. Use `rate` times its gradients, and `share` times the statistics' changes, as
-   `mode` says. */
+/*
+ * Return the mean loss of the examples in the input.
+ * Use `rate` times its gradients, and `share` times the statistics' changes, as `mode` says.
+ */
 double PUBLIC(network_learn)(Network *net, int batch, int mode, float rate, float share) {
     const unsigned before = flush_subnormals();
     net->mode = mode, net->rate = rate, net->share = share;

@@ -5,7 +5,10 @@
 #include "linkage.h"
 #include "network.h"
 
-/* Return the mean loss of `batch` examples from `net->first` on. Use `net->rate` times its gradients as `net->mode` says. */
+/*
+ * Return the mean loss of `batch` examples from `net->first` on.
+ * Use `net->rate` times its gradients as `net->mode` says.
+ */
 double learn(Network *net, int batch) LINKED(learn);
 
 #endif

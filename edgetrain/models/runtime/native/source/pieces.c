@@ -33,12 +33,15 @@ static void multiply_columns(const Pass *pass, Piece piece) {
 
 /* No sum crosses these pieces, so their number may follow that of the threads. */
 void multiply_split(const Pass *pass, const Product *p) {
-    const long threads = pass->net->about.threads, worth = pieces_of(pass->net, MOST_PIECES, (double)p->rows * p->columns * p->depth, 0);
+    const long threads = pass->net->about.threads,
+               worth = pieces_of(pass->net, MOST_PIECES, (double)p->rows * p->columns * p->depth, 0);
     if (threads == 1 || worth == 1) { multiply(p); return; }
     const Pass inner = {.net = pass->net, .node = pass->node, .more = p};
-    const long panels = parts_of(p->columns, panel_columns(p)), few = least(threads, worth), many = least(2 * threads, worth);
+    const long panels = parts_of(p->columns, panel_columns(p)), few = least(threads, worth),
+               many = least(2 * threads, worth);
     if (p->rows >= 2 * TALL * many) split(&inner, multiply_rows, p->rows, many);
-    else if (p->rows >= TALL * few || (panels < 4 * few && panels % few)) split(&inner, multiply_rows, p->rows, least(few, p->rows));
+    else if (p->rows >= TALL * few || (panels < 4 * few && panels % few))
+        split(&inner, multiply_rows, p->rows, least(few, p->rows));
     else split(&inner, multiply_columns, panels, panels < 2 * many ? few : many);
 }
 
@@ -48,7 +51,8 @@ int next_stretch(const Network *net, Piece piece, Stretch *s) {
     while (s->weight + 1 < net->about.weight_count) {
         if (s->weight++ >= 0) s->before += weights[s->weight - 1].size;
         const long from = most(0, piece.first - s->before), to = most(0, piece.first + piece.count - s->before);
-        s->begin = parts_of(from, SPARE) * SPARE, s->count = least(parts_of(to, SPARE) * SPARE, weights[s->weight].size) - s->begin;
+        s->begin = parts_of(from, SPARE) * SPARE,
+        s->count = least(parts_of(to, SPARE) * SPARE, weights[s->weight].size) - s->begin;
         if (s->count > 0) return 1;
     }
     return 0;

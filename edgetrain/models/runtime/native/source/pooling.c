@@ -13,14 +13,18 @@ typedef struct { long top, bottom, left, right, at; } Inside;
 INLINE Inside inside(const int is_square, Window w, Shape in, long row, long column) {
     if (is_square) return (Inside){0, 2, 0, 2, 2 * (row * in.width + column) * in.channels};
     const long y = row * w.down - w.top, x = column * w.right - w.left;
-    return (Inside){most(0, -y), least(w.height, in.height - y), most(0, -x), least(w.width, in.width - x), (y * in.width + x) * in.channels};
+    return (Inside){most(0, -y), least(w.height, in.height - y), most(0, -x), least(w.width, in.width - x),
+                    (y * in.width + x) * in.channels};
 }
 /* Return 1 for the most common pool, 2 x 2 with stride 2. */
 static int is_square(Window w, Shape in, Shape out) {
-    return w.height == 2 && w.width == 2 && w.down == 2 && w.right == 2 && 2 * out.height <= in.height && 2 * out.width <= in.width;
+    return w.height == 2 && w.width == 2 && w.down == 2 && w.right == 2 && 2 * out.height <= in.height &&
+           2 * out.width <= in.width;
 }
 
-#define EACH_WINDOW for (long row = 0, at = 0; row < out.height; row++) for (long column = 0; column < out.width; column++, at += in.channels)
+#define EACH_WINDOW                                     \
+    for (long row = 0, at = 0; row < out.height; row++) \
+        for (long column = 0; column < out.width; column++, at += in.channels)
 #define EACH_ELEMENT(s) for (long i = s.top; i < s.bottom; i++) for (long j = s.left; j < s.right; j++)
 #define ELEMENT(s) (s.at + (i * in.width + j) * in.channels + c)
 
@@ -54,7 +58,9 @@ INLINE void spread(const int square, Window w, Shape in, Shape out, const float 
         for (long c = 0; c < in.channels; c += L) {
             const vf d = V(due + at + c);
             const vi index = (vi)(chosen ? V(chosen + at + c) : ZERO);
-            EACH_ELEMENT(s) give(dx.at + ELEMENT(s), chosen ? kept(index == (int32_t)(i * w.width + j), d) : d * share, in.channels - c, add);
+            EACH_ELEMENT(s)
+                give(dx.at + ELEMENT(s), chosen ? kept(index == (int32_t)(i * w.width + j), d) : d * share,
+                     in.channels - c, add);
         }
     }
 }
@@ -91,7 +97,8 @@ static void forward(const Pass *pass, Piece piece) {
     EACH_ITEM(b, piece) {
         const float *x = node->from[0]->result + b * node->from[0]->size;
         float *y = node->result + b * node->size;
-        if (s->operator == MAX_POOLING) pool_highest(s->window, s->in, s->out, x, y, (float *)node->own.base + b * node->size);
+        if (s->operator == MAX_POOLING)
+            pool_highest(s->window, s->in, s->out, x, y, (float *)node->own.base + b * node->size);
         else pool_mean(s->window, s->in, s->out, x, y);
     }
 }
@@ -103,7 +110,8 @@ static void backward(const Pass *pass, Piece piece) {
     EACH_ITEM(b, piece) {
         const Due one = {dx.at + b * node->from[0]->size, dx.add};
         const float *due = node->due + b * node->size;
-        if (s->operator == MAX_POOLING) unpool_highest(s->window, s->in, s->out, due, (float *)node->own.base + b * node->size, one);
+        if (s->operator == MAX_POOLING)
+            unpool_highest(s->window, s->in, s->out, due, (float *)node->own.base + b * node->size, one);
         else spread(0, s->window, s->in, s->out, due, 0, one);
     }
 }

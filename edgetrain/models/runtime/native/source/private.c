@@ -1,8 +1,12 @@
-/* DP-SGD's sum of clipped gradients, in whole numbers (`edgetrain/models/runtime/private_steps.py`), so the order of its terms does not matter.
-
-   Each example gets a pass of its own, in its thread's copy of the network, unless all weights belong to dense layers: there every
-   operation treats examples separately, bit for bit. A dense layer's gradient is never written: its norm is the product of its factors'
-   norms (I. Goodfellow: "Efficient Per-Example Gradient Computations", 2015). An example whose gradient is not finite counts as zeros. */
+/*
+ * DP-SGD's sum of clipped gradients, in whole numbers (`edgetrain/models/runtime/private_steps.py`),
+ * so the order of its terms does not matter.
+ *
+ * Each example gets a pass of its own, in its thread's copy of the network, unless all weights belong to dense layers:
+ * there every operation treats examples separately, bit for bit. A dense layer's gradient is never written:
+ * its norm is the product of its factors' norms (I. Goodfellow: "Efficient Per-Example Gradient Computations", 2015).
+ * An example whose gradient is not finite counts as zeros.
+ */
 #include <math.h>
 #include <stdint.h>
 #include <string.h>
@@ -16,7 +20,8 @@
 #include "vectors.h"
 
 enum { AT_ONCE = 64 };  /* examples whose numbers, below 2^24 each, are added in 32 bits */
-enum { TALLEST = 4, WIDEST = 2, CONVERTED = 1024 }; /* rows and vectors of a tile of the sum; numbers of a block of the gradient */
+/* Rows and vectors of a tile of the sum; numbers of a block of the gradient. */
+enum { TALLEST = 4, WIDEST = 2, CONVERTED = 1024 };
 /* Keeps a clipped factor finite when the other one is zero. */
 static const double LEAST_SQUARE = 1e-30, MOST_SCALE = 1e30;
 
@@ -52,19 +57,25 @@ typedef struct { double clip_norm, units; int64_t *total; long first, count; } C
 
 #define EACH_NODE for (Node *node = net->nodes + 1; node <= net->nodes + net->about.step_count; node++)
 /* Loop over the weights whose gradients a pass stores. */
-#define EACH_STORED                                                                                                              \
-    EACH_NODE for (int k = 0, weight; weight = k > 1 ? node->step.recurrent : k ? node->step.bias : node->step.weight, k < 3; k++) \
-        if (weight >= 0 && !is_factored(net, node))
+#define EACH_STORED                                                         \
+    EACH_NODE for (int k = 0, weight; weight = k > 1 ? node->step.recurrent \
+                                               : k   ? node->step.bias      \
+                                                     : node->step.weight,   \
+                                      k < 3;                                \
+                   k++) if (weight >= 0 && !is_factored(net, node))
 
-/* Clip an example of the last pass of `net`, which is example b of its `original`. Write its scaled factors to the original, and add its
-   stored gradients to the sum: a helper adds them to its own share. */
+/*
+ * Clip an example of the last pass of `net`, which is example b of its `original`. Write its scaled factors to the
+ * original, and add its stored gradients to the sum: a helper adds them to its own share.
+ */
 static void clip(const Network *net, long row, const Network *original, long b, const Clipping *c, int is_helper) {
     double sum = 0;
     EACH_STORED sum += squares(net->about.weights[weight].gradient, net->about.weights[weight].size);
     EACH_NODE if (is_factored(net, node)) {
         const Factors f = factors_of(net, node);
         const long K = node->from[0]->size;
-        sum += squares(f.d + row * node->size, node->size) * (squares(f.x + row * K, K) + (node->step.bias >= 0) + LEAST_SQUARE);
+        sum += squares(f.d + row * node->size, node->size) *
+               (squares(f.x + row * K, K) + (node->step.bias >= 0) + LEAST_SQUARE);
     }
     const float scale = (float)fmin(c->units / fmax(sqrt(sum), c->clip_norm), MOST_SCALE);
     EACH_NODE if (is_factored(net, node)) {
@@ -92,7 +103,9 @@ static void learn_privately(Network *net, long first, int count) {
     net->is_private = net->first = 0;
 }
 
-static void clip_rows(const Pass *pass, Piece piece) { EACH_ITEM(b, piece) clip(pass->net, b, pass->net, b, pass->more, 0); }
+static void clip_rows(const Pass *pass, Piece piece) {
+    EACH_ITEM(b, piece) clip(pass->net, b, pass->net, b, pass->more, 0);
+}
 
 static void learn_and_clip(const Pass *pass, Piece piece) {
     const Clipping *c = pass->more;
@@ -109,22 +122,28 @@ static void learn_and_clip(const Pass *pass, Piece piece) {
 static void collect(const Pass *pass, Piece piece) {
     const Network *net = pass->net;
     const Clipping *c = pass->more;
-    EACH_STRETCH(s, net, piece) EACH_STORED for (int thread = 1; weight == s.weight && thread < least(net->about.threads, c->count); thread++) {
-        int64_t *restrict total = c->total + s.before + s.begin;
-        int32_t *restrict share = net->copies[thread]->clipped + s.before + s.begin;
-        for (long i = 0, count = s.count; i < count; i++) total[i] += share[i], share[i] = 0;
-    }
+    EACH_STRETCH(s, net, piece)
+        EACH_STORED for (int thread = 1; weight == s.weight && thread < least(net->about.threads, c->count); thread++) {
+            int64_t *restrict total = c->total + s.before + s.begin;
+            int32_t *restrict share = net->copies[thread]->clipped + s.before + s.begin;
+            for (long i = 0, count = s.count; i < count; i++) total[i] += share[i], share[i] = 0;
+        }
 }
 
-/* Add the outer products of `count` examples to ROWS rows and `vectors` vectors of the sum. Each product is rounded towards zero. */
-INLINE void add_tile(const int ROWS, const int vectors, const float *x, long K, const float *d, long N, long count, long left, int64_t *total) {
+/*
+ * Add the outer products of `count` examples to ROWS rows and `vectors` vectors of the sum.
+ * Each product is rounded towards zero.
+ */
+INLINE void add_tile(const int ROWS, const int vectors, const float *x, long K, const float *d, long N, long count,
+                     long left, int64_t *total) {
     vi sums[TALLEST][WIDEST] = {{{0}}};
     for (long b = 0; b < count; b++, x += K, d += N)
         UNROLL for (int j = 0; j < vectors; j++) {
             const vf due = vectors > 1 ? V(d + j * L) : get(d, left);
             UNROLL for (int i = 0; i < ROWS; i++) sums[i][j] += __builtin_convertvector(x[i] * due, vi);
         }
-    UNROLL for (int i = 0; i < ROWS; i++) UNROLL for (int j = 0; j < vectors; j++) add_whole(total + i * N + j * L, sums[i][j], vectors > 1 ? L : left);
+    UNROLL for (int i = 0; i < ROWS; i++) UNROLL for (int j = 0; j < vectors; j++)
+        add_whole(total + i * N + j * L, sums[i][j], vectors > 1 ? L : left);
 }
 
 INLINE void add_rows(const int ROWS, const float *x, long K, const float *d, long N, long count, int64_t *total) {
@@ -147,7 +166,8 @@ static void add_factors(const Pass *pass, Piece piece) {
         long k = piece.first * TALLEST;
         for (; k + TALLEST <= end; k += TALLEST) add_rows(TALLEST, x + k, K, d, N, count, kernel + k * N);
         for (; k < end; k++) add_rows(1, x + k, K, d, N, count, kernel + k * N);
-        if (node->step.bias >= 0 && !piece.index) add_rows(1, &(float){1}, 0, d, N, count, c->total + place_of(net, node->step.bias));
+        if (node->step.bias >= 0 && !piece.index)
+            add_rows(1, &(float){1}, 0, d, N, count, c->total + place_of(net, node->step.bias));
     }
 }
 
@@ -157,7 +177,10 @@ int PUBLIC(private_needs_copies)(const Network *net) {
     return 0;
 }
 
-/* Add the gradients of the examples in the input to `total`, each scaled so that the norm `clip_norm`, or a higher one, becomes `units`. */
+/*
+ * Add the gradients of the examples in the input to `total`, each scaled so that the norm `clip_norm`, or a higher one,
+ * becomes `units`.
+ */
 void PUBLIC(private_add)(Network *net, int batch, double clip_norm, double units, int64_t *total) {
     const unsigned before = flush_subnormals();
     Clipping c = {clip_norm, units, total, 0, batch};
@@ -178,7 +201,8 @@ void PUBLIC(private_add)(Network *net, int batch, double clip_norm, double units
     EACH_NODE if (is_factored(net, node)) {
         const long tiles = parts_of(node->from[0]->size, TALLEST);
         pass.node = node;
-        split(&pass, add_factors, tiles, pieces_of(net, tiles, (double)node->from[0]->size * node->size * (2 * batch + NUMBER), 0));
+        split(&pass, add_factors, tiles,
+              pieces_of(net, tiles, (double)node->from[0]->size * node->size * (2 * batch + NUMBER), 0));
     }
     restore_subnormals(before);
 }

@@ -17,7 +17,8 @@ typedef struct {
     float *c;
     const int32_t *rows, *depths, *outs;
     long depth, b_step, last;
-    uintptr_t ahead, ahead_step;                /* the address to prefetch, and how far it moves for each term of the widest tiles */
+    /* The address to prefetch, and how far it moves for each term of the widest tiles. */
+    uintptr_t ahead, ahead_step;
     int add;
 } Block;
 
@@ -35,7 +36,8 @@ INLINE void tiles(const int MR, const int NR, Block *block, long m, long count) 
         const uintptr_t ahead_step = block->ahead_step;
         uintptr_t ahead = block->ahead;
         const int32_t *k = block->depths, *const end = k + block->depth;
-        _Pragma("clang loop unroll(disable)") do { /* unrolled, or with a test before it, the loop runs out of registers */
+        /* unrolled, or with a test before it, the loop runs out of registers. */
+        _Pragma("clang loop unroll(disable)") do {
             const long at = *k;
             vf row[4];
             UNROLL for (int n = 0; n < NR; n++) row[n] = V(b + n * L);
@@ -47,10 +49,10 @@ INLINE void tiles(const int MR, const int NR, Block *block, long m, long count) 
         float *c = block->c;
         const int32_t *outs = block->outs + m;
         const long last = block->last;
-#define WRITE(add, last)                                                                                                         \
-    UNROLL for (int i = 0; i < MR; i++) {                                                                                        \
-        float *to = c + outs[i];                                                                                                 \
-        UNROLL for (int n = 0; n < NR; n++) give(to + n * L, sums[i][n], n == NR - 1 ? last : L, add);                           \
+#define WRITE(add, last)                                                                               \
+    UNROLL for (int i = 0; i < MR; i++) {                                                              \
+        float *to = c + outs[i];                                                                       \
+        UNROLL for (int n = 0; n < NR; n++) give(to + n * L, sums[i][n], n == NR - 1 ? last : L, add); \
     }
         if (last >= L && block->add) WRITE(1, L)
         else if (last >= L) WRITE(0, L)
@@ -60,9 +62,9 @@ INLINE void tiles(const int MR, const int NR, Block *block, long m, long count) 
 }
 
 typedef void Tiles(Block *block, long m, long count);
-#define DEFINE(MR, NR)                                                                                                           \
-    static void tiles_##MR##_##NR(Block *block, long m, long count) {                                                            \
-        if (MR <= HEIGHT(NR) && NR <= WIDEST) tiles(MR, NR, block, m, count);                                                    \
+#define DEFINE(MR, NR)                                                        \
+    static void tiles_##MR##_##NR(Block *block, long m, long count) {         \
+        if (MR <= HEIGHT(NR) && NR <= WIDEST) tiles(MR, NR, block, m, count); \
     }
 #define NAME(MR, NR) tiles_##MR##_##NR,
 #define EACH(F, NR) F(1, NR) F(2, NR) F(3, NR) F(4, NR) F(5, NR) F(6, NR) F(7, NR) F(8, NR)
@@ -81,10 +83,14 @@ void turn(float *to, long to_step, const float *from, long from_step, long rows,
     }
 }
 
-/* Return the offsets of `count` indices from `first` on. Without a table they are written to `room`, relative to the first. */
+/*
+ * Return the offsets of `count` indices from `first` on.
+ * Without a table they are written to `room`, relative to the first.
+ */
 INLINE const int32_t *offsets(Axis axis, long first, long count, int32_t *room) {
     if (axis.at) return axis.at + first;
-    for (long i = 0; i < count; i += L) UNROLL for (int j = 0; j < L; j++) room[i + j] = (int32_t)((uint32_t)(i + j) * (uint32_t)axis.step);
+    for (long i = 0; i < count; i += L)
+        UNROLL for (int j = 0; j < L; j++) room[i + j] = (int32_t)((uint32_t)(i + j) * (uint32_t)axis.step);
     return room;
 }
 INLINE long origin(Axis axis, long first) { return axis.at ? 0 : first * axis.step; }
@@ -107,7 +113,9 @@ void multiply_region(const Product *p, Region region, const float *ahead, long f
     const long widest = panel_columns(p) / L, tall = even_part(region.bottom - region.top, MOST_ROWS);
     const long deep = padded(even_part(p->depth, least(MOST_DEPTH, PANEL / L / widest / L * L)));
     Block block = {.ahead = (uintptr_t)ahead};
-    if (fetched) block.ahead_step = least(64, 4 * fetched / (parts_of(p->rows, HEIGHT(WIDEST)) * p->depth * parts_of(p->columns, widest * L)));
+    if (fetched)
+        block.ahead_step =
+            least(64, 4 * fetched / (parts_of(p->rows, HEIGHT(WIDEST)) * p->depth * parts_of(p->columns, widest * L)));
     for (long m = region.top; m < region.bottom; m += tall) {
         const long height = least(tall, region.bottom - m);
         block.rows = offsets(p->a_rows, m, height, rows), block.outs = offsets(p->c_rows, m, height, outs);
@@ -118,11 +126,13 @@ void multiply_region(const Product *p, Region region, const float *ahead, long f
             block.add = p->add || k;
             for (long n = region.left, count = 0, low = 0, higher = 0; n < region.right; n += widest * L) {
                 const long columns = least(widest * L, p->columns - n), width = parts_of(columns, L);
-                if (n == region.left || width < widest) count = parts_of(height, HEIGHTS[width - 1]), low = height / count, higher = height % count;
+                if (n == region.left || width < widest)
+                    count = parts_of(height, HEIGHTS[width - 1]), low = height / count, higher = height % count;
                 const int is_scattered = p->b_step > width * L && count > 1 && block.depth * p->b_step > PANEL / 2;
                 block.b = (float *)panel, block.b_step = width * L;
                 if (p->b_packed) block.b = p->b + n * padded(p->depth) + k * width * L;
-                else if (p->b_turned) turn((float *)panel, width * L, p->b + n * p->b_step + k, p->b_step, columns, block.depth);
+                else if (p->b_turned)
+                    turn((float *)panel, width * L, p->b + n * p->b_step + k, p->b_step, columns, block.depth);
                 else if (is_scattered || (p->b_step % L && count > 4)) {
                     const float *from = p->b + k * p->b_step + n;
                     for (long i = 0; i < block.depth; i++, from += p->b_step)

@@ -1,8 +1,11 @@
-/* Recurrent layers. Examples are independent, so a piece takes a group of them through all steps. The weights' gradients are computed
-   afterwards, as products over all steps.
-
-   The gates' sums have two *sides*: the inputs times the kernel, and the state times the recurrent kernel. Arrays have a row for each
-   example and step, with the steps in the order of computation. So a thread works on one part of them, which stays in its caches. */
+/*
+ * Recurrent layers. Examples are independent, so a piece takes a group of them through all steps.
+ * The weights' gradients are computed afterwards, as products over all steps.
+ *
+ * The gates' sums have two *sides*: the inputs times the kernel, and the state times the recurrent kernel.
+ * Arrays have a row for each example and step, with the steps in the order of computation.
+ * So a thread works on one part of them, which stays in its caches.
+ */
 #include <stdint.h>
 #include <string.h>
 #include "cells.h"
@@ -14,14 +17,18 @@
 #include "updates.h"
 #include "vectors.h"
 
-/* The most examples of a group, the most rows of a product over several steps, and the least rows that pay for a term of a gradient. */
+/*
+ * The most examples of a group, the most rows of a product over several steps,
+ * and the least rows that pay for a term of a gradient.
+ */
 enum { GROUP = 48, ROWS = 128, ROWS_OF_TERM = 256 };
 enum { INPUTS, STATE, SIDES };
 enum { SERIES, MASK, FACTORS }; /* the sources; each side has its factors */
 
 /* A row has a copy of the side's numbers for each *part* of the gates, multiplied by that part's factors. */
 typedef struct {
-    long size, parts, columns, row_step;        /* numbers of a copy, copies, sums of a part, and floats from row to row */
+    /* Numbers of a copy, copies, sums of a part, and floats from row to row. */
+    long size, parts, columns, row_step;
     long sums;                                  /* where its sums begin in a record, and its numbers in the bias */
     int weight;
     const float *bias;                          /* or 0 */
@@ -46,11 +53,15 @@ typedef struct {
 typedef struct { long first, count, step, steps, kept; } Span;
 #define EACH_EXAMPLE(span) EACH_ITEM(b, span)
 
-/* Return an odd number of cache lines for `count` floats, so that rows do not compete for the same places in the cache. */
+/*
+ * Return an odd number of cache lines for `count` floats, so that rows do not compete for the same places in the cache.
+ */
 static long staggered(long count) { return 16 * (parts_of(count, 16) | 1); }
 
 /* Return the work of one step of one example. */
-static double step_work(const Step *s) { return (double)GATES[s->cell.kind] * s->out.channels * ((double)s->in.channels + s->out.channels); }
+static double step_work(const Step *s) {
+    return (double)GATES[s->cell.kind] * s->out.channels * ((double)s->in.channels + s->out.channels);
+}
 
 static long terms_for(const Network *net, const Step *s, long batch) {
     return pieces_of(net, batch, step_work(s) * batch * s->in.width, step_work(s) * ROWS_OF_TERM);
@@ -63,7 +74,8 @@ static long groups_for(const Network *net, const Step *s, long batch) {
 
 static Work work_in(const Network *net, const Node *node, Rooms *rooms) {
     const Step *s = &node->step;
-    const long U = s->out.channels, T = s->in.width, kind = s->cell.kind, batch = net->about.batch, terms = terms_for(net, s, batch);
+    const long U = s->out.channels, T = s->in.width, kind = s->cell.kind, batch = net->about.batch,
+               terms = terms_for(net, s, batch);
     Work w = {net, node, s->cell, T, T + (T % 8 == 0), U, GATES[kind] * U, staggered(ARRAYS[kind] * U)};
     w.records = floats(&rooms->own, batch * w.pitch * w.record_step);
     for (int k = 0; k < SIDES; k++) {
@@ -72,7 +84,8 @@ static Work work_in(const Network *net, const Node *node, Rooms *rooms) {
         side->parts = k == STATE && kind == GRU_RESET_BEFORE ? GATES[kind] : side->factors->size / side->size;
         side->columns = w.width / side->parts, side->row_step = staggered(side->parts * side->size);
         side->sums = k == STATE && kind == GRU ? w.width : 0;
-        side->weight = k == STATE ? s->recurrent : s->weight, side->bias = k == INPUTS || kind == GRU ? values_of(net, s->bias) : 0;
+        side->weight = k == STATE ? s->recurrent : s->weight,
+        side->bias = k == INPUTS || kind == GRU ? values_of(net, s->bias) : 0;
         side->rows = floats(&rooms->own, batch * w.pitch * side->row_step);
         side->packed = floats(&rooms->local, side->parts * padded(side->columns) * padded(side->size));
         side->change = terms_in(net, &rooms->shared, side->size * w.width, terms);
@@ -82,16 +95,22 @@ static Work work_in(const Network *net, const Node *node, Rooms *rooms) {
     w.back = floats(&rooms->local, least(batch * T, ROWS) * most(s->in.channels, U));
     return w;
 }
-static Work work_of(const Pass *pass, int thread) { return work_in(pass->net, pass->node, ROOMS(pass->net, pass->node, thread)); }
+static Work work_of(const Pass *pass, int thread) {
+    return work_in(pass->net, pass->node, ROOMS(pass->net, pass->node, thread));
+}
 
 static void lay(const Network *net, const Node *node, Rooms *rooms) { work_in(net, node, rooms); }
 
-/* --- places ----------------------------------------------------------------------------------------------------------------------- */
+/* --- places ------------------------------------------------------------------------------------------------------- */
 
 INLINE long row_of(const Work *w, Span span, long b) { return b * w->pitch + span.kept; }
 INLINE Span one_step(Span span, long i) { return (Span){span.first, span.count, span.step + i, 1, span.kept + i}; }
-INLINE long place_in_series(const Work *w, long step, long b) { return b * w->steps + (w->cell.backwards ? w->steps - 1 - step : step); }
-INLINE int counts(const Work *w, long step, long b) { return w->node->from[MASK]->result[place_in_series(w, step, b)] != 0; }
+INLINE long place_in_series(const Work *w, long step, long b) {
+    return b * w->steps + (w->cell.backwards ? w->steps - 1 - step : step);
+}
+INLINE int counts(const Work *w, long step, long b) {
+    return w->node->from[MASK]->result[place_in_series(w, step, b)] != 0;
+}
 /* Return the offset of a step's output in the result, or -1 if it has none there. */
 INLINE long output_of(const Work *w, long step, long b) {
     if (!w->cell.sequences) return step == w->steps - 1 ? b * w->units : -1;
@@ -101,26 +120,34 @@ INLINE Units units_of(const Work *w, Span span, long b) {
     float *h = w->states + (b - span.first) * 2 * padded(w->units);
     return (Units){w->units, w->records + row_of(w, span, b) * w->record_step, h, h + padded(w->units)};
 }
-INLINE float *copy_of(const Side *side, long row, long part) { return side->rows + row * side->row_step + part * side->size; }
+INLINE float *copy_of(const Side *side, long row, long part) {
+    return side->rows + row * side->row_step + part * side->size;
+}
 INLINE const float *factors_for(const Side *side, long b, long part) {
     return side->factors->result + b * side->factors->size + (side->factors->size > side->size) * part * side->size;
 }
-INLINE float *packed_part(const Side *side, long part) { return side->packed + part * padded(side->columns) * padded(side->size); }
+INLINE float *packed_part(const Side *side, long part) {
+    return side->packed + part * padded(side->columns) * padded(side->size);
+}
 
 /* Return the offsets of a span's rows from its first, if rows are `step` floats apart. */
 INLINE Axis rows_in(const Work *w, Span span, long step, int32_t *table) {
     if (span.steps == 1) return (Axis){w->pitch * step, 0};
-    for (long b = 0, i = 0; b < span.count; b++) for (long t = 0; t < span.steps; t++) table[i++] = (int32_t)((b * w->pitch + t) * step);
+    for (long b = 0, i = 0; b < span.count; b++)
+        for (long t = 0; t < span.steps; t++) table[i++] = (int32_t)((b * w->pitch + t) * step);
     return (Axis){0, table};
 }
 
-/* --- products --------------------------------------------------------------------------------------------------------------------- */
+/* --- products ----------------------------------------------------------------------------------------------------- */
 
 /* Pack a side's kernel: for the backward pass, transposed. */
 static void pack_side(const Work *w, const Side *side, int turned) {
     for (long part = 0; part < side->parts; part++)
-        pack(&(Product){.columns = turned ? side->size : side->columns, .depth = turned ? side->columns : side->size,
-                        .b = values_of(w->net, side->weight) + part * side->columns, .b_step = w->width, .b_turned = turned},
+        pack(&(Product){.columns = turned ? side->size : side->columns,
+                        .depth = turned ? side->columns : side->size,
+                        .b = values_of(w->net, side->weight) + part * side->columns,
+                        .b_step = w->width,
+                        .b_turned = turned},
              packed_part(side, part));
 }
 
@@ -155,12 +182,24 @@ static void sum_up(const Work *w, int k, Span span, long part, long end) {
 static float *gradient_of_copies(const Work *w, const Side *side, Span span, long part) {
     int32_t table[ROWS];
     const float *d = w->records + row_of(w, span, span.first) * w->record_step + side->sums + part * side->columns;
-    multiply(&(Product){span.count * span.steps, side->size, side->columns, d, rows_in(w, span, w->record_step, table), {1, 0},
-                        packed_part(side, part), 0, 0, w->back, {side->size, 0}, 0, 0, .b_packed = 1});
+    multiply(&(Product){span.count * span.steps,
+                        side->size,
+                        side->columns,
+                        d,
+                        rows_in(w, span, w->record_step, table),
+                        {1, 0},
+                        packed_part(side, part),
+                        0,
+                        0,
+                        w->back,
+                        {side->size, 0},
+                        0,
+                        0,
+                        .b_packed = 1});
     return w->back;
 }
 
-/* --- forward ---------------------------------------------------------------------------------------------------------------------- */
+/* --- forward ------------------------------------------------------------------------------------------------------ */
 
 INLINE void step_forward(const int is_usual, const Work *w, Span span) {
     const Side *side = &w->sides[STATE];
@@ -177,7 +216,8 @@ INLINE void step_forward(const int is_usual, const Work *w, Span span) {
         const long output = output_of(w, span.step, b);
         const int is_counted = counts(w, span.step, b);
         if (is_counted) advance(is_usual, &cell, u);
-        if (output >= 0) EACH_UNIT put(w->node->result + output + i, is_counted || !cell.zeroed ? V(u.h + i) : ZERO, left);
+        if (output >= 0)
+            EACH_UNIT put(w->node->result + output + i, is_counted || !cell.zeroed ? V(u.h + i) : ZERO, left);
     }
 }
 
@@ -189,7 +229,8 @@ static void group_forward(const Work *w, Span span) {
         span.steps = least(ROWS / span.count, w->steps - span.step);
         span.kept = w->net->training ? span.step : 0; /* inference needs no step again */
         EACH_EXAMPLE(span) for (long i = 0; i < span.steps; i++)
-            write_row(side, row_of(w, span, b) + i, b, w->node->from[SERIES]->result + place_in_series(w, span.step + i, b) * side->size);
+                write_row(side, row_of(w, span, b) + i, b,
+                          w->node->from[SERIES]->result + place_in_series(w, span.step + i, b) * side->size);
         sum_up(w, INPUTS, span, 0, side->parts);
         for (long i = 0; i < span.steps; i++) {
             if (is_usual) step_forward(1, w, one_step(span, i));
@@ -208,7 +249,7 @@ static void forward(Network *net, Node *node, int batch) {
     split(&(Pass){.net = net, .node = node}, forward_piece, batch, groups_for(net, &node->step, batch));
 }
 
-/* --- backward --------------------------------------------------------------------------------------------------------------------- */
+/* --- backward ----------------------------------------------------------------------------------------------------- */
 
 static void step_backward(const Work *w, Span span) {
     const Side *side = &w->sides[STATE];
@@ -258,11 +299,22 @@ static void terms_piece(const Pass *pass, Piece piece) {
     const Piece rows = {.first = piece.first * w.pitch, .count = piece.count * w.pitch};
     EACH_GROUP(rows, ROWS) {
         const float *d = w.records + first * w.record_step;
-        for (long i = 0; i < count; i++) copy(term_of(w.bias_change, piece), d + i * w.record_step, w.bias_change.size, first + i > rows.first);
+        for (long i = 0; i < count; i++)
+            copy(term_of(w.bias_change, piece), d + i * w.record_step, w.bias_change.size, first + i > rows.first);
         for (const Side *side = w.sides; side < w.sides + SIDES; side++) for (long part = 0; part < side->parts; part++)
-            multiply(&(Product){side->size, side->columns, count, copy_of(side, first, part), {1, 0}, {side->row_step, 0},
-                                d + side->sums + part * side->columns, w.record_step, 0,
-                                term_of(side->change, piece) + part * side->columns, {w.width, 0}, 0, first > rows.first});
+                multiply(&(Product){side->size,
+                                    side->columns,
+                                    count,
+                                    copy_of(side, first, part),
+                                    {1, 0},
+                                    {side->row_step, 0},
+                                    d + side->sums + part * side->columns,
+                                    w.record_step,
+                                    0,
+                                    term_of(side->change, piece) + part * side->columns,
+                                    {w.width, 0},
+                                    0,
+                                    first > rows.first});
     }
     for (int k = 0; k < SIDES; k++) close_term(w.sides[k].change, piece);
     close_term(w.bias_change, piece);

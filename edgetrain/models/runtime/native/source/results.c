@@ -15,7 +15,9 @@ static Results taken(const Network *net, const Node *node, long group, Rooms *ro
     const long N = s->out.channels;
     Results r = {0};
     if (node->normalization) r.moments = moments_in(&rooms->local, node->normalization);
-    if (s->bias >= 0) r.bias_sums = sums_in(&rooms->local, N, period_of(N, 8 * L)), r.bias_change = terms_in(net, &rooms->shared, N, MOST_PIECES);
+    if (s->bias >= 0)
+        r.bias_sums = sums_in(&rooms->local, N, period_of(N, 8 * L)),
+        r.bias_change = terms_in(net, &rooms->shared, N, MOST_PIECES);
     if (s->pool.height > 1 || s->pool.width > 1) {
         r.unpooled = floats(for_group, group * size_of(s->computed));
         r.chosen = floats(&rooms->own, net->about.batch * node->size);
@@ -23,32 +25,40 @@ static Results taken(const Network *net, const Node *node, long group, Rooms *ro
     return r;
 }
 
-Results results_in(const Network *net, const Node *node, long group, Rooms *rooms) { return taken(net, node, group, rooms, &rooms->local); }
-Results batch_results_in(const Network *net, const Node *node, Rooms *rooms) { return taken(net, node, net->about.batch, rooms, &rooms->shared); }
+Results results_in(const Network *net, const Node *node, long group, Rooms *rooms) {
+    return taken(net, node, group, rooms, &rooms->local);
+}
+Results batch_results_in(const Network *net, const Node *node, Rooms *rooms) {
+    return taken(net, node, net->about.batch, rooms, &rooms->shared);
+}
 
 void finish(const Network *net, const Node *node, const Results *r, Piece piece, long first, long count) {
     const Step *s = &node->step;
     for (long b = 0; r->unpooled && b < count; b++) {
         const long at = (first + b) * node->size;
-        pool_highest(s->pool, s->computed, s->out, r->unpooled + b * size_of(s->computed), node->result + at, r->chosen + at);
+        pool_highest(s->pool, s->computed, s->out, r->unpooled + b * size_of(s->computed), node->result + at,
+                     r->chosen + at);
     }
     activate(net, node, node->result + first * node->size, first * node->size, count * node->size);
-    if (node->normalization && net->training) gather_statistics(net, node->normalization, r->moments, piece, first, count);
+    if (node->normalization && net->training)
+        gather_statistics(net, node->normalization, r->moments, piece, first, count);
 }
 
 static void add_to_bias(const Results *r, const float *due, long size, Piece piece, long first, long count) {
     const Sums sums = r->bias_sums;
     if (first == piece.first) clear(sums);
     for (long begin = 0; begin < size; begin += FOLDED * sums.period) {
-        EACH_VECTOR(begin, least(size, begin + FOLDED * sums.period), sums.period, V(sums.part + j) += get(due + i, left))
-        fold(sums);
+        EACH_VECTOR(begin, least(size, begin + FOLDED * sums.period), sums.period,
+                    V(sums.part + j) += get(due + i, left))
+            fold(sums);
     }
     if (first + count < piece.first + piece.count) return;
     round_totals(sums, term_of(r->bias_change, piece));
     close_term(r->bias_change, piece);
 }
 
-const float *gradient_of_sums(const Network *net, const Node *node, const Results *r, Piece piece, long first, long count) {
+const float *gradient_of_sums(const Network *net, const Node *node, const Results *r, Piece piece, long first,
+                              long count) {
     const Step *s = &node->step;
     const float *due = node->due + first * node->size;
     if (node->normalization) propagate_normalized(net, node->normalization, first, count);
@@ -82,7 +92,9 @@ static void gradient_of_piece(const Pass *pass, Piece piece) {
     gradient_of_sums(pass->net, pass->node, &r, piece, piece.first, piece.count);
 }
 
-static long pieces_in(const Pass *pass, int batch) { return pieces_for(pass->net, batch, size_of(pass->node->step.computed)); }
+static long pieces_in(const Pass *pass, int batch) {
+    return pieces_for(pass->net, batch, size_of(pass->node->step.computed));
+}
 
 void finish_batch(const Pass *pass, int batch) { split(pass, finish_piece, batch, pieces_in(pass, batch)); }
 

@@ -16,7 +16,8 @@ typedef struct { uintptr_t base, used; } Room;
 
 /* Return an array that is aligned to 64 bytes, and followed by SPARE floats. */
 static inline void *take(Room *room, int64_t bytes) {
-    const uintptr_t at = room->base + room->used, usable = (uintptr_t)bytes + 4 * SPARE, size = (usable + GUARD + 63) / 64 * 64;
+    const uintptr_t at = room->base + room->used, usable = (uintptr_t)bytes + 4 * SPARE,
+                    size = (usable + GUARD + 63) / 64 * 64;
     room->used += size;
 #ifdef __SANITIZE_ADDRESS__
     if (room->base) { /* another thread may be using the array, so it is never poisoned */

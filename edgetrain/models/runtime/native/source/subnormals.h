@@ -1,4 +1,7 @@
-/* Treat subnormal numbers as zeros during a call, as TensorFlow does: some x86 processors take a hundred times as long for them. */
+/*
+ * Treat subnormal numbers as zeros during a call, as TensorFlow does:
+ * some x86 processors take a hundred times as long for them.
+ */
 #ifndef EDGETRAIN_SUBNORMALS
 #define EDGETRAIN_SUBNORMALS
 

@@ -5,8 +5,10 @@
 
 enum { CHECKED = 4096 }; /* numbers that are checked and then added, few enough to stay in the first-level cache */
 
-/* Add rint(delta * scale) and the bits of `magic` to the totals. The magic number, 1.5 * 2^52, rounds half to even. Return 0 as soon as a
-   number is NaN or out of bounds. */
+/*
+ * Add rint(delta * scale) and the bits of `magic` to the totals. The magic number, 1.5 * 2^52, rounds half to even.
+ * Return 0 as soon as a number is NaN or out of bounds.
+ */
 int PUBLIC(sums_add)(int64_t *total, const float *delta, int64_t count, double scale, float bound, double magic) {
 #pragma clang fp contract(off) /* the product is rounded first, as in NumPy */
     for (int64_t begin = 0; begin < count; begin += CHECKED) {

@@ -1,5 +1,8 @@
-/* Crews of threads. A caller borrows a crew for one job, so callers in several threads do not wait for each other. It works on the job
-   itself, and waits only for pieces that have been begun: a helper that gets no processor, or cannot be started, delays nothing. */
+/*
+ * Crews of threads. A caller borrows a crew for one job, so callers in several threads do not wait for each other.
+ * It works on the job itself, and waits only for pieces that have been begun: a helper that gets no processor,
+ * or cannot be started, delays nothing.
+ */
 #include "threads.h"
 #include <pthread.h>
 #include <sched.h>
@@ -11,11 +14,17 @@
 #include "subnormals.h"
 
 enum { CREWS = 16, STACK_BYTES = 8 << 20 };     /* macOS would give a thread 512 KB */
-/* Nanoseconds for which a waiting thread keeps its processor, and after which it sleeps; and between attempts to start a helper. */
+/*
+ * Nanoseconds for which a waiting thread keeps its processor, and after which it sleeps;
+ * and between attempts to start a helper.
+ */
 enum { SPINNING = 5000, WAKEFUL = 200000, RETRY = 1000000000 };
 enum { ABSENT, ASLEEP, AWAKE };
 
-/* The pieces of a thread that nobody has begun, and the job's number of threads: one word, so that a late helper sees both of one job. */
+/*
+ * The pieces of a thread that nobody has begun, and the job's number of threads:
+ * one word, so that a late helper sees both of one job.
+ */
 typedef struct { _Alignas(8) uint16_t front; uint16_t back; uint32_t threads; } Share;
 
 typedef struct Crew Crew;
@@ -68,7 +77,10 @@ static int has_pieces(Seat *seat) {
     return share.front < share.back;
 }
 
-/* Take a piece of a seat's share for `thread`, and return its index or -1. The owner takes the first one, and others the last. */
+/*
+ * Take a piece of a seat's share for `thread`, and return its index or -1.
+ * The owner takes the first one, and others the last.
+ */
 static long taken(Seat *seat, int thread, int is_own) {
     Share share = atomic_load(&seat->share);
     while (share.front < share.back && (uint32_t)thread < share.threads) {
@@ -99,7 +111,10 @@ static long work(Crew *crew, int thread) {
     return done;
 }
 
-/* Wait until a helper has pieces. Return 0 if it is to end. While it is awake, it lets other programs have its processor. */
+/*
+ * Wait until a helper has pieces. Return 0 if it is to end.
+ * While it is awake, it lets other programs have its processor.
+ */
 static int is_needed(Seat *seat) {
     for (const int64_t begin = now(); !has_pieces(seat);) {
         const int64_t waited = now() - begin;
@@ -111,7 +126,9 @@ static int is_needed(Seat *seat) {
             end.tv_sec++;
             pthread_mutex_lock(&seat->crew->lock);
             seat->state = ASLEEP;
-            while (seat->state == ASLEEP && !has_pieces(seat) && !pthread_cond_timedwait(&seat->wake, &seat->crew->lock, &end)) continue;
+            while (seat->state == ASLEEP && !has_pieces(seat) &&
+                   !pthread_cond_timedwait(&seat->wake, &seat->crew->lock, &end))
+                continue;
             const int stays = seat->state == AWAKE || has_pieces(seat);
             seat->state = stays ? AWAKE : ABSENT;
             pthread_mutex_unlock(&seat->crew->lock);
@@ -147,12 +164,15 @@ static void start(Seat *seat) {
     pthread_attr_destroy(&settings);
 }
 
-/* Wait for the pieces that helpers have begun. A sleeping caller frees a processor for a helper that has lost its own. */
+/*
+ * Wait for the pieces that helpers have begun. A sleeping caller frees a processor for a helper that has lost its own.
+ */
 static void await_helpers(Crew *crew) {
     for (const int64_t begin = now(); crew->unfinished && now() - begin < WAKEFUL;) relax();
     if (!crew->unfinished) return;
     pthread_mutex_lock(&crew->lock);
-    for (crew->seats->state = ASLEEP; crew->unfinished; crew->seats->state = ASLEEP) pthread_cond_wait(&crew->seats->wake, &crew->lock);
+    for (crew->seats->state = ASLEEP; crew->unfinished; crew->seats->state = ASLEEP)
+        pthread_cond_wait(&crew->seats->wake, &crew->lock);
     crew->seats->state = AWAKE;
     pthread_mutex_unlock(&crew->lock);
 }
@@ -174,7 +194,8 @@ static Crew *borrowed(void) {
         if (atomic_exchange(&crew->is_taken, 1)) continue;
         if (!crew->is_ready) {
             crew->lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
-            for (int i = 0; i < MOST_THREADS; i++) crew->seats[i] = (Seat){.wake = PTHREAD_COND_INITIALIZER, .crew = crew};
+            for (int i = 0; i < MOST_THREADS; i++)
+                crew->seats[i] = (Seat){.wake = PTHREAD_COND_INITIALIZER, .crew = crew};
             crew->is_ready = 1;
         }
         return crew;
@@ -194,7 +215,8 @@ void parallel(int threads, long count, long pieces, Job *job, const void *given)
     crew->unfinished = pieces;
     for (int i = 0; i < threads; i++) {
         const Piece own = piece_of(pieces, threads, i, i, 0);
-        atomic_store(&crew->seats[i].share, ((Share){(uint16_t)own.first, (uint16_t)(own.first + own.count), (uint32_t)threads}));
+        atomic_store(&crew->seats[i].share,
+                     ((Share){(uint16_t)own.first, (uint16_t)(own.first + own.count), (uint32_t)threads}));
     }
     for (Seat *seat = crew->seats + 1; seat < crew->seats + threads; seat++) {
         if (seat->state == ASLEEP) wake(seat);

@@ -7,7 +7,8 @@
 #include "vectors.h"
 
 /* Change a weight by `factor` times its gradient, plus `pull` times its distance from the anchor, plus its constant. */
-INLINE void follow(const int optimizer, const Rule r, const Weight w, long begin, long count, const float *gradient, float factor, float pull) {
+INLINE void follow(const int optimizer, const Rule r, const Weight w, long begin, long count, const float *gradient,
+                   float factor, float pull) {
     for (long i = begin, left = count; left > 0; i += L, left -= L, gradient += L) {
         const vf value = V(w.values + i);
         vf g = V(gradient) * factor, step;
@@ -38,7 +39,8 @@ INLINE void follow(const int optimizer, const Rule r, const Weight w, long begin
     }
 }
 
-static void follow_rule(const Rule *rule, const Weight *weight, long begin, long count, const float *gradient, float factor, float pull) {
+static void follow_rule(const Rule *rule, const Weight *weight, long begin, long count, const float *gradient,
+                        float factor, float pull) {
 #define CASE(optimizer) case optimizer: follow(optimizer, *rule, *weight, begin, count, gradient, factor, pull); break;
     switch (rule->optimizer) { CASE(SGD) CASE(MOMENTUM) CASE(RMSPROP) CASE(ADAM) }
 }
@@ -56,7 +58,8 @@ static double pulled_squares(const Weight w, long first, long count, float pull)
         vf sum = ZERO;
         for (long i = begin; i < end; i += L) {
             vf g = get(w.gradient + i, end - i);
-            if (pull != 0) put(w.gradient + i, g += pull * (get(w.values + i, end - i) - get(w.anchor + i, end - i)), end - i);
+            if (pull != 0)
+                put(w.gradient + i, g += pull * (get(w.values + i, end - i) - get(w.anchor + i, end - i)), end - i);
             sum += g * g;
         }
         const float part = sum_of(sum)[0];
@@ -70,7 +73,8 @@ static void square_piece(const Pass *pass, Piece piece) {
     const Description *about = &pass->net->about;
     double sum = 0;
     EACH_STRETCH(s, pass->net, piece)
-        if (!about->weights[s.weight].is_statistic) sum += pulled_squares(about->weights[s.weight], s.begin, s.count, about->rule->pull);
+        if (!about->weights[s.weight].is_statistic)
+            sum += pulled_squares(about->weights[s.weight], s.begin, s.count, about->rule->pull);
     ((double *)pass->more)[piece.index] = sum;
 }
 
@@ -79,7 +83,9 @@ static void update_piece(const Pass *pass, Piece piece) {
     EACH_STRETCH(s, pass->net, piece) {
         const Weight *w = &pass->net->about.weights[s.weight];
         if (w->is_statistic) for (long i = s.begin; i < s.begin + s.count; i++) w->values[i] -= w->gradient[i];
-        else follow_rule(rule, w, s.begin, s.count, w->gradient + s.begin, *(const float *)pass->more, rule->longest > 0 ? 0 : rule->pull);
+        else
+            follow_rule(rule, w, s.begin, s.count, w->gradient + s.begin, *(const float *)pass->more,
+                        rule->longest > 0 ? 0 : rule->pull);
     }
 }
 
@@ -96,7 +102,8 @@ void commit(const Network *net, int weight, long begin, long count, float *chang
     const Weight *w = &net->about.weights[weight];
     if (has_penalty(w)) {
         const float l1 = net->rate * w->l1, l2 = 2 * net->rate * w->l2, *values = w->values + begin;
-        for (long i = 0; i < count; i += L) give(change + i, l1 * sign_of(V(values + i)) + l2 * V(values + i), count - i, 1);
+        for (long i = 0; i < count; i += L)
+            give(change + i, l1 * sign_of(V(values + i)) + l2 * V(values + i), count - i, 1);
     }
     if (net->mode == UPDATE) update(net->about.rule, w, begin, count, change);
     else copy((net->mode == DESCEND ? w->values : w->gradient) + begin, change, count, net->mode != STORE);

@@ -1,4 +1,7 @@
-/* What happens to gradients. A layer hands over each block of a gradient while it is in the cache, after its last use of those weights. */
+/*
+ * What happens to gradients. A layer hands over each block of a gradient while it is in the cache,
+ * after its last use of those weights.
+ */
 #ifndef EDGETRAIN_UPDATES
 #define EDGETRAIN_UPDATES
 

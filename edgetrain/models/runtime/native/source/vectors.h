@@ -1,8 +1,10 @@
-/* Vectors of L floats, written with the compiler's extensions: one source for every processor.
-
-   Arrays are packed, [example][height][width][channels], for any number of channels. `V` may read a vector that extends past the end of a
-   row, because every array of a network is followed by SPARE unused floats. Another thread may be writing the surplus lanes, and no
-   result depends on them. `get` and `put` touch only the lanes they are asked for. */
+/*
+ * Vectors of L floats, written with the compiler's extensions: one source for every processor.
+ *
+ * Arrays are packed, [example][height][width][channels], for any number of channels. `V` may read a vector that extends
+ * past the end of a row, because every array of a network is followed by SPARE unused floats. Another thread may be
+ * writing the surplus lanes, and no result depends on them. `get` and `put` touch only the lanes they are asked for.
+ */
 #ifndef EDGETRAIN_VECTORS
 #define EDGETRAIN_VECTORS
 
@@ -45,7 +47,9 @@ INLINE long most(long a, long b) { return a > b ? a : b; }
 /* Return how many parts of `size` cover `count`. */
 INLINE long parts_of(long count, long size) { return (count + size - 1) / size; }
 /* Return the size of about equal parts of `count` that are at most `limit`. */
-INLINE long even_part(long count, long limit) { return count <= limit ? count : parts_of(count, parts_of(count, limit)); }
+INLINE long even_part(long count, long limit) {
+    return count <= limit ? count : parts_of(count, parts_of(count, limit));
+}
 /* Round `count` up to whole vectors. */
 INLINE long padded(long count) { return parts_of(count, L) * L; }
 
