@@ -31,7 +31,6 @@ NoteCode = Literal[
     "option_of_new_task",  # a refusal: the subject is its reason, without the advice
     "deletion_unconfirmed",
     "own_model",
-    "routine_step",
 ]
 
 

@@ -33,6 +33,7 @@ class RunPromotion(Contract):
         default=None,
         description="Who can query a live version from sites or from a private run, and with which epsilon.",
     )
+    anonymous_audience: str | None = optional("If the audience names sites: the same sentences without their names.")
     warning: str | None = optional("The warning of the live version's verdict, if it has one.")
     interface_change: InterfaceChange | None = optional("How inputs and outputs differ from the version that was live.")
     obstacle: Literal["needs_person", "failed"] | None = optional(

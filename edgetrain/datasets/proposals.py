@@ -171,7 +171,7 @@ columns = Columns(
 def _format_wide_columns(survey: TableSurvey) -> str:
     """Return the lines that name the columns with too many categories for a network, if there are any."""
     reasons = {name: find_note(survey.left_out.get(name), "many_categories") for name in survey.unused}
-    # Trees have a higher limit than networks. A column beyond that one is of no use to either.
+    # Only the limit of a network counts here. Trees have another one.
     names = [name for name, reason in reasons.items() if reason and reason.amount == MAX_CATEGORIES]
     if not names:
         return ""

@@ -127,12 +127,9 @@ def advise_on_fraction(label: object) -> str:
 
 def note_other_classes(counts: Mapping[str, int], remarks: Remarks, what: str = "examples") -> None:
     """Add the remark about the skipped examples of each class."""
+    remark = Note(f"Skipped {what} {OTHER_CLASSES}", "other_classes")
     for name, count in counts.items():
-        remarks.add(
-            Note(f"Skipped {what} {OTHER_CLASSES}", "other_classes"),
-            f"{name}: {count:,}" if len(counts) > 1 else name,
-            count,
-        )
+        remarks.add(remark, f"{name}: {count:,}" if len(counts) > 1 else name, count)
 
 
 def _value(text: str) -> float | None:

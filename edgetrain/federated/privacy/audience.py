@@ -8,14 +8,17 @@ from edgetrain.contracts import Manifest
 from edgetrain.federated.privacy.conditions import describe_example_epsilon, list_version_conditions
 
 
-def describe_api_audience(manifest: Manifest) -> str | None:
-    """Return who can query a live version and with which epsilon, if it comes from sites or from a private run."""
+def describe_api_audience(manifest: Manifest, *, names_sites: bool = True) -> str | None:
+    """Return who can query a live version and with which epsilon, if it comes from sites or from a private run.
+
+    For a reader who may not learn which sites have trained it, `names_sites` is False.
+    """
     is_detector = manifest.trainer_min_score is not None or any(
         file.name == keys.DETECTOR_FILE for file in manifest.files
     )
     scopes = "predict, detect" if is_detector else "predict"
     who = f"every signed-in person and every machine user with the scope {scopes} or admin"
-    return _describe_disclosure(manifest, f"While it is live, {who} can query it.")
+    return _describe_disclosure(manifest, f"While it is live, {who} can query it.", names_sites=names_sites)
 
 
 def describe_device_audience(manifest: Manifest) -> str | None:
@@ -27,7 +30,7 @@ def describe_device_audience(manifest: Manifest) -> str | None:
     )
 
 
-def _describe_disclosure(manifest: Manifest, audience: str) -> str | None:
+def _describe_disclosure(manifest: Manifest, audience: str, *, names_sites: bool = True) -> str | None:
     """Return sentences on how a version was trained, its `audience` and its epsilon;
     None if it is neither from sites nor private.
     """
@@ -36,7 +39,12 @@ def _describe_disclosure(manifest: Manifest, audience: str) -> str | None:
     sites = str(lineage.get("sites", "")).replace(",", ", ")
     if not sites and not conditions:
         return None
-    origin = f"was trained at the sites {sites}" if sites else "comes from a private run"
+    if not sites:
+        origin = "comes from a private run"
+    elif names_sites:
+        origin = f"was trained at the sites {sites}"
+    else:
+        origin = "was trained at sites"
     if "example_epsilon" in lineage:
         bound = (
             f"It has {describe_example_epsilon(lineage['example_epsilon'], lineage['example_delta'])}, "

@@ -6,15 +6,15 @@ This module does not import NumPy.
 import json
 import re
 from collections.abc import Collection, Mapping
-from typing import Any, Final
+from typing import Any
 
 from edgetrain import keys
+from edgetrain.contracts.earlier_wordings import anonymize_earlier_audience
+from edgetrain.contracts.records import RunPromotion
 
 #: The entry of a lineage that names the sites, separated by commas, and the one that replaces it.
 SITES = "sites"
 SITE_COUNT = "site_count"
-#: How `edgetrain.federated.privacy.audience` names them. Runs have stored its sentences, and no name has a full stop.
-NAMED: Final = re.compile(r"was trained at the sites [^.]*")
 
 
 def anonymize_lineage(lineage: Mapping[str, Any]) -> dict[str, Any]:
@@ -41,11 +41,10 @@ def choose_signature_file(stored: bytes, offered: bytes) -> str:
     return keys.SIGNATURE_FILE if offered == stored else keys.PUBLIC_SIGNATURE_FILE
 
 
-def anonymize_audience(sentences: str | None) -> str | None:
-    """Remove the names of the sites that trained a version from the sentences on who can query it
-    (`describe_api_audience`).
-    """
-    return sentences and NAMED.sub("was trained at sites", sentences)
+def anonymize_promotion(promotion: RunPromotion) -> RunPromotion:
+    """Return the outcome of a run's promotion without the fields that may name sites."""
+    audience = promotion.anonymous_audience or anonymize_earlier_audience(promotion.audience)
+    return promotion.model_copy(update={"audience": audience, "anonymous_audience": None, "cause": None})
 
 
 def anonymize_reason(why: str | None, sites: Collection[str]) -> str | None:

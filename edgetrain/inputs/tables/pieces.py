@@ -29,8 +29,7 @@ class PieceNotes:
     """
 
     def __init__(self) -> None:
-        #: By the kind of remark: the notes of the first piece that has it,
-        #: and the rows of the others.
+        #: By the kind of remark: the notes of the first piece that has it, and the rows of the others.
         self._first: dict[Hashable, list[tuple[str, str]]] = {}
         self._later = Counter[Hashable]()
         self._unit = ""

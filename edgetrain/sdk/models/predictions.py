@@ -475,7 +475,7 @@ def join_predictions(pieces: Iterable[Predictions]) -> Predictions:
         row_index=None if index is None else index.append([batch.row_index for batch in batches[1:]]),
         values=np.concatenate([batch.values for batch in batches]),
         lines=np.concatenate([batch.lines for batch in batches]),
-        notes=tuple(dict.fromkeys(note for batch in batches for note in batch.notes)),
+        notes=tuple(dict.fromkeys(str(note) for batch in batches for note in batch.notes)),  # without their codes
         **by_row,
     )
 

@@ -141,7 +141,7 @@ def prepare_run(
 
     workspace = _open_workspace(stack, records_folder)
     imported, index = _import_data(workspace, given, task, source, built, reporter)
-    for note in TaskData(task).condense_notes(index.notes, is_new=is_new):  # the verdict has the caveats
+    for note in TaskData(task).condense_notes(index.read_notes(), is_new=is_new):  # the verdict has the caveats
         reporter.note(note)
     run_input, first_notes = _complete_run(workspace, task, wanted, reporter)
 

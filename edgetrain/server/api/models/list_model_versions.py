@@ -7,7 +7,7 @@ from edgetrain.contracts import Manifest
 from edgetrain.contracts.metrics import METRICS_DEVIATION
 from edgetrain.federated.privacy.audience import describe_api_audience
 from edgetrain.federated.privacy.conditions import DECLARED, list_version_conditions
-from edgetrain.federated.privacy.site_names import anonymize_audience, anonymize_lineage
+from edgetrain.federated.privacy.site_names import anonymize_lineage
 from edgetrain.models.evaluation.verdicts import append_caveats, verdict_on
 from edgetrain.server.api.callers import sees_sites
 from edgetrain.server.api.http import REVALIDATE, Request, Response, read_query
@@ -43,7 +43,6 @@ def _version(catalogue: Catalogue, manifest: Manifest, beside: Manifest | None, 
     """Return the public part of a manifest: everything except where the files are stored,
     and perhaps the names of sites.
     """
-    audience = describe_api_audience(manifest)
     means = manifest.client_means
     conditions = list_version_conditions(manifest)
     return Version(
@@ -56,7 +55,7 @@ def _version(catalogue: Catalogue, manifest: Manifest, beside: Manifest | None, 
         privacy=conditions,
         shown=shown_of(manifest.metrics, manifest.lineage.get(METRICS_DEVIATION), means) if manifest.metrics else None,
         epsilon=_epsilon(manifest.lineage, is_declared=DECLARED in conditions),
-        audience=audience if names_sites else anonymize_audience(audience),
+        audience=describe_api_audience(manifest, names_sites=names_sites),
         verdict=append_caveats(verdict_on(manifest), catalogue.read_onnx_caveats(manifest)),
         comparison=None
         if beside is None or beside.version == manifest.version

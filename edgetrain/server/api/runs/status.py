@@ -10,7 +10,7 @@ from edgetrain import limits
 from edgetrain.contracts import RunRow
 from edgetrain.contracts.executions import Status
 from edgetrain.errors import RequestRefused, RunNotFound
-from edgetrain.federated.privacy.site_names import anonymize_audience
+from edgetrain.federated.privacy.site_names import anonymize_promotion
 from edgetrain.ids import is_id
 from edgetrain.server.api.http import shown
 from edgetrain.server.api.runs.messages import RunEntry
@@ -149,7 +149,7 @@ class Runs:
         failed = ended and state.status != "SUCCEEDED"
         promotion = row.promotion
         if promotion is not None and not admin:
-            promotion = promotion.model_copy(update={"audience": anonymize_audience(promotion.audience), "cause": None})
+            promotion = anonymize_promotion(promotion)
         return RunEntry(
             run_id=row.run_id,
             task=row.task,
