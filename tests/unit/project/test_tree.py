@@ -1,5 +1,6 @@
-"""Content that no file of the project may have: machine paths, registry hosts, formats that execute code,
-and disguised conditions.
+"""Content that no file of the project may have.
+
+That is machine paths, registry hosts, formats that execute code, disguised conditions and packed assignments.
 """
 
 import ast
@@ -118,3 +119,41 @@ def test_no_string_or_list_is_multiplied_by_a_boolean() -> None:
         for line in find_disguised_conditions((ROOT / path).read_text(encoding="utf-8"))
     ]
     assert found == [], "use an if statement, or `counted` for a plural"
+
+
+def find_packed_assignments(code: str) -> list[int]:
+    """Return the lines like `a, b = x, y` in which no value reads an earlier target, as a swap does."""
+    lines = []
+    # Parsing every file would take seconds.
+    if not re.search(r"^ *[\w.\[\]\"'() ]+, [^=\n]+ = (.*,|\($)", code, re.MULTILINE):
+        return lines
+    for node in ast.walk(ast.parse(code)):
+        match node:
+            case ast.Assign([ast.Tuple(targets)], ast.Tuple(values)) if not any(
+                isinstance(part, ast.Starred) for part in (*targets, *values)
+            ):
+                read_later = [
+                    ast.unparse(target) == ast.unparse(part)
+                    for position, target in enumerate(targets)
+                    for value in values[position + 1 :]
+                    for part in ast.walk(value)
+                ]
+                if not any(read_later):
+                    lines.append(node.lineno)
+    return lines
+
+
+def test_a_packed_assignment_is_told_from_a_swap() -> None:
+    code = ["a, b = 0, []", "self.a, b = x, f(y)", "a, b = b, a", "a, b = pair", "a, b = a + 1, a", "a, *b = x, y, z"]
+    assert find_packed_assignments("\n".join(code)) == [1, 2]
+
+
+def test_each_assignment_has_a_line() -> None:
+    sources = [path for path in tracked_files() if path.suffix == ".py" and path.parts[0] in PRODUCT]
+    found = [
+        f"{path}:{line}"
+        for path in sources
+        if not path.is_relative_to("edgetrain/tasks/builtin")  # sites approve the checksums of these sources
+        for line in find_packed_assignments((ROOT / path).read_text(encoding="utf-8"))
+    ]
+    assert found == []
