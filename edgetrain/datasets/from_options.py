@@ -1,6 +1,9 @@
-"""Returns the source of data that the data options name: generated, public, or in files, which `open_folder` opens."""
+"""Open the source of data that the data options name: generated data, a public data set, or the user's files.
 
-from collections.abc import Mapping, Sequence
+The readers are imported on use, so that one kind of data does not load the libraries of all others.
+"""
+
+from collections.abc import Mapping
 from dataclasses import replace
 from datetime import timedelta
 from functools import partial
@@ -32,33 +35,43 @@ if TYPE_CHECKING:
     from edgetrain.datasets.public.files import PublicFiles
     from edgetrain.datasets.tables.files import TableOptions, Tables
 
+#: The default share of the test set.
 TEST_SHARE: Final = 0.1
-#: If `TEST_SHARE` would give fewer test examples, a fifth is held out.
+#: If `TEST_SHARE` would give fewer test examples than this, a fifth is held out.
 TESTED: Final = 100
 
 
 def choose_source(
     options: OptionFields, task: Task, seed: int, reporter: Reporter, frames: Mapping[str, Any] | None = None
 ) -> ClientSource:
-    """Return the source that the options name, or that of these DataFrames. See `DataOptions.data` for the errors."""
+    """Return the source that the options name, or that of DataFrames. See `DataOptions.data` for the errors.
+
+    Args:
+        options: The data options, after `detect_format`.
+        task: The task for which the examples are encoded.
+        seed: The seed of the division among clients, and of the test set.
+        reporter: Receives the notes and the progress of a download.
+        frames: DataFrames by client, which are read in place of the files of `--csv`.
+    """
     hold_out = choose_hold_out(options, seed)
     classes = parse_classes(options)
-    if classes and not task.takes_labels() and {*classes} != {*task.labels}:
-        raise refuse_option_of_new_task(
-            task,
-            f"--classes is {listed(classes)}, but task {task.name} has {listed(task.labels)}: "
-            "expected the same, or none",
-        )
-    if classes and not task.takes_labels():  # an update appends classes, wherever the user lists them
+    if classes and not task.takes_labels():
+        if {*classes} != {*task.labels}:
+            raise refuse_option_of_new_task(
+                task,
+                f"--classes is {listed(classes)}, but task {task.name} has {listed(task.labels)}: "
+                "expected the same, or none",
+            )
+        # The task's order holds, because `tasks update` appends new classes, wherever the user lists them.
         options = replace(options, classes=task.labels)
     if (files := find_public_files(options)) is not None:
-        return _public_arrays(files, options, task, seed, reporter)
+        return _open_public_arrays(files, options, task, seed, reporter)
     if options.generate_writers is not None:
-        return _writers(task, options.generate_writers, seed, _by_position(hold_out))
+        return _generate_clients(task, options.generate_writers, seed, _hold_out_by_position(hold_out))
     if options.generate is not None or options.dataset is not None:
-        return _images(options, task, seed, hold_out, reporter)
+        return _open_boxes(options, task, seed, hold_out, reporter)
     folder = open_named_data(options, seed, task=task, frames=frames)
-    return _with_public_test(task, open_source(folder, options, task), options)
+    return _add_public_test(task, open_source(folder, options, task), options)
 
 
 def open_source(folder: "Folder", options: OptionFields, task: Task) -> ClientSource:
@@ -77,9 +90,14 @@ def open_named_data(
     task: Task | None = None,
     frames: Mapping[str, Any] | None = None,
 ) -> "Folder":
-    """Open the folder or file that the options name, or these DataFrames.
+    """Open the folder or file that the options name, or DataFrames.
 
-    With an `owner`, all examples are this client's.
+    Args:
+        options: The data options, after `detect_format`.
+        seed: The seed of the test set.
+        owner: If given, all examples are this one client's.
+        task: The task for which they are read, or None if one is generated from them.
+        frames: DataFrames by client, which are read in place of the files of `--csv`.
 
     Raises:
         UsageError: it does not exist, or needs a further option.
@@ -87,15 +105,16 @@ def open_named_data(
     from edgetrain.datasets.opening import Folder
 
     name, path = ("csv", Path("the DataFrames")) if frames else _find_path(options)
-    has_clients = (options.clients, options.client_column, owner) != (None, None, None)
-    if name == "csv" and path.is_file() and not has_clients and not wants_forecast(options.ahead, task):
+    has_clients = options.clients is not None or options.client_column is not None or owner is not None
+    is_one_table = name == "csv" and path.is_file()
+    if is_one_table and not has_clients and not wants_forecast(options.ahead, task):
         raise UsageError(f"--csv {path} is one file: expected --client-column NAME or --clients N, too")
     if frames:
         frames = {client: _expose_times(frame, options, task) for client, frame in frames.items()}
-    chosen = _make_folder_options(options, name, choose_hold_out(options, seed, task), owner)
+    folder_options = _make_folder_options(options, name, choose_hold_out(options, seed, task), owner)
     if name == "coco":
-        chosen = replace(chosen, images=_images_of_coco(path, options))
-    return Folder(path, chosen, frames)
+        folder_options = replace(folder_options, images=_find_coco_images(path, options))
+    return Folder(path, folder_options, frames)
 
 
 def open_sample(sample: Any, format_name: str, options: OptionFields) -> "Folder":
@@ -121,7 +140,7 @@ def _make_folder_options(
         clients=options.clients,
         hold_out=hold_out,
         has_share=options.test_share is not None,
-        tables=_table_options(options),
+        tables=_make_table_options(options),
         classes=parse_classes(options),
         input_options={one: _format_input(getattr(options, one)) for one in INPUT_OPTIONS if one in options.given()},
     )
@@ -140,20 +159,20 @@ def _expose_times(frame: Any, options: OptionFields, task: Task | None) -> Any:
     if not is_frame(frame):
         return frame
     settings = None if task is None else find_settings(task)
-    own = settings.time_column if isinstance(settings, Windows) else str(frame.index.name or "time")
+    default_name = settings.time_column if isinstance(settings, Windows) else str(frame.index.name or "time")
     if wants_forecast(options.ahead, task) or options.time_column is not None:
         needs_index = True
     elif task is not None:
         needs_index = isinstance(settings, Windows) and options.rate is None
     elif options.window is not None and options.rate is None:
         levels = map(frame.index.get_level_values, range(frame.index.nlevels))
-        needs_index = any(level.dtype.kind == "M" for level in levels)
+        needs_index = any(level.dtype.kind == "M" for level in levels)  # datetime64
         if needs_index and (clock := find_log_clock(convert_to_table("data", frame))) is not None:
             # Columns such as year and month are mostly derived from the index, which is finer.
             needs_index = clock.has_short_dates or len(clock.places) > 1
     else:
         needs_index = False
-    return convert_to_log(frame, options.time_column or own, "") if needs_index else frame
+    return convert_to_log(frame, options.time_column or default_name, "") if needs_index else frame
 
 
 def _format_input(value: object) -> str:
@@ -186,7 +205,7 @@ def find_public_files(options: OptionFields) -> "PublicFiles | None":
     return dataset if isinstance(dataset, PublicFiles) else None
 
 
-def _public_arrays(
+def _open_public_arrays(
     dataset: "PublicFiles", options: OptionFields, task: Task, seed: int, reporter: Reporter
 ) -> ClientSource:
     from edgetrain.datasets.public.loading import Division, fetch_and_read
@@ -200,7 +219,8 @@ def _public_arrays(
     return PublicSource(task, data) if dataset.owners else DividedSource(task, data, division)
 
 
-def _with_public_test(task: Task, source: ClientSource, options: OptionFields) -> ClientSource:
+def _add_public_test(task: Task, source: ClientSource, options: OptionFields) -> ClientSource:
+    """Return the source with the test set of `--public-test`, or unchanged if that is not given."""
     from edgetrain.datasets.arrays.in_memory import WithTestSet
     from edgetrain.datasets.tables.rows import TableSource
     from edgetrain.inputs.arrays.examples import read_arrays
@@ -228,20 +248,30 @@ def with_test_clients(source: ClientSource, test_clients: object, seed: int) -> 
 
 
 def choose_hold_out(options: OptionFields, seed: int, task: Task | None = None) -> HoldOut:
-    """Return the choice of test examples."""
-    has_other_test = options.public_test is not None or options.test_clients is not None
-    share = 0 if options.test_share is None and has_other_test else options.test_share
-    chosen = ImportHoldOut(TEST_SHARE, seed, TESTED) if share is None else ImportHoldOut(share, seed)
-    is_apart = has_public_values(task) or not {"classes", "bounds", "categories"}.isdisjoint(options.given())
+    """Return the rule that chooses each client's test examples.
+
+    Args:
+        options: The data options.
+        seed: The seed of that choice.
+        task: The task, if it exists already.
+    """
+    if options.test_share is not None:
+        chosen = ImportHoldOut(options.test_share, seed)
+    elif options.public_test is not None or options.test_clients is not None:
+        chosen = ImportHoldOut(0, seed)  # the test set comes from there
+    else:
+        chosen = ImportHoldOut(TEST_SHARE, seed, together=TESTED)
+    # Public values announce private runs, in which one client's test set must not depend on another's examples.
+    is_apart = has_public_values(task) or any(name in options.given() for name in ("classes", "bounds", "categories"))
     return replace(chosen, last=bool(options.test_last), is_apart=is_apart)
 
 
 def has_public_values(task: Task | None) -> bool:
-    """Return whether a task declares that it is fit for private runs."""
+    """Return whether a task declares that its classes and scales do not come from the clients, as private runs need."""
     return task is not None and task.task_origin is not None and task.task_origin.kind != "clients"
 
 
-def _by_position(hold_out: HoldOut) -> HoldOut:
+def _hold_out_by_position(hold_out: HoldOut) -> HoldOut:
     """Return the choice for generated data, which have no copies and a fixed order."""
     return HoldOut(hold_out.share, hold_out.seed, last=hold_out.last)
 
@@ -256,43 +286,40 @@ def open_named_tables(options: OptionFields, frames: Mapping[str, Any] | None = 
     return open_named_data(options, frames=frames).tables
 
 
-def _table_options(options: OptionFields) -> "TableOptions":
+def _make_table_options(options: OptionFields) -> "TableOptions":
     from edgetrain.datasets.tables.files import TableOptions
 
-    columns = options.label_column, options.client_column, options.clients, options.alpha
     return TableOptions(
-        Reading.from_options(options),
-        *columns,
-        list_texts(options.ignore_column),
-        list_texts(options.keep_column),
+        reading=Reading.from_options(options),
+        label_column=options.label_column,
+        client_column=options.client_column,
+        clients=options.clients,
+        alpha=options.alpha,
+        ignored=list_texts(options.ignore_column),
+        kept=list_texts(options.keep_column),
         texts=list_texts(options.text_column),
     )
 
 
 def parse_learned(given: str | None) -> Literal["classes", "numbers"] | None:
     """Return the value of `--learn`, or raise `UsageError`."""
-    return None if given is None else _check_choice("learn", given, ("classes", "numbers"))
-
-
-def _check_choice(name: str, value: str, choices: Sequence[str]) -> Any:
-    if value not in choices:
-        raise UsageError(f"{name} is {value!r}: expected {' or '.join(choices)}")
-    return str(value)
+    if given is None:
+        return None
+    if given not in ("classes", "numbers"):
+        raise UsageError(f"learn is {given!r}: expected classes or numbers")
+    return "classes" if given == "classes" else "numbers"
 
 
 def require_folder(option: str, given: Path | str) -> Path:
-    """Return the value of an option.
-
-    Raises:
-        UsageError: it is not a folder.
-    """
+    """Return the value of an `option` such as `--npz` as a path. Raise `UsageError` if it is not a folder."""
     folder = from_home(given)
     if not folder.is_dir():
         raise UsageError(f"{option} {folder}: expected a folder")
     return folder
 
 
-def _writers(task: Task, count: int, seed: int, hold_out: HoldOut) -> ClientSource:
+def _generate_clients(task: Task, count: int, seed: int, hold_out: HoldOut) -> ClientSource:
+    """Return generated clients: roles in plays for a task on characters, and otherwise writers by hand."""
     if task.characters:
         from edgetrain.datasets.synthetic.roles import GeneratedRoles
 
@@ -302,33 +329,32 @@ def _writers(task: Task, count: int, seed: int, hold_out: HoldOut) -> ClientSour
     return GeneratedWriters(task, count, seed, hold_out)
 
 
-def _images(options: OptionFields, task: Task, seed: int, hold_out: HoldOut, reporter: Reporter) -> ClientSource:
+def _open_boxes(options: OptionFields, task: Task, seed: int, hold_out: HoldOut, reporter: Reporter) -> ClientSource:
     """Return generated scenes, or a public data set with boxes."""
     from edgetrain.datasets.boxes.images import ImageSource, open_box_source
     from edgetrain.datasets.synthetic.scenes import GeneratedScenes
 
     if options.generate is not None:
-        return ImageSource(task, GeneratedScenes(options.generate, seed), _by_position(hold_out))
+        return ImageSource(task, GeneratedScenes(options.generate, seed), _hold_out_by_position(hold_out))
     return open_box_source(
-        task, partial(_public, options, reporter), hold_out, (), has_share=options.test_share is not None
+        task, partial(_open_public_boxes, options, reporter), hold_out, (), has_share=options.test_share is not None
     )
 
 
-def _images_of_coco(path: Path, options: OptionFields) -> Path | None:
+def _find_coco_images(path: Path, options: OptionFields) -> Path | None:
+    """Return the folder of `--images`, or None if the images are found in the folder of `--coco`, which is `path`."""
     from edgetrain.datasets.boxes.formats import COCO, other_format
 
-    if (
-        path.is_file()
-        and (options.images is None or path.suffix.lower() != ".json")
-        and (other := other_format(path, COCO))
-    ):
-        raise DataFileInvalid(other)
-    if path.is_file() and options.images is None:
-        raise UsageError("--coco FILE also requires --images with the folder of the images; --coco DIR finds both")
+    if path.is_file():
+        is_meant_as_coco = options.images is not None and path.suffix.lower() == ".json"
+        if not is_meant_as_coco and (other := other_format(path, COCO)):
+            raise DataFileInvalid(other)
+        if options.images is None:
+            raise UsageError("--coco FILE also requires --images with the folder of the images; --coco DIR finds both")
     return None if options.images is None else require_folder("--images", options.images)
 
 
-def _public(options: OptionFields, reporter: Reporter, classes: tuple[str, ...]) -> "AnnotatedFolder":
+def _open_public_boxes(options: OptionFields, reporter: Reporter, classes: tuple[str, ...]) -> "AnnotatedFolder":
     """Open a public data set: the pinned files, or the user's own copy in any of the three formats."""
     from edgetrain.datasets.opening import BOXES, FolderOptions, open_folder
     from edgetrain.datasets.public.catalogue import format_credit, public_dataset, users_copy
@@ -346,7 +372,9 @@ def _public(options: OptionFields, reporter: Reporter, classes: tuple[str, ...])
         return collection
     reporter.note(f"Using your own copy in {copy}, which differs from the pinned files of commit {dataset.commit[:7]}.")
     found = [name for name in folder.formats() if name in BOXES]
-    return folder.open_annotated("voc" if "voc" in found or not found else found[0], classes)
+    # The pinned files are VOC's, so that format is preferred. Without any annotations, its reader says what is missing.
+    format_name = found[0] if found and "voc" not in found else "voc"
+    return folder.open_annotated(format_name, classes)
 
 
 def _require_path(option: str, given: Path | str, expected: str) -> Path:

@@ -48,9 +48,11 @@ class Growth:
 
 def find_array_growth(task: Task, labels: Iterable[Array]) -> Growth:
     """Return the new classes in arrays of labels."""
+    if task.kind != "classification" or any(one.shape for one in task.y):
+        return compare_labels(task, {})
     counts = Counter[str]()
-    alike = defaultdict[object, list[Array]](list)
-    for y in labels if task.kind == "classification" and not any(one.shape for one in task.y) else ():
+    alike = defaultdict[object, list[Array]](list)  # arrays that can be joined
+    for y in labels:
         alike[y.dtype.kind, y.shape[1:]].append(np.atleast_1d(y))
     for arrays in alike.values():  # only all clients together show where their numbers begin
         counts.update(name_labels(np.concatenate(arrays), task.labels).tolist())
@@ -80,9 +82,12 @@ def merge_counts(counts: Mapping[str, int]) -> dict[str, int]:
 
 
 def find_table_growth(task: Task, tables: Tables, known_columns: Collection[str] = ()) -> Growth:
-    """Return what is new in tables; for a task without `columns`, only classes.
+    """Return the classes, categories and columns that tables have and a task lacks, and its columns that they lack.
 
-    `known_columns` are new only if the options keep them.
+    Args:
+        task: The task. If it has no `columns`, only classes can be new.
+        tables: The tables, with the user's options.
+        known_columns: Columns that the task leaves out on purpose. They are new only if the options keep them.
     """
     options = tables.options
     own = columns_of(task)
@@ -93,20 +98,20 @@ def find_table_growth(task: Task, tables: Tables, known_columns: Collection[str]
     roles = (*form.learned, *(one.name for one in inputs), *options.ignored, options.client_column or "", SAMPLE_WEIGHT)
     kept = {*map(plain, (*options.kept, *options.texts))}
     texts = {*map(plain, options.texts)}
-    new = _NewColumns({"", *map(plain, roles)} | ({*map(plain, known_columns)} - kept), kept, texts)
+    # A column is not new if it has no name, has a role, or is left out on purpose.
+    not_new = {"", *map(plain, roles)} | ({*map(plain, known_columns)} - kept)
+    new_columns = _NewColumns(not_new, kept, texts)
     labels = Counter[str]()
-    present = Counter[str]()
+    present = Counter[str]()  # the task's columns -> the rows of the tables that have them
     categories = defaultdict[str, Counter[str]](Counter)
-    header = dict[str, None]()
+    header = dict[str, None]()  # a set that keeps its order
     rows = 0
     for _, table in tables.read(form.adapt_reading(options.reading), Remarks()):
-        rows = rows + len(table)
+        rows += len(table)
         place = table.place(form.learned[0], label_remedy())
         header |= dict.fromkeys(table.names)
         if has_classes:
-            numbers, unknown = number_classes(table, place, Classes(task.labels))
-            labels.update({task.labels[at]: int(n) for at, n in enumerate(np.bincount(numbers[numbers >= 0])) if n})
-            labels.update(count_words(table, place, unknown))
+            labels.update(_count_labels(task, table, place))
         for column in inputs:
             if (at := table.find(column.name)) is not None:
                 present[column.name] += len(table)
@@ -114,16 +119,25 @@ def find_table_growth(task: Task, tables: Tables, known_columns: Collection[str]
                     chosen, gaps = read_categories(table, at, [*map(str, column.values)], alone=False)
                     categories[column.name].update(count_words(table, at, (chosen < 0) & ~gaps))
         if own is not None:
-            new.add(table, place, options.client_column)
+            new_columns.add(table, place, options.client_column)
     if not rows or (inputs and not present):
         raise DataFileInvalid(f"no table has rows with a column of task {task.name}: expected data of this task")
     return replace(
-        new.propose(compare_labels(task, labels), rows, has_trees=isinstance(task.learner, Trees)),
+        new_columns.propose(compare_labels(task, labels), rows, has_trees=isinstance(task.learner, Trees)),
         categories={name: [*merge_counts(counts)] for name, counts in categories.items() if counts},
         gone=tuple(one.name for one in inputs if one.name not in present),
         incomplete=tuple(name for name, count in present.items() if count < rows and own and name not in own.added),
         header=tuple(header),
     )
+
+
+def _count_labels(task: Task, table: Table, place: int) -> Counter[str]:
+    """Count the rows of each label in the column at `place`. The task's classes are spelt as the task has them."""
+    numbers, unknown = number_classes(table, place, Classes(task.labels))
+    known = np.bincount(numbers[numbers >= 0])
+    counts = Counter({task.labels[number]: int(count) for number, count in enumerate(known) if count})
+    counts.update(count_words(table, place, unknown))
+    return counts
 
 
 class _NewColumns:
@@ -137,15 +151,18 @@ class _NewColumns:
         self._unlike_label = set[str]()
 
     def add(self, table: Table, label: int, client_column: str | None) -> None:
+        """Survey the new columns of one more table, whose labels are in the column at `label`."""
         owner = None if client_column is None else table.place(client_column, "one for --client-column")
         clients = None if owner is None else distinct(table.columns[owner])[1]
         for at, name in enumerate(table.names):
-            if (key := plain(name)) not in self._known:
-                self._surveys.setdefault(key, ColumnSurvey(name, key in self._kept, key in self._texts)).add(
-                    table, at, clients
-                )
-                if key in self._kept or not have_equal_cells(table, at, label):
-                    self._unlike_label.add(key)
+            key = plain(name)
+            if key in self._known:
+                continue
+            survey = self._surveys.setdefault(key, ColumnSurvey(name, key in self._kept, key in self._texts))
+            survey.add(table, at, clients)
+            # A copy of the label would give the answer away, so it becomes an input only if the user keeps it.
+            if key in self._kept or not have_equal_cells(table, at, label):
+                self._unlike_label.add(key)
 
     def propose(self, growth: Growth, rows: int, *, has_trees: bool) -> Growth:
         """Return the growth with these columns, for tables with this many rows in all."""
@@ -161,7 +178,7 @@ class _NewColumns:
             except DataFileInvalid as error:
                 unclear[survey.name] = str(error)
                 continue
-            if not isinstance(proposal, str):
+            if not isinstance(proposal, str):  # a text is the reason why the column is no input
                 columns.append(replace(proposal, gaps=survey.values < rows))
             elif survey.values:
                 left_out[survey.name] = proposal

@@ -42,28 +42,31 @@ if TYPE_CHECKING:
 
 BOXES: Final[Mapping[str, Format]] = {"coco": COCO, "voc": VOC, "yolo": YOLO}
 #: Dimensions of an image: height, width, colours.
-IMAGE: Final = 3
+IMAGE_DIMENSIONS: Final = 3
+#: A table up to this size is read to see whether it lists the other files.
 MAX_SMALL_TABLE_BYTES: Final = 2**20
+#: A cell of a text table, whatever its separator is.
 CELL: Final = re.compile(r'[^,;|"\t\r\n]+')
 
 
 @dataclass(frozen=True, kw_only=True)
 class FolderOptions:
-    """What a user says about the data. Without a `format`, the files and the task show it.
+    """What a user says about the data in a folder, by any entrance."""
 
-    With an `owner`, all examples are this client's.
-    Otherwise the files name the clients, or the examples are divided among `clients`.
-    `has_share`: the user chose the share of `hold_out`. The encoding of `tables` also applies to annotations. `classes`
-    are a detector's, if the user names them, and `images` is the folder of COCO's images, if they are elsewhere.
-    """
-
+    #: Without it, the files and the task show the format.
     format: str | None = None
+    #: If set, all examples are this client's, as at a site or on a device.
     owner: str | None = None
+    #: Without an owner: the number of clients among which the examples are divided, unless the files name the clients.
     clients: int | None = None
     hold_out: HoldOut = field(default_factory=HoldOut)
+    #: Whether the user has chosen the share of `hold_out`.
     has_share: bool = False
+    #: How tables are read. Their encoding also applies to annotations.
     tables: TableOptions = field(default_factory=TableOptions)
+    #: A detector's classes, if the user names them.
     classes: tuple[str, ...] = ()
+    #: The folder of COCO's images, if they are not with the annotations.
     images: Path | None = None
     #: Whether a detector has validation images. If not, none are drawn, and the data's own may be an owner's test set.
     validates: bool = True
@@ -85,7 +88,11 @@ class FolderOptions:
 
 
 def open_folder(path: Path, options: FolderOptions | None = None) -> "Folder":
-    """Open a folder with all that is below it, or a single file.
+    """Open a folder with all that is below it, or a single file. Nothing is read yet.
+
+    Args:
+        path: The folder or file.
+        options: What the user says about the data. Default: nothing, so that the files show it.
 
     Raises:
         DataFileInvalid: it does not exist, or is a pipe.
@@ -96,8 +103,10 @@ def open_folder(path: Path, options: FolderOptions | None = None) -> "Folder":
 
 
 class Folder:
-    """The result of `open_folder`, or DataFrames in place of its tables.
-    Messages name options in the words of `option_words`.
+    """The files that `open_folder` has opened, or DataFrames in place of its tables.
+
+    It finds their format, and hands them to the kind of input that reads it. Messages name options in the words of
+    `option_words`, so that a site's owner reads the policy's setting where an operator reads a flag.
     """
 
     def __init__(self, path: Path, options: FolderOptions, frames: Mapping[str, Any] | None = None) -> None:
@@ -115,44 +124,57 @@ class Folder:
         return [*files_below(self.path)] if self.path.is_dir() else [self.path]
 
     def formats(self, task: Task | None = None) -> list[str]:
-        """Return the formats of which there are files, the most likely first;
-        with a task, only those that it can learn from.
+        """Return the formats of which there are files, the most likely first.
+
+        Args:
+            task: If given, only formats that it can learn from are considered.
         """
         if self.options.format is not None:
             return [self.options.format]
         if task is not None and task.kind == "detection":
             return self._boxes
         endings = {path.suffix.lower() for path in self.files}
+        table_endings = endings.intersection(ENDINGS)
         declared = None if task is None else find_declared_kind(task)
-        tables = endings.intersection(ENDINGS)
-        # Kinds that the evidence below does not cover are recognised by their endings.
-        further = [kind for kind in KINDS if not kind.is_baseline and endings.intersection(kind.endings) - tables]
-        if declared is not None and declared in further:
+        # Kinds that the evidence below does not cover, such as sound, are recognised by their endings.
+        other_kinds = [
+            kind for kind in KINDS if not kind.is_baseline and endings.intersection(kind.endings) - table_endings
+        ]
+        if declared is not None and declared in other_kinds:
             return [declared.formats[0].name]
         arrays = [path for path in self.files if path.suffix.lower() == NPZ]
-        takes_images = task is None or (len(task.x.shape) == IMAGE and task.kind == "classification")
+        takes_images = task is None or (len(task.x.shape) == IMAGE_DIMENSIONS and task.kind == "classification")
         images = self.image_files if takes_images else []
-        is_declared = declared is not None and declared.formats[0].name == "images"
-        if images and not arrays and (is_declared or (task is not None and self.options.labels.labels_from)):
-            return ["images"]
-        boxes = self._boxes if task is None and (images or (self.path.is_file() and not tables)) else []
-        labelled = {"images": images}
-        for kind in further if declared is None else ():
-            labelled[kind.formats[0].name] = [path for path in self.files if path.suffix.lower() in kind.endings]
-        likely: list[tuple[str, object]] = [
-            ("npz", any(map(_may_have_examples, arrays))),
-            *((name, True) for name in boxes),
-            ("leaf", self.options.owner is None and any(map(self._is_of_leaf, self.files))),
-            ("images", self._are_in_classes(images, task)),
-            *((name, True) for name, files in labelled.items() if tables and self._lists_files(files)),
-            ("csv", tables - {".txt"} or (self.path.is_file() and not (arrays or images or further))),
-            *((kind.formats[0].name, True) for kind in further),
-        ]
+        if task is not None and images and not arrays:
+            declares_images = declared is not None and declared.formats[0].name == "images"
+            if declares_images or self.options.labels.labels_from:
+                return ["images"]
+
+        # The order of the following evidence is that of the result.
+        likely = []
+        if any(map(_may_have_examples, arrays)):
+            likely.append("npz")
+        may_be_annotations = self.path.is_file() and not table_endings
+        if task is None and (images or may_be_annotations):
+            likely += self._boxes
+        if self.options.owner is None and any(map(self._is_of_leaf, self.files)):
+            likely.append("leaf")
+        if self._are_in_classes(images, task):
+            likely.append("images")
+        if table_endings:
+            likely += self._find_listed_formats(images, other_kinds if declared is None else [])
+        is_unknown_file = self.path.is_file() and not (arrays or images or other_kinds)
+        if table_endings - {".txt"} or is_unknown_file:
+            likely.append("csv")
+        likely += [kind.formats[0].name for kind in other_kinds]
+        if likely:
+            return [*dict.fromkeys(likely)]
+
         # A text file may be a README, and an image a plot. If there is nothing else, their readers say what is wrong.
-        others: list[tuple[str, object]] = [("npz", arrays), ("csv", tables), ("images", images)]
-        return [*dict.fromkeys(name for name, found in likely if found)] or [name for name, found in others if found][
-            :1
-        ]
+        for name, found in (("npz", arrays), ("csv", table_endings), ("images", images)):
+            if found:
+                return [name]
+        return []
 
     def format(self, task: Task | None = None) -> str:
         """Return the format in which the data are read for a task, or for one that is generated from them.
@@ -185,14 +207,17 @@ class Folder:
 
     def without_data(self, task: Task | None = None) -> DataFileInvalid:
         """Return the error for a folder without any format. It names annotations and archives."""
-        other = other_format(self.path)
-        if task is not None and (kind := find_declared_kind(task)) is not None and not kind.is_baseline:
+        kind = None if task is None else find_declared_kind(task)
+        if task is not None and kind is not None and not kind.is_baseline:
             expected = f"{kind.formats[0].contents} ({', '.join(kind.endings)})"
             return DataFileInvalid(f"{self.path} has no data for task {task.name}: expected {expected}")
+        for_task = f" for task {task.name}" if task else ""
+        boxes = "" if task else "images with boxes, "
+        other = other_format(self.path)
+        hint = f" ({other})" if other else ""
         return DataFileInvalid(
-            f"{self.path} has no data{f' for task {task.name}' if task else ''}: expected tables, .npz files, "
-            f"{'' if task else 'images with boxes, '}or for a classifier of images one folder per "
-            f"class{f' ({other})' if other else ''}"
+            f"{self.path} has no data{for_task}: expected tables, .npz files, {boxes}or for a classifier of images "
+            f"one folder per class{hint}"
         )
 
     # --- reading
@@ -273,13 +298,18 @@ class Folder:
         from edgetrain.datasets.boxes.yolo import YoloFolder
 
         options = self.options
-        clients, most = (options.clients, MAX_EXAMPLES) if options.owner is None else (1, sys.maxsize)
+        if options.owner is None:
+            clients = options.clients
+            max_examples = MAX_EXAMPLES
+        else:  # an owner's data are never divided, so the bound for one client of an import does not apply
+            clients = 1
+            max_examples = sys.maxsize
         if name == "coco":
-            return CocoFolder(self.path, options.images, clients, classes, most)
+            return CocoFolder(self.path, options.images, clients, classes, max_examples)
         encoding = options.tables.reading.encoding
         if name == "voc":
-            return VocFolder(self.path, clients, classes, encoding, most)
-        return YoloFolder(self.path, clients, classes, encoding, most, has_owner=options.owner is not None)
+            return VocFolder(self.path, clients, classes, encoding, max_examples)
+        return YoloFolder(self.path, clients, classes, encoding, max_examples, has_owner=options.owner is not None)
 
     def find_client_files(self, endings: Sequence[str], listing: Listing | None = None) -> ClientFolder:
         """Return the files as `ClientFolder` does. Refuse those that are a test set if another one would be drawn."""
@@ -309,6 +339,7 @@ class Folder:
         without a task, whether the paths show several.
         """
         folders = {path.relative_to(self.path).parts[:-1] for path in images} - {()}
+        # A name such as cat.12.jpg begins with its class.
         prefixes = Counter(path.name.partition(".")[0] for path in images if "." in path.stem)
         if task is None:
             return len(folders) > 1 or sum(count > 1 for count in prefixes.values()) > 1
@@ -316,8 +347,16 @@ class Folder:
         return not {*map(plain, task.labels)}.isdisjoint(map(plain, names))
 
     def _is_of_leaf(self, path: Path) -> bool:
+        """Return whether a file is `train.json` or `train/*.json`, as in LEAF's layout."""
         names = path.relative_to(self.path).as_posix().lower().split("/")
         return path.suffix.lower() == ".json" and (names == ["train.json"] or names[:-1] == ["train"])
+
+    def _find_listed_formats(self, images: list[Path], kinds: Sequence[InputKind]) -> list[str]:
+        """Return the formats, of images and of these kinds, whose files the folder's tables list with their labels."""
+        files_by_format = {"images": images}
+        for kind in kinds:
+            files_by_format[kind.formats[0].name] = [path for path in self.files if path.suffix.lower() in kind.endings]
+        return [name for name, files in files_by_format.items() if self._lists_files(files)]
 
     def _lists_files(self, files: list[Path]) -> bool:
         """Return whether tables are only the index of these files, as the reader of their labels finds it."""

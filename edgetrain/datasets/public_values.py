@@ -1,4 +1,8 @@
-"""Parse what a user declares as public about the clients' data: classes, bounds and categories."""
+"""Parse what a user declares as public about the clients' data: classes, bounds and categories.
+
+A private run may publish nothing that was derived from the clients' data without noise, so its task takes these values
+from the user (docs/privacy.md).
+"""
 
 import csv
 from collections.abc import Iterator, Mapping
@@ -38,8 +42,7 @@ def list_text_columns(options: OptionFields) -> tuple[str, ...]:
 
 
 def parse_public_values(options: OptionFields) -> PublicValues | None:
-    """Return what the options say about the columns of tables, or None if they have no bounds, categories,
-    or text with classes.
+    """Return what the options declare about the columns of tables, or None if they do not describe a task.
 
     Raises:
         UsageError: a value is invalid, or a column is described twice.
@@ -50,32 +53,39 @@ def parse_public_values(options: OptionFields) -> PublicValues | None:
             f"--statistics-epsilon is {epsilon!r}: expected 0 or more, and --bounds for the columns of numbers"
         )
     texts = list_text_columns(options)
-    if options.bounds is None and options.categories is None and not (texts and options.classes):
+    # Text columns need no public values of their own, so with the classes they describe a whole task.
+    has_text_task = bool(texts and options.classes)
+    if options.bounds is None and options.categories is None and not has_text_task:
         return None
-    bounds = [(name, _bounds(name, given)) for name, given in _by_column("--bounds", options.bounds, "age=18:90")]
+    bounds = [
+        (name, _parse_bounds(name, given)) for name, given in _split_by_column("--bounds", options.bounds, "age=18:90")
+    ]
     categories = [
         (name, parse_names(f"--categories {name}", given))
-        for name, given in _by_column("--categories", options.categories, "size=S,M,L")
+        for name, given in _split_by_column("--categories", options.categories, "size=S,M,L")
     ]
-    parse_names(
+    parse_names(  # only to refuse a column that is described twice
         "--text-column, --bounds and --categories" if texts else "--bounds and --categories",
         [*(name for name, _ in (*bounds, *categories)), *texts],
     )
     return PublicValues(dict(bounds), dict(categories), parse_classes(options), epsilon, texts)
 
 
-def _by_column(option: str, given: Any, example: str) -> Iterator[tuple[str, Any]]:
+def _split_by_column(option: str, given: Any, example: str) -> Iterator[tuple[str, Any]]:
+    """Yield each column's name and values, from a dict or from texts such as `example`."""
     if isinstance(given, Mapping):
         yield from ((str(name), value) for name, value in given.items())
         return
-    for text in [given] if isinstance(given, str) else given or ():
+    texts = [given] if isinstance(given, str) else given
+    for text in texts or ():
         name, equals, value = str(text).partition("=")
         if not equals or not name.strip():
             raise UsageError(f"{option} is {text!r}: expected a column's name and its values, as in {example}")
         yield name.strip(), value
 
 
-def _bounds(name: str, given: Any) -> Bounds:
+def _parse_bounds(name: str, given: Any) -> Bounds:
+    """Parse one column's bounds: `18:90`, `18..90` or a pair. The numbers may have a unit, as in `40kg:120kg`."""
     ends = given.replace("..", ":").split(":") if isinstance(given, str) else given
     texts = [str(end).strip() for end in ends] if isinstance(ends, list | tuple) else []
     units = [match[1] or match[2] for text in texts if number_of(text) is None and (match := WITH_UNIT.fullmatch(text))]
@@ -90,8 +100,18 @@ def _bounds(name: str, given: Any) -> Bounds:
 
 
 def parse_names(option: str, given: Any) -> tuple[str, ...]:
-    """Return the names in an option's list, or between its commas. Raises `UsageError` if one is empty or repeated."""
-    parts = next(csv.reader([given.replace("\n", " ")], skipinitialspace=True), []) if isinstance(given, str) else given
+    """Return the names in an option's value.
+
+    Args:
+        option: The option as errors name it, such as `--classes`.
+        given: A list of names, or one text with commas between them.
+
+    Raises:
+        UsageError: a name is empty or repeated.
+    """
+    parts = given
+    if isinstance(given, str):  # read as a line of CSV, so that a name in quotes may have a comma
+        parts = next(csv.reader([given.replace("\n", " ")], skipinitialspace=True), [])
     names = tuple(str(part).strip() for part in parts) if isinstance(parts, list | tuple) else ()
     if not names or not all(names):
         raise UsageError(f"{option} is {given!r}: expected names with commas between them")

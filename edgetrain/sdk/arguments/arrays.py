@@ -6,10 +6,7 @@ from typing import Any, Final
 from edgetrain.common.text.option_groups import TEST_OPTIONS
 from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.datasets.owners import format_client_id
-from edgetrain.datasets.tables.frames import (
-    is_frame,
-    split_frame,
-)
+from edgetrain.datasets.tables.frames import is_frame, split_frame
 from edgetrain.errors import UsageError
 from edgetrain.sdk.arguments.given import RIGHT_DATA, Given, refuse
 from edgetrain.sdk.data.partitions import partition
@@ -65,9 +62,14 @@ def _divide(given: Given) -> Mapping[str, Any]:
     )
 
 
+def _is_tf_data(data: Any) -> bool:
+    """Return whether this is a `tf.data.Dataset`, without importing TensorFlow."""
+    return hasattr(data, "element_spec")
+
+
 def _refuse_tf_data(where: str, data: Any) -> None:
     """Raise `UsageError` for a `tf.data.Dataset`, with the way to its arrays."""
-    if hasattr(data, "element_spec"):
+    if _is_tf_data(data):
         raise UsageError(
             f"{where} is a tf.data.Dataset, and clients shuffle and batch their examples themselves: "
             "expected arrays (x, y). For a finite data set of batches: x, y = map(numpy.concatenate, "
@@ -93,26 +95,39 @@ def is_one_table(data: Any) -> bool:
 
 def has_pairs(data: Any) -> bool:
     """Return whether the data are `(x, y)`, or have such a pair for a client."""
-    parts = data.values() if isinstance(data, Mapping) else data if isinstance(data, list) else ()
-    return (is_one_table(data) and not is_frame(data)) or any(map(is_pair, parts))
+    if is_one_table(data) and not is_frame(data):
+        return True
+    if isinstance(data, Mapping):
+        return any(map(is_pair, data.values()))
+    return isinstance(data, list) and any(map(is_pair, data))
 
 
 def is_pair(value: Any) -> bool:
     """Return whether the value is `(x, y)` or `(x, y, sample_weight)`, and not the data of several clients."""
     if not isinstance(value, list | tuple) or len(value) not in (2, 3):
         return False
-    is_a_client = is_frame(value[1]) and is_frame(value[0]) and list(value[0].columns) == list(value[1].columns)
-    return not is_a_client and not isinstance(value[0], tuple) and not hasattr(value[0], "element_spec")
+    first, second = value[:2]
+    # Two clients also make a list of two. Their DataFrames have the same columns, which those of x and y have not.
+    if is_frame(first) and is_frame(second) and list(first.columns) == list(second.columns):
+        return False
+    is_one_clients_data = isinstance(first, tuple) or _is_tf_data(first)
+    return not is_one_clients_data
 
 
 def convert_to_pair(where: str, part: Any, given: Given) -> tuple[Any, ...]:
-    """Return a DataFrame or a pair as `(x, y)` or `(x, y, sample_weight)`. `where` is its name in errors."""
+    """Return one client's data, or a test set, as `(x, y)` or `(x, y, sample_weight)`.
+
+    Args:
+        where: Their name in errors, such as `client north`.
+        part: A DataFrame, or such a pair already.
+        given: The call's arguments, which name a DataFrame's columns of labels and of clients.
+    """
     if is_frame(part):
         owners = [name for name in (given.options.client_column,) if name in part.columns]
         weights = [name for name in (SAMPLE_WEIGHT,) if name in part.columns]
-        return *split_frame(
-            where, part.drop(columns=owners + weights), given.label_columns or given.options.label_column or "label"
-        ), *(part[name] for name in weights)
+        label = given.label_columns or given.options.label_column or "label"
+        x, y = split_frame(where, part.drop(columns=owners + weights), label)
+        return (x, y, part[SAMPLE_WEIGHT]) if weights else (x, y)
     _refuse_tf_data(where, part)
     if not is_pair(part):
         raise UsageError(

@@ -14,26 +14,36 @@ from edgetrain.errors import UsageError
 
 
 def merge_options(data: Any, keywords: Mapping[str, Any]) -> tuple[Any, DataOptions]:
-    """Return the data that are in memory, or None, and all options. A path becomes the option `files`.
+    """Separate a call's data in memory from its data options.
+
+    Args:
+        data: The argument `data`: `DataOptions`, a path, which becomes the option `files`, or data in memory.
+        keywords: The data options that the call has as keywords. They override those in `data`.
+
+    Returns:
+        The data in memory, or None if there are none; and all options.
 
     Raises:
         UsageError: a keyword is not a data option, or the data are named twice.
     """
-    for name in keywords.keys() - {*DATA_OPTIONS}:
+    if unknown := [name for name in keywords if name not in DATA_OPTIONS]:
+        name = unknown[0]
         hint = suggest_keyword(name, (*DATA_OPTIONS, "data", "test")) or "expected those of edgetrain.DataOptions"
         raise UsageError(f"{name} is not an option of the data: {hint}")
     options = DataOptions()
     if isinstance(data, DataOptions):
-        data, options = None, data
+        options = data
+        data = None
     options = replace(options, **{name: value for name, value in keywords.items() if value is not None})
     for name in ("csv", "files"):
         if (value := getattr(options, name)) is None:
             continue
         if data is not None:
             raise UsageError(f"{name}= names the data a second time: expected them only once")
-        if not isinstance(value, str | os.PathLike):
+        if not isinstance(value, str | os.PathLike):  # DataFrames: they leave the options, which name only files
             data = value
-            options = replace(options, **dict[str, Any].fromkeys([name]))
+            cleared: dict[str, Any] = {name: None}
+            options = replace(options, **cleared)
     if isinstance(data, str | os.PathLike):
         return None, replace(options, files=Path(data))
     return data, options

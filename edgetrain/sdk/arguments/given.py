@@ -1,4 +1,4 @@
-"""The arguments that describe a task and its data."""
+"""Gather the arguments with which a call describes a task and its data, and refuse those that do not apply."""
 
 import os
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -13,6 +13,7 @@ from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
 from edgetrain.sdk.arguments.data_options import merge_options
 
+#: The right form of `data`, for messages.
 RIGHT_DATA: Final = 'data={"north": (x1, y1), "south": (x2, y2)}'
 #: A `kind` as the option `learn`.
 LEARNED: Final[Mapping[Kind | None, Learned]] = {"classification": Learned.CLASSES, "regression": Learned.NUMBERS}
@@ -35,6 +36,7 @@ class Given:
     learner: Any = None
     input_kind: Any = None
     program_batch: int | None = None
+    #: The shape of one example, if no data show it.
     example: tuple[int, ...] | None = None
     #: The value of `label_column`, if that is a list.
     label_columns: tuple[str, ...] = ()
@@ -47,12 +49,12 @@ class Given:
 
 
 #: The arguments that are not data options.
-OWN: Final = frozenset(one.name for one in fields(Given)) - {"options"}
+OWN_ARGUMENTS: Final = frozenset(one.name for one in fields(Given)) - {"options"}
 
 
 def select_arguments(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Return those of a function's parameters that `gather_arguments` takes."""
-    return {name: value for name, value in parameters.items() if name in OWN or name in DATA_OPTIONS}
+    return {name: value for name, value in parameters.items() if name in OWN_ARGUMENTS or name in DATA_OPTIONS}
 
 
 def gather_arguments(**arguments: Any) -> Given:
@@ -60,19 +62,20 @@ def gather_arguments(**arguments: Any) -> Given:
 
     Raises `UsageError` for others, and for two test sets.
     """
-    own = {name: arguments.pop(name) for name in OWN.intersection(arguments)}
+    own = {name: arguments.pop(name) for name in OWN_ARGUMENTS.intersection(arguments)}
     own["data"], options = merge_options(own.get("data"), arguments)
     label: Any = options.label_column
-    if not isinstance(label, str | None):
+    if not isinstance(label, str | None):  # only DataFrames can have several, so `DataOptions` has no place for them
         own["label_columns"] = tuple(label)
         options = replace(options, label_column=None)
     check_pairs(options)
-    for name in ("public_test", "test_clients"):
-        if own.get("test") is not None and name in options.given():
-            raise UsageError(f"--test cannot be combined with {flag(name)}: expected one of them")
-    if own.get("test") is not None and options.test_last and not options.test_share:
-        raise UsageError("--test cannot be combined with --test-last: expected one of them")
-    if not isinstance(options.public_test, str | os.PathLike | None):
+    if own.get("test") is not None:
+        for name in ("public_test", "test_clients"):
+            if name in options.given():
+                raise UsageError(f"--test cannot be combined with {flag(name)}: expected one of them")
+        if options.test_last and not options.test_share:
+            raise UsageError("--test cannot be combined with --test-last: expected one of them")
+    if not isinstance(options.public_test, str | os.PathLike | None):  # a DataFrame, which is what `test` takes
         own["test"] = options.public_test
         options = replace(options, public_test=None)
     return Given(**own, options=options)
@@ -90,7 +93,7 @@ def refuse(given: Given, names: Collection[str], what: str) -> None:
     `what` says with what it cannot be combined.
     """
     for name in names:
-        if getattr(given if name in OWN else given.options, name) is not None:
+        if getattr(given if name in OWN_ARGUMENTS else given.options, name) is not None:
             raise UsageError(f"{name}= cannot be combined with {what}")
 
 

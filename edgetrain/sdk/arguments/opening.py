@@ -10,7 +10,7 @@ from typing import Any, Final
 from edgetrain.common.reporter import Reporter
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts.learners import Trees
-from edgetrain.datasets.formats import WITHOUT_FILES, list_combinable
+from edgetrain.datasets.formats import list_combinable, list_named_sources
 from edgetrain.datasets.from_options import (
     TESTED,
     choose_hold_out,
@@ -22,7 +22,6 @@ from edgetrain.datasets.options import DataOptions, detect_format
 from edgetrain.datasets.owners import format_client_id
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.errors import UsageError
-from edgetrain.inputs.registry import list_formats
 from edgetrain.sdk.arguments.arrays import ARRAY_OPTIONS, convert_to_pair, has_pairs, is_pooled, list_clients
 from edgetrain.sdk.arguments.given import LEARNED, RIGHT_DATA, Given, refuse, refuse_other_options
 from edgetrain.sdk.arguments.tables import complete_model, convert_series, list_frames, resolve_frame_options
@@ -37,39 +36,51 @@ from edgetrain.tasks.calls import refuse_own_data
 from edgetrain.tasks.partition import Split
 
 #: The arguments that complete a Keras model.
-OF_MODELS: Final = ("name", "labels", "kind", "class_weight", "thresholds", "learner", "input_kind", "program_batch")
+KERAS_ARGUMENTS: Final = (
+    "name",
+    "labels",
+    "kind",
+    "class_weight",
+    "thresholds",
+    "learner",
+    "input_kind",
+    "program_batch",
+)
 
 
 @contextmanager
 def open_simulation_inputs(
     given: Given, reporter: Reporter
 ) -> Iterator[tuple[Task, Split | ClientSource | ClientFolders]]:
-    """Do what `task_and_data` does, or yield the clients' folders for a trainer with its own `read`.
+    """Yield a simulation's task and data, as `task_and_data` does and with the same errors.
 
-    It raises the same errors.
+    A simulation also takes a trainer that reads its data itself. The data are then only the folder of each client.
     """
     given, options = replace(given, note=reporter.note), given.options
     parts = given.data.values() if isinstance(given.data, Mapping) else [options.files]
     has_paths = any(isinstance(part, str | os.PathLike) for part in parts)
     if has_paths and not is_model(given.task) and not is_new_task(given.task):
-        given = replace(given, task=(task := resolve_task(given, None)))
+        task = resolve_task(given, None)
+        given = replace(given, task=task)  # so that its file is executed only once
         if task.reads_own_data:
             what = f"task {task.name}, whose own `read` gets the folder of each client"
-            refuse(given, OF_MODELS, what)
+            refuse(given, KERAS_ARGUMENTS, what)
             refuse_other_options(given, ("files", "test_share"), what)
             yield task, client_folders(given.data or options.files, given.test, options.test_share)
             return
-    has_data = given.data is not None or not {"files", *list_formats(), *WITHOUT_FILES}.isdisjoint(options.given())
+    has_data = given.data is not None or "files" in options.given() or list_named_sources(options)
     if (count := options.clients) is not None and not has_data and not is_model(given.task):
-        given = replace(given, task=(task := resolve_task(given, None)))
-        if task.counts_own_data:  # it finds its data by its number
+        task = resolve_task(given, None)
+        given = replace(given, task=task)
+        if task.counts_own_data:  # a Flower client finds its data by its number, so its folder stays empty
             what = f"task {task.name}, whose ClientApp loads its own data"
-            refuse(given, OF_MODELS, what)
+            refuse(given, KERAS_ARGUMENTS, what)
             refuse_other_options(given, ("clients",), what)
             if not isinstance(count, int) or count < 1:
                 raise UsageError(f"clients is {count!r}: expected a whole number from 1")
             with tempfile.TemporaryDirectory(prefix="edgetrain-") as empty:
-                yield task, client_folders(dict.fromkeys(map(format_client_id, range(count)), empty), given.test, None)
+                folders = {format_client_id(number): empty for number in range(count)}
+                yield task, client_folders(folders, given.test, None)
             return
     with task_and_data(given, reporter) as found:
         yield found
@@ -85,9 +96,9 @@ def task_and_data(given: Given, reporter: Reporter) -> Iterator[tuple[Task, Spli
     """
     given = convert_series(replace(given, note=reporter.note))
     if isinstance(given.task, str | os.PathLike) or is_task(given.task):
-        defined = [*OF_MODELS]
+        defined = [*KERAS_ARGUMENTS]
         if given.kind in LEARNED and given.model == Trees.name and list_frames(given) is not None:
-            defined.remove("kind")
+            defined.remove("kind")  # for trees on DataFrames, it stands for the option `learn`
         refuse(given, defined, "a task, which defines it: it is for a Keras model")
     if isinstance(given.task, str | os.PathLike) and has_pairs(given.data) and not is_new_task(given.task):
         given = replace(given, task=resolve_task(given, None))  # so that its file is executed only once
@@ -114,7 +125,9 @@ def resolve_file_options(given: Given) -> DataOptions:
     options = detect_format(given.options, lambda: None if is_new_task(given.task) else resolve_task(given, None))
     if given.test is None or options.test_share is not None or options.dataset is not None:
         return options
-    return replace(options, test_share=0) if "test_share" in list_combinable(options.source()) else options
+    if "test_share" in list_combinable(options.source()):
+        return replace(options, test_share=0)  # the call has a test set, so none is held out
+    return options
 
 
 @contextmanager

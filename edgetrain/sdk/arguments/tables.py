@@ -6,16 +6,9 @@ from typing import Any
 
 from edgetrain.common.options import list_texts
 from edgetrain.contracts.learners import Trees
-from edgetrain.datasets.from_options import (
-    wants_forecast,
-)
+from edgetrain.datasets.from_options import wants_forecast
 from edgetrain.datasets.options import DataOptions
-from edgetrain.datasets.tables.frames import (
-    is_frame,
-    is_named,
-    is_series,
-    join_columns,
-)
+from edgetrain.datasets.tables.frames import is_frame, is_named, is_series, join_columns
 from edgetrain.datasets.tables.with_trees import find_label_column
 from edgetrain.inputs.declarations import find_declared_kind
 from edgetrain.inputs.registry import list_readers
@@ -29,9 +22,9 @@ from edgetrain.tasks.partition import CLIENTS
 
 
 def convert_series(given: Given) -> Given:
-    """Return the arguments with a DataFrame for each Series of a forecast.
+    """Return the arguments with a DataFrame in place of each Series of a forecast.
 
-    Its column is named as the one that is forecast.
+    The DataFrame's only column gets the name of the column that is forecast.
     """
     parts = {"data": given.data} if is_series(given.data) else name_parts(given.data)
     if not parts or not all(map(is_series, parts.values())) or not _is_one_series(given):
@@ -48,10 +41,10 @@ def convert_series(given: Given) -> Given:
 
 
 def list_frames(given: Given) -> Mapping[str, Any] | None:
-    """Return DataFrames by name if they are raw rows: for a new task, for one that reads tables,
-    or with options of tables.
+    """Return the call's DataFrames by name if they are raw rows, and None if their numbers are inputs as they are.
 
-    For trees, `(x, y)` are raw rows, too.
+    Raw rows are encoded like those of a file. That is so for a new task, for a task that reads tables, and if an option
+    of tables is given. For trees, `(x, y)` are raw rows, too.
     """
     parts = name_parts(given.data)
     if not parts or given.label_columns:
@@ -73,15 +66,21 @@ def reads_tables(task: Task) -> bool:
 
 
 def name_pair_labels(given: Given, pairs: Sequence[Sequence[Any]]) -> str | None:
-    """Return the name of the column `y`, if these pairs are raw rows for trees."""
+    """Return the column name that `y` gets if these `(x, y)` are raw rows for trees, and otherwise None."""
     if is_model(given.task) or given.label_columns:
         return None
     if is_new_task(given.task):
-        return given.options.label_column or Task.label_column if given.model == Trees.name else None
-    if not isinstance((task := resolve_task(given, None)).learner, Trees) or (columns := columns_of(task)) is None:
+        if given.model != Trees.name:
+            return None
+        return given.options.label_column or Task.label_column
+    task = resolve_task(given, None)
+    columns = columns_of(task) if isinstance(task.learner, Trees) else None
+    if columns is None:
         return None
-    is_raw = are_positions(columns.names) or all(is_named(pair[0]) for pair in pairs)
-    return given.options.label_column or find_label_column(task) if is_raw else None
+    # The columns of `x` must be found in the task: by their position, or by their names.
+    if are_positions(columns.names) or all(is_named(pair[0]) for pair in pairs):
+        return given.options.label_column or find_label_column(task)
+    return None
 
 
 def resolve_frame_options(given: Given) -> DataOptions:

@@ -12,12 +12,7 @@ from edgetrain.common.phases import shown
 from edgetrain.common.text.answers import answers_among, in_order, one_spelling
 from edgetrain.contracts import TaskOrigin, TaskSpec
 from edgetrain.contracts.learners import Linear, Trees
-from edgetrain.datasets.tables.frames import (
-    convert_labels,
-    convert_to_array,
-    count_examples,
-    is_frame,
-)
+from edgetrain.datasets.tables.frames import convert_labels, convert_to_array, count_examples, is_frame
 from edgetrain.errors import TaskNotFound, UsageError
 from edgetrain.inputs.arrays.head_labels import list_head_labels
 from edgetrain.inputs.base import InputSettings
@@ -55,49 +50,35 @@ def is_task(value: Any) -> bool:
 
 
 def resolve_task(given: Given, clients: Mapping[str, Sequence[Any]] | None) -> Task:
-    """Return the task. Examples in memory complete a Keras model: its input's shape, and the names of its classes."""
+    """Return the task that a call means.
+
+    Args:
+        given: The call's arguments.
+        clients: Each client's `(x, y)`, if the data are in memory. They complete a Keras model with the shape of its
+            input and the names of its classes.
+    """
     model = given.task
     if isinstance(model, str | os.PathLike):
         return get_task_lazily(format_task_argument(model), given.note)
     if is_task(model):
         return model if isinstance(model, Task) else model()
-    if hasattr(model, "state_dict") or hasattr(model, "get_params"):
-        raise TaskNotFound(
-            f"the task is {type(model).__name__}, which is not a Keras model: "
-            "expected a file with initial_weights, train and "
-            'evaluate (docs/own_trainer.md), as in edgetrain.simulate("trainer.py", data=parts)'
-        )
-    if isinstance(model, Trees):
-        raise TaskNotFound(
-            'the task is Trees, which belongs into a task\'s file: edgetrain.simulate("NAME", model="trees", data=(x, '
-            "y)) writes one"
-        )
-    if not callable(model):
-        raise TaskNotFound(
-            f"the task is {type(model).__name__}: expected a name, a task's file or a Keras model, "
-            'as in edgetrain.simulate("digits") or '
-            f"edgetrain.simulate(keras_model, {RIGHT_DATA})"
-        )
-    if not isinstance(given.learner, Linear | None):
-        raise UsageError(f"learner is {given.learner!r}: expected edgetrain.Linear() for a Keras model")
-    if not isinstance(given.input_kind, InputSettings | None):
-        raise UsageError(f"input_kind is {given.input_kind!r}: expected one of edgetrain.inputs, such as Arrays()")
+    _check_keras_arguments(given)
     name = given.name or UNNAMED
+    check_name_is_free(name, "name")
     labels = given.labels
     example = given.example
-    origin = None
-    check_name_is_free(name, "name")
+    origin = None  # becomes the clients if the classes are read from their labels, which private runs have to know
     ys = []
     if clients and (by_head := _list_labels_by_head(clients)):
-        example = _example_shape(*next(iter(clients.items())))
-        texts = {head: ys for head, ys in by_head.items() if any(y.dtype.kind in "US" for y in ys)}
+        example = _find_example_shape(clients)
+        texts = {head: head_ys for head, head_ys in by_head.items() if _has_text(head_ys)}
         if labels is None and texts:
-            labels = {head: _collect_classes(ys) for head, ys in texts.items()}
+            labels = {head: _collect_classes(head_ys) for head, head_ys in texts.items()}
             origin = TaskOrigin(kind="clients")
     elif clients:
         ys = [convert_labels(f"client {client}", part[1]) for client, part in clients.items()]
-        example = _example_shape(*next(iter(clients.items())))
-        if labels is None and any(y.dtype.kind in "US" for y in ys):
+        example = _find_example_shape(clients)
+        if labels is None and _has_text(ys):
             labels = _collect_classes(ys)
             origin = TaskOrigin(kind="clients")
         elif labels is None and given.label_columns:
@@ -123,10 +104,39 @@ def resolve_task(given: Given, clients: Mapping[str, Sequence[Any]] | None) -> T
         return task
 
 
+def _check_keras_arguments(given: Given) -> None:
+    """Refuse a `task` that is not a Keras model or a function that builds one, and wrong arguments for such a model."""
+    model = given.task
+    if hasattr(model, "state_dict") or hasattr(model, "get_params"):  # PyTorch or scikit-learn
+        raise TaskNotFound(
+            f"the task is {type(model).__name__}, which is not a Keras model: "
+            "expected a file with initial_weights, train and "
+            'evaluate (docs/own_trainer.md), as in edgetrain.simulate("trainer.py", data=parts)'
+        )
+    if isinstance(model, Trees):
+        raise TaskNotFound(
+            'the task is Trees, which belongs into a task\'s file: edgetrain.simulate("NAME", model="trees", data=(x, '
+            "y)) writes one"
+        )
+    if not callable(model):
+        raise TaskNotFound(
+            f"the task is {type(model).__name__}: expected a name, a task's file or a Keras model, "
+            'as in edgetrain.simulate("digits") or '
+            f"edgetrain.simulate(keras_model, {RIGHT_DATA})"
+        )
+    if not isinstance(given.learner, Linear | None):
+        raise UsageError(f"learner is {given.learner!r}: expected edgetrain.Linear() for a Keras model")
+    if not isinstance(given.input_kind, InputSettings | None):
+        raise UsageError(f"input_kind is {given.input_kind!r}: expected one of edgetrain.inputs, such as Arrays()")
+
+
+def _has_text(ys: Sequence[Any]) -> bool:
+    """Return whether some of these arrays of labels have names, and not numbers."""
+    return any(y.dtype.kind in "US" for y in ys)
+
+
 def _has_soft_labels(task: Task, ys: Sequence[Any]) -> bool:
-    """Return whether a model with one output is meant for classes,
-    and gets numbers from 0 to 1 of which some are neither.
-    """
+    """Return whether a classifier with one output gets labels from 0 to 1, some of which lie between the two."""
     if task.kind == "regression" or not isinstance(task, ShortTask) or task.shapes.outputs:
         return False
     if not all(y.dtype.kind in "fiub" and ((y >= 0) & (y <= 1)).all() for y in ys):
@@ -160,25 +170,31 @@ def _list_labels_by_head(clients: Mapping[str, Sequence[Any]]) -> dict[Any, list
         has_text_columns = is_frame(y) and y.shape[1] > 1 and any(kind.kind not in "fiub" for kind in y.dtypes)
         if isinstance(y, list | tuple) and len(y) == count:  # rows, unless other clients have heads
             continue
-        for head, labels in (y if has_text_columns else list_head_labels(y, count) or {}).items():
+        by_head = y if has_text_columns else (list_head_labels(y, count) or {})
+        for head, labels in by_head.items():
             found.setdefault(head, []).append(convert_labels(f"client {client}, head {head}", labels))
     return found
 
 
-def _example_shape(client: str, part: Sequence[Any]) -> tuple[int, ...]:
-    """Return the shape of a client's examples, which does not depend on the order of their names."""
-    x = part[0]
+def _find_example_shape(clients: Mapping[str, Sequence[Any]]) -> tuple[int, ...]:
+    """Return the shape of the first client's examples. It does not depend on the order of named inputs."""
+    client, (x, *_) = next(iter(clients.items()))
     if is_frame(x):
         return (len(x.columns),)
     arrays = x.values() if isinstance(x, Mapping) and x else [x]
     shapes = [convert_to_array(f"client {client}: x", array).shape[1:] for array in arrays]
-    return (
-        (*shapes[0][:-1], sum(shape[-1] if shape else 1 for shape in shapes)) if isinstance(x, Mapping) else shapes[0]
-    )
+    if not isinstance(x, Mapping):
+        return shapes[0]
+    # Named inputs are joined along their last axis, where one that is a single number takes one place.
+    width = sum(shape[-1] if shape else 1 for shape in shapes)
+    return (*shapes[0][:-1], width)
 
 
 def _collect_classes(ys: Sequence[Any]) -> list[str]:
     """Return the classes of clients' labels. If these spell yes and no in several ways, each is one class."""
-    texts = np.unique(np.concatenate([y.astype(str).ravel() for y in ys])).tolist()
+    texts: list[str] = np.unique(np.concatenate([y.astype(str).ravel() for y in ys])).tolist()
     names = {*one_spelling(texts).values()}
-    return in_order(names) if len(names) < len(texts) and len(answers_among(names)) == len(names) else texts
+    has_several_spellings = len(names) < len(texts)
+    if has_several_spellings and len(answers_among(names)) == len(names):
+        return in_order(names)
+    return texts

@@ -7,16 +7,11 @@ import numpy as np
 
 from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.datasets.arrays.in_memory import ArraySource, WithTestSet
-from edgetrain.datasets.from_options import (
-    open_named_data,
-)
+from edgetrain.datasets.from_options import open_named_data
 from edgetrain.datasets.named_inputs import Inputs, input_names
 from edgetrain.datasets.public.source import PublicSource
 from edgetrain.datasets.sources import ClientSource
-from edgetrain.datasets.tables.frames import (
-    is_frame,
-    join_columns,
-)
+from edgetrain.datasets.tables.frames import is_frame, join_columns
 from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.errors import UsageError
 from edgetrain.sdk.arguments.arrays import convert_to_pair
@@ -29,9 +24,15 @@ from edgetrain.tasks.partition import Split
 def add_test_set(
     task: Task, data: Split | ClientSource, given: Given, inputs: Inputs | None = None
 ) -> Split | ClientSource:
-    """Add the test set, whose names mean the same as those of the clients' data.
+    """Return the data with the call's argument `test` as their test set, or unchanged if it has none.
 
-    `inputs` has converted these, if they are in memory.
+    The test set is encoded like the clients' data, so that the names of its columns and classes mean the same.
+
+    Args:
+        task: The task.
+        data: The clients' data.
+        given: The call's arguments.
+        inputs: What has converted the clients' data, if these are in memory.
     """
     if given.test is None:
         return data
@@ -42,6 +43,7 @@ def add_test_set(
     if is_frame(given.test) and isinstance(data, TableSource):
         return WithTestSet(task, data, data.encode_table(data.read_frame("test", given.test)))
     if is_frame(given.test) and reads_tables(task) and not columns_of(task):
+        # The task reads tables but has no columns, so the DataFrame is a log.
         return WithTestSet(task, data, _read_test_recording(task, given))
     x, y, *weights = convert_to_pair("test", given.test, given)
     if weights:

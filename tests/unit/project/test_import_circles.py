@@ -1,4 +1,4 @@
-"""No module imports itself through others at run time, and no package imports a higher one even for type checkers."""
+"""No module imports itself through others, and no package imports a higher one, not even for type checkers."""
 
 from configparser import ConfigParser
 from graphlib import CycleError, TopologicalSorter
@@ -22,6 +22,19 @@ def test_there_is_no_import_circle() -> None:
     assert circle_in(graph) == []
     graph.add_import(importer="localcloud.running", imported="localcloud.process")
     assert "localcloud.running" in circle_in(graph)
+
+
+def test_there_is_no_circle_for_type_checkers_either() -> None:
+    """Imports under `TYPE_CHECKING` load nothing, but in a circle of them no module can be understood first."""
+    graph = grimp.build_graph("edgetrain", cache_dir=None)
+    for public in graph.find_modules_directly_imported_by("edgetrain"):
+        graph.remove_import(importer="edgetrain", imported=public)
+    # These hold parts of the methods of `Predictions`, and name that class only as their argument's type.
+    for part in ("head_predictions", "prediction_arrays"):
+        graph.remove_import(importer=f"edgetrain.sdk.models.{part}", imported="edgetrain.sdk.models.predictions")
+    assert circle_in(graph) == []
+    graph.add_import(importer="edgetrain.datasets.from_options", imported="edgetrain.datasets.options")
+    assert "edgetrain.datasets.options" in circle_in(graph)
 
 
 def test_the_layers_hold_for_type_checkers_too() -> None:
