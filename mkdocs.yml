@@ -53,6 +53,9 @@ nav:
       - docs/central.md
       - docs/predictions.md
       - docs/devices.md
+      - docs/device_predictions.md
+      - docs/device_training.md
+      - docs/fleets.md
   - Operate:
       - docs/deploying.md
       - docs/runbook.md

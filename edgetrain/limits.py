@@ -369,7 +369,7 @@ LEARNER_CACHE_BYTES: Final = 256 * MIB
 #: The columns whose importance a round records, and a report lists.
 MAX_RANKED_COLUMNS: Final = 20
 
-# Devices and browsers in a run (docs/devices.md#a-device-that-trains).
+# Devices and browsers in a run (docs/device_training.md).
 MAX_DEVICE_WAIT_SECONDS: Final = 86_400
 SITE_JOB_SLACK_SECONDS: Final = 300  # after a ticket's deadline, for a site's job to write its notes and to end
 SITE_JOB_SECONDS: Final = (

@@ -53,6 +53,7 @@ jobs:
           - walkthrough-aws
           - walkthrough-hospitals
           - walkthrough-first_federation
+          - walkthrough-devices
           - walkthrough-erasing
           - walkthrough-flower
           - walkthrough-housekeeping

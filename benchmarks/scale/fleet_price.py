@@ -27,7 +27,7 @@ from edgetrain.server.operations.health_sweep import PAGE_DEVICES, PAUSE_SECONDS
 from edgetrain.server.reports import prices
 from tools import pages
 
-PAGE: Final = Path(__file__).parents[2] / "docs" / "devices.md"
+PAGE: Final = Path(__file__).parents[2] / "docs" / "fleets.md"
 REFERENCE: Final = PAGE.parent / "reference" / "devices.md"
 DAY_SECONDS: Final = 86_400
 MONTH_SECONDS: Final = 30 * DAY_SECONDS

@@ -21,7 +21,7 @@ REMOVED = (
 )
 WITH_TABLES = (
     *("docs/reference/grants.md", "docs/reference/run-input.md", "docs/reference/metrics.md"),
-    *("docs/deploying.md", "docs/devices.md"),
+    *("docs/deploying.md", "docs/fleets.md"),
 )
 
 

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 @word_for_python()
 class Devices:
-    """Enrolled devices (docs/devices.md). `Deployment.models.rollout` chooses the version that they run."""
+    """Enrolled devices (docs/fleets.md). `Deployment.models.rollout` chooses the version that they run."""
 
     def __init__(self, session: "Session") -> None:
         self._session = session

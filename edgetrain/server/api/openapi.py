@@ -36,7 +36,7 @@ TAGS: Final = {
     "feedback": "Corrected images for training",
     "models": "Published versions",
     "releases": "Which versions endpoints and devices run",
-    "rounds": "For browsers that train in a federation's rounds (docs/devices.md#a-device-that-trains)",
+    "rounds": "For browsers that train in a federation's rounds (docs/device_training.md)",
     "runs": "Federated runs and their progress, and central trainings",
     "fleet": "For operators of devices and sites",
     "changes": "The record of changes, for operators",
