@@ -38,7 +38,7 @@ IMAGE_FORMATS: Final = (
 )
 UNUSED_POWERTOOLS: Final = (
     *("auth_alpha", "batch", "circuit_breaker", "data_classes", "data_masking", "feature_flags"),
-    *("idempotency", "kafka", "parser", "streaming"),
+    *("idempotency", "kafka", "parameters", "parser", "streaming", "validation"),
 )
 #: Files that no import needs. Licences are kept, and so is WHEEL, which names the platform tags.
 DROPPED: Final = (
@@ -51,7 +51,8 @@ DROPPED: Final = (
     # Only NumPy's own tests load these. `_multiarray_tests` stays, because importing NumPy loads it.
     *("numpy/conftest.py", "numpy/_core/_simd.*", "numpy/_core/_umath_tests.*", "numpy/_core/_rational_tests.*"),
     *("numpy/_core/_operand_flag_tests.*", "numpy/_core/_struct_ufunc_tests.*"),
-    *("cffi/recompiler.py", "cffi/vengine_*.py"),  # they need a C compiler
+    # These two make bindings from C declarations. Ready-made bindings load only `_cffi_backend`, which stays.
+    *("cffi/*", "pycparser/*"),
     *("pydantic/v1/*", "pydantic/mypy.py"),  # its earlier API, and its plugin for mypy
     "aws_lambda_powertools/event_handler/*",  # functions use only its logs and metrics
     *(f"aws_lambda_powertools/utilities/{part}/*" for part in UNUSED_POWERTOOLS),
