@@ -44,6 +44,12 @@ nav:
       - docs/tasks.md
       - docs/own_trainer.md
       - docs/data.md
+      - docs/tables.md
+      - docs/logs.md
+      - docs/forecasts.md
+      - docs/images.md
+      - docs/sound.md
+      - docs/datasets.md
       - docs/runs.md
       - docs/strategies.md
       - docs/privacy.md

@@ -47,6 +47,7 @@ jobs:
           - walkthrough-the_loop
           - walkthrough-fine_tuning
           - walkthrough-sensors
+          - walkthrough-data_guides
           - walkthrough-pytorch_tools
           - walkthrough-trainer_examples
           - walkthrough-wheel

@@ -42,7 +42,7 @@ class Dataset:
 def load(
     name: str, *, clients: int | None = None, alpha: float | None = None, seed: int = 0, progress: bool = True
 ) -> Dataset:
-    """Return a public data set, with the examples that `--dataset NAME` imports (docs/data.md#public-data-sets).
+    """Return a public data set, with the examples that `--dataset NAME` imports (docs/datasets.md).
 
     It is downloaded once, or read from the folder in `EDGETRAIN_DATASETS`. Images have pixels from 0 to 255.
 

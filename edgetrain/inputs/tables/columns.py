@@ -77,7 +77,7 @@ class Number:
         if self.mean is None and numbers.gaps.any():
             raise DataFileInvalid(
                 f"{table.cell(int(numbers.gaps.argmax()), place)}: expected a number, or a task that fills gaps: "
-                "a new task name generates one, whose `columns` you can copy (docs/data.md#tables)"
+                "a new task name generates one, whose `columns` you can copy (docs/tables.md#what-becomes-of-a-column)"
             )
         return np.where(numbers.gaps, self.mean or 0.0, numbers.values)[:, None], numbers.gaps
 
