@@ -17,6 +17,7 @@ from edgetrain.datasets.boxes.images import ImageSource
 from edgetrain.errors import DataNotFound, UsageError
 from edgetrain.federated import weights
 from edgetrain.inputs.tables.columns import UNMARKED_GAPS
+from edgetrain.notes import has_code
 from edgetrain.sdk.data.client_data import import_clients
 from edgetrain.sdk.data.client_tests import hold_out
 from edgetrain.sdk.data.erasure.erase import erase_client
@@ -111,11 +112,13 @@ def test_no_version_of_any_object_has_the_client_and_the_others_keep_everything(
 
 
 def test_notes_go_but_comparisons_still_learn_of_unmarked_gaps(federation, folder):
-    notes = ("age is always 93 at bo", f"Gaps in age {UNMARKED_GAPS}: 3 at bo")
+    # These notes have no codes, as those of release 0.7.
+    notes = ("age is always 93 at bo", "Gaps in age are filled, but the task has no input that marks them: 3 at bo")
     replace_index(federation.data, imported(federation, folder).model_copy(update={"notes": notes}))
     erase_client(federation, "digits", "bo")
     assert holders(federation, b"at bo") == []
     assert read_index(federation.data, "digits").notes == (f"Some gaps {UNMARKED_GAPS}",)
+    assert has_code(read_index(federation.data, "digits").read_notes()[0], "unmarked_gaps")
 
 
 def test_one_client_after_the_other_until_none_is_left(federation, folder):

@@ -22,8 +22,14 @@ from edgetrain.datasets.tables.propose import source_from_bounds
 from edgetrain.datasets.tables.survey import survey_tables
 from edgetrain.datasets.task_editing import TaskFile
 from edgetrain.errors import DataFileInvalid, TaskInvalid, UsageError
+from edgetrain.notes import has_code
 from edgetrain.sdk.arguments.given import gather_arguments
 from edgetrain.sdk.arguments.opening import task_and_data
+from edgetrain.sdk.data.client_data import import_clients
+from edgetrain.sdk.data.erasure.erase import erase_client
+from edgetrain.sdk.tasks.growth_advice import TaskData
+from edgetrain.server.state.current_task import read_index
+from tests.helpers.fakes.federation import memory_federation
 from tests.helpers.fakes.noise import LABELS, MEMORY, TRAINERS, draw_examples, write_examples
 from tests.helpers.fakes.programs import SPEC
 
@@ -111,6 +117,31 @@ def test_columns_that_are_left_out_stay_out_in_silence():
     assert get_task("pumps").columns.names == ("heat", "wet", "cost")
     with pytest.raises(UsageError, match="no column dusk"):
         update_task("pumps", data=DATA, ignore_column="dusk")
+
+
+def test_reworded_notes_of_a_stored_import_lead_to_the_same_decisions(monkeypatch):
+    monkeypatch.setattr("edgetrain.inputs.tables.values.UNKNOWN_CATEGORIES", "are new")
+    monkeypatch.setattr("edgetrain.inputs.tables.columns.UNMARKED_GAPS", "got the mean")
+    write_rows("east", lines="AB", heat=[np.nan, *range(59)])
+    federation = memory_federation()
+    with task_and_data(gather_arguments(task="pumps", data=DATA), Notes(print)) as (task, source):
+        import_clients(federation, task, source)
+    notes = read_index(federation.data, "pumps").read_notes()
+    assert "Categories of line are new (A)" in " ".join(notes)
+    said = []
+    TaskData(task, DATA).note_growth(notes, said.append)
+    assert "the new category 'A' of line" in said[0]
+    erase_client(federation, "pumps", "east")
+    (kept,) = read_index(federation.data, "pumps").read_notes()
+    assert kept == "Some gaps got the mean"
+    assert has_code(kept, "unmarked_gaps")
+
+
+def test_a_skipped_column_is_named_in_full():
+    write_rows("north", **{"column 7": 1})
+    with task_and_data(gather_arguments(task="pumps", data=DATA), Notes(print)) as (_, source):
+        list(source)
+        assert "Skipped the column column 7, which the task does not use: north.csv" in source.notes
 
 
 @pytest.mark.parametrize("client", ["north", "south"])

@@ -16,7 +16,7 @@ from edgetrain.contracts import DeviceModel
 from edgetrain.contracts.records import RunPromotion
 from edgetrain.contracts.versions import VersionAccess
 from edgetrain.federated.privacy.audience import describe_api_audience
-from edgetrain.federated.privacy.site_names import anonymize_manifest
+from edgetrain.federated.privacy.site_names import anonymize_manifest, anonymize_promotion
 from tests.helpers.api.gateway import Api
 from tests.helpers.fakes.api import detector
 from tests.helpers.fakes.devices import API, Deployment
@@ -54,6 +54,21 @@ def test_which_routes_name_the_sites(api: Api, claims: dict[str, str], sees: boo
     assert named == (naming if sees else [])
     assert answers[naming[0]].json["lineage"] == (LINEAGE if sees else {"run_id": "monday", "site_count": 2})
     assert api.ask("GET", "/models/objects/1/download?file=manifest.json", claims=claims).status == 404
+
+
+@pytest.mark.parametrize(
+    ("stored", "shown"),
+    [
+        (  # as release 0.7 has stored it
+            {"audience": "Version 1 was trained at the sites cleveland, zurich. While it is live, all can query it."},
+            "Version 1 was trained at sites. While it is live, all can query it.",
+        ),
+        ({"audience": "It comes from zurich.", "anonymous_audience": "It comes from sites."}, "It comes from sites."),
+    ],
+)
+def test_a_stored_audience_loses_its_sites_whatever_its_wording(stored: dict[str, str], shown: str) -> None:
+    promotion = anonymize_promotion(RunPromotion(is_promoted=True, why="it is the first", **stored))
+    assert promotion.model_dump() == {"is_promoted": True, "why": "it is the first", "audience": shown}
 
 
 def test_the_signed_bytes_never_change() -> None:

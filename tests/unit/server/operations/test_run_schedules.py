@@ -9,12 +9,14 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.common import row_keys
-from edgetrain.contracts import CheckIn, DeviceRow, ScoredModel, TrainingInput, TrainingOutcome, TrainingRecord
+from edgetrain.contracts import CheckIn, DeviceRow, Refusal, ScoredModel, TrainingInput, TrainingOutcome, TrainingRecord
 from edgetrain.contracts.schedules import Appointment
-from edgetrain.errors import TransientError
+from edgetrain.contracts.sites.answers import REFUSALS, SiteOutcome, SiteResult
+from edgetrain.errors import QuorumNotReached, TransientError
 from edgetrain.server.comparison import measuring
 from edgetrain.server.operations.run_schedules import run_schedules
 from edgetrain.server.operations.schedules.services import CentralServices
+from edgetrain.server.rounds.shared import require_quorum
 from edgetrain.server.state.central.jobs import JobUsage
 from edgetrain.server.state.current_task import read_index
 from edgetrain.server.state.live_version import choose_base
@@ -139,6 +141,19 @@ def test_a_run_that_another_budget_refuses_spends_no_epsilon(cloud, has_started)
         cloud.start()
     refused = cloud.end("FAILED", "PrivacyBudgetSpent", "no room")
     assert (refused.outcome, refused.epsilon) == ("budget_spent", 0)
+
+
+@pytest.mark.parametrize(("code", "outcome"), [("budget", "budget_spent"), ("rate", "failed")])
+def test_a_sites_spent_budget_is_told_from_other_refusals_whatever_their_wording(cloud, monkeypatch, code, outcome):
+    monkeypatch.setitem(REFUSALS, code, "no more of that")
+    error, message = SiteOutcome(site="north", result=SiteResult(refusal=code)).failure
+    refusal = Refusal(run_id="any", round=1, client="north", error=error, message=message, kind="site")
+    with pytest.raises(QuorumNotReached) as failure:
+        require_quorum(0, [refusal], 1, 1)
+    cloud.set(PRIVATE, total_epsilon=1)
+    cloud.tick()
+    cloud.start()
+    assert cloud.end("FAILED", "QuorumNotReached", str(failure.value)).outcome == outcome
 
 
 @pytest.mark.parametrize(("obstacle", "attention"), [(None, []), ("needs_person", [True]), ("failed", [True])])

@@ -11,7 +11,16 @@ from edgetrain import keys, limits
 from edgetrain.common import row_keys
 from edgetrain.contracts import DeviceRow
 from edgetrain.contracts.devices import StagePlan
-from edgetrain.contracts.drift import ENDPOINT, Attention, Drift, HistogramDifference, ReceivedCounts, Reference, Steps
+from edgetrain.contracts.drift import (
+    ENDPOINT,
+    Attention,
+    Drift,
+    DriftPoint,
+    HistogramDifference,
+    ReceivedCounts,
+    Reference,
+    Steps,
+)
 from edgetrain.errors import DataInvalid, DataNotFound, DeviceNotFound, TransientError
 from edgetrain.federated.fleet.drift_words import describe_drift
 from edgetrain.sdk.fleet.devices import accept_drift, list_devices
@@ -203,6 +212,20 @@ def test_an_erased_device_leaves_the_chart_and_the_findings(changed):
     changed.tick()
     assert "Device b" not in str(changed.cloud.table.rows)
     assert [one.sources for one in changed.store.list_drift("objects", 1)] == [3, 2]
+
+
+@pytest.mark.parametrize("is_earlier", [False, True])
+def test_erasing_the_only_device_deletes_the_judgement_that_names_it(fleet, monkeypatch, is_earlier):
+    if is_earlier:  # release 0.7 has its name only in this sentence
+        fields = {"summary": "Device a is steady, over 500 answers.", "only_device": None}
+        monkeypatch.setattr(signals, "DriftPoint", lambda **point: DriftPoint(**point | fields))
+    else:
+        monkeypatch.setattr(signals, "describe_fleet", lambda *_: "All is well at a.")
+    fleet.play_day(0)
+    fleet.store.erase("id-b", "objects", [1])
+    assert [point.devices for point in fleet.store.list_drift("objects", 1)] == [()]
+    fleet.store.erase("id-a", "objects", [1])
+    assert fleet.store.list_drift("objects", 1) == []
 
 
 def test_one_tasks_error_stops_no_other(fleet):

@@ -20,6 +20,7 @@ from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.errors import InvalidRunInput, ModelNotFound, RunInputDiffers
 from edgetrain.federated.weights import decode
 from edgetrain.inputs import Windows
+from edgetrain.models.evaluation.evaluations import describe_run_evaluation, join_evaluations
 from edgetrain.sdk.privacy.budgets import read_privacy
 from edgetrain.sdk.privacy.evaluations import warn_of_evaluation
 from edgetrain.sdk.runs import comparing
@@ -154,6 +155,12 @@ def test_devices_get_the_weights_in_the_new_order_or_else_the_versions_own_progr
     reordered, moved = start("bac")
     assert removed.program_id == read_run_record(trained.stores.runs, RUN).program_id
     assert removed.measured_as.caveats == (OWN_TEST_SET,)
+    reworded = removed.measured_as.model_copy(update={"caveats": ("Its test set is another one.",)})
+    reported = ReportedRound(round=1, metrics={"accuracy": 0.5}, examples=40, sites=(), clients=(), spread={})
+    own_test = describe_run_evaluation(removed.model_copy(update={"measured_as": reworded}), SPEC, reported)
+    usual_test = describe_run_evaluation(reordered, SPEC, reported)
+    assert join_evaluations(usual_test, usual_test).comparison.is_same_data
+    assert not join_evaluations(usual_test, own_test).comparison.is_same_data
     assert reordered.program_id == "bac"
     assert np.array_equal(moved, own[[1, 0, 2]])
 
