@@ -229,6 +229,8 @@ class RegisteredModel(Contract):
     version: int
     is_good_enough: bool
     why: str
+    #: True if it is good enough, but its schedule promotes it only after the last stage of its roll-out.
+    awaits_stages: bool = Field(default=False, exclude_if=lambda awaits: not awaits)
 
 
 class PromoteModelRequest(Contract):
@@ -261,6 +263,8 @@ class RejectModelRequest(Contract):
     training_id: Identifier
     version: int
     why: str
+    #: The reply of the state before. The state machines of earlier releases do not pass it on.
+    decision: RegisteredModel | Promotion | None = None
 
 
 class FailTrainingRequest(Contract):

@@ -38,6 +38,11 @@ def anonymize_earlier_audience(audience: str | None) -> str | None:
     return re.sub(EARLIER_SITE_NAMES, "was trained at sites", audience)
 
 
+def is_earlier_postponement(why: str) -> bool:
+    """Return whether a request to RejectModel that has no `decision` is for a version that only awaits its stages."""
+    return why.startswith("its schedule promotes it after the last stage of its roll-out")
+
+
 def is_earlier_summary_about(summary: str, device: str) -> bool:
     """Return whether the summary of a judgement of drift that has no `only_device` is about this device."""
     return summary.startswith(f"Device {device} ")

@@ -108,7 +108,10 @@ class CentralWorkflow(Construct):
             {**TRAINING, "task": "$.task", "version": "$.version"},
         )
         reject = create_invoke_state(
-            self, "RejectModel", functions.reject_model, {**TRAINING, "version": "$.version", "why": "$.why"}
+            self,
+            "RejectModel",
+            functions.reject_model,
+            {**TRAINING, "version": "$.version", "why": "$.why", "decision": "$"},
         )
         report = self._write_report()
         fail = self._fail_training(report)

@@ -2,24 +2,23 @@
 
 import time
 from datetime import UTC, datetime
-from typing import Any, Final, Literal
+from typing import Any, Literal
 
 from edgetrain import keys
 from edgetrain.contracts import (
     FailTrainingRequest,
+    RegisteredModel,
     RejectModelRequest,
     RunFailure,
     TrainingOutcome,
     TrainingRecord,
     TrainingRequest,
 )
+from edgetrain.contracts.earlier_wordings import is_earlier_postponement
 from edgetrain.ids import is_id, run_id_from
 from edgetrain.server.rounds.shared import Clock, RoundStores
 from edgetrain.server.state.causes import failure_of
 from edgetrain.storage.base import find_record, write_record
-
-#: Begins the reason of a training whose version is good enough, but not live yet.
-AWAITS_STAGES: Final = "its schedule promotes it after the last stage of its roll-out"
 
 
 def training_id_of(execution_name: str, execution_input: Any) -> str:
@@ -54,9 +53,15 @@ def reject_model(stores: RoundStores, request: RejectModelRequest, *, clock: Clo
     """Reject a version: it stays in the registry, and the live version stays live."""
     was_promoted = stores.runs.find(keys.training_file(request.training_id, keys.PROMOTION_FILE)) is not None
     end_training(stores, request.training_id, "REJECTED", request.why, clock, version=request.version)
-    if not request.why.startswith(AWAITS_STAGES):
+    if not _awaits_stages(request):  # such a version is only postponed
         stores.measures.add("RejectModelRejected", reason="EndpointFailed" if was_promoted else "WorseThanLive")
     return TrainingRequest(training_id=request.training_id)
+
+
+def _awaits_stages(request: RejectModelRequest) -> bool:
+    if request.decision is None:  # the execution began before an upgrade
+        return is_earlier_postponement(request.why)
+    return isinstance(request.decision, RegisteredModel) and request.decision.awaits_stages
 
 
 def fail_training(stores: RoundStores, request: FailTrainingRequest, *, clock: Clock = time.time) -> RunFailure:

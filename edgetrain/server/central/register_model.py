@@ -22,7 +22,6 @@ from edgetrain.contracts.tasks import Thresholds
 from edgetrain.federated.privacy.budgets import INSTEAD_OF_CENTRAL, refuse_without_privacy
 from edgetrain.models.evaluation.kept_thresholds import make_threshold_lineage, set_thresholds
 from edgetrain.models.inference.raw_inputs import complete_spec, name_reference_columns
-from edgetrain.server.central.ending import AWAITS_STAGES
 from edgetrain.server.central.trained import read_training, unpacked
 from edgetrain.server.comparison.decision import add_promotion_command
 from edgetrain.server.rounds.shared import Clock, RoundStores
@@ -72,17 +71,20 @@ def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Cloc
     goes_live = scored.is_good_enough
     why = scored.why
     terms = training.input.release_terms
+    awaits_stages = False
     if scored.needs_person:
         why = add_promotion_command(why, training.task, version)
-    elif goes_live and terms is not None and terms.has_stages:  # its schedule promotes it after the last stage
+    elif goes_live and terms is not None and terms.has_stages:
         goes_live = False
-        why = f"{AWAITS_STAGES}. Its {why}"
+        awaits_stages = True
+        why = f"its schedule promotes it after the last stage of its roll-out. Its {why}"
     return RegisteredModel(
         training_id=training.training_id,
         task=training.task,
         version=version,
         is_good_enough=goes_live,
         why=why,
+        awaits_stages=awaits_stages,
     )
 
 

@@ -22,10 +22,10 @@ from edgetrain.common.text.names import listed
 from edgetrain.contracts import DataIndex, Manifest, TaskSpec
 from edgetrain.federated import weights
 from edgetrain.inputs.declarations import find_encoding_settings
-from edgetrain.inputs.tables.columns import UNMARKED_GAPS
 from edgetrain.inputs.tables.matching import match_classes, match_inputs
 from edgetrain.models.evaluation.lacking_classes import describe_unanswered
 from edgetrain.models.runtime.frozen import Measured, measure
+from edgetrain.notes import has_code
 from edgetrain.storage.base import ObjectStore, read_verified
 
 
@@ -112,7 +112,7 @@ def convert_inputs(model_spec: TaskSpec, test_spec: TaskSpec, x: Array, import_n
         )
     # An empty cell that the import has filled with the mean cannot be told from that value.
     # Only its notes say whether there were any.
-    has_unmarked_gaps = any(UNMARKED_GAPS in note for note in import_notes)
+    has_unmarked_gaps = any(has_code(note, "unmarked_gaps") for note in import_notes)
     for doubt in columns.inexact:
         applies = has_unmarked_gaps or not doubt.needs_unmarked_gaps
         if applies and doubt.find_rows(x).any():
@@ -162,7 +162,7 @@ def measure_version(
         if chosen is not None:
             model_spec = model_spec.with_thresholds(choose_thresholds(model_spec, chosen))
         is_scaled = may_scale and test_spec.kind == "detection" and model_spec.x.size < test_spec.x.size
-        inputs = x if is_scaled else convert_inputs(model_spec, test_spec, x, index.notes)
+        inputs = x if is_scaled else convert_inputs(model_spec, test_spec, x, index.read_notes())
         if test_spec.masked and model_spec.x != test_spec.x:  # padding masks are computed from inputs of `test_spec`
             raise NotComparable("its padding is in other inputs")
         if test_spec.own_metrics or test_spec.masked:

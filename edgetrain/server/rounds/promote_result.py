@@ -54,7 +54,13 @@ def promote_result(stores: RoundStores, promotions: Promotions, request: Promote
         if isinstance(promotion, Evaluation):
             return published.model_copy(update={"evaluation": {**promotion.input, "run_id": promotion.run_id}})
         if promotion.is_promoted:
-            remarks = {"audience": describe_api_audience(manifest), "warning": warn_beside_verdict(manifest)}
+            audience = describe_api_audience(manifest)
+            anonymous_audience = describe_api_audience(manifest, names_sites=False)
+            remarks = {
+                "audience": audience,
+                "anonymous_audience": None if anonymous_audience == audience else anonymous_audience,
+                "warning": warn_beside_verdict(manifest),
+            }
             promotion = promotion.model_copy(update=remarks)
         ended = {"status": "SUCCEEDED", "promotion": promotion, "error": None, "cause": None}
         # A second call may have decided meanwhile, and the first decision stays.

@@ -9,11 +9,11 @@ from edgetrain import keys
 from edgetrain.cli import confirming
 from edgetrain.contracts import TABLE_COLUMNS, Manifest, TensorSpec
 from edgetrain.errors import UsageError
-from edgetrain.inputs.tables.columns import UNMARKED_GAPS
 from edgetrain.models.evaluation.comparison import compare_versions, warn_about
 from edgetrain.models.evaluation.interface_changes import describe_change
 from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.runtime.frozen import measure
+from edgetrain.notes import Note
 from edgetrain.sdk.runs.evaluating import evaluate_versions
 from edgetrain.server.comparison.facts import Scores
 from edgetrain.server.comparison.gate import decide_going_live
@@ -107,7 +107,7 @@ def test_stored_rows_are_converted_only_if_they_are_exact():
     with pytest.raises(NotComparable, match="category A of Line"):
         convert_inputs(old, new, x, ())
     with pytest.raises(NotComparable, match="gaps in Heat"):
-        convert_inputs(old, new, x[:2], [f"Gaps in Heat {UNMARKED_GAPS}"])
+        convert_inputs(old, new, x[:2], [Note("Some heats got the mean", "unmarked_gaps")])
     with pytest.raises(NotComparable, match="column Line was removed"):
         convert_inputs(old, make_spec(HEAT), x[:, 2:], ())
 

@@ -214,6 +214,24 @@ def test_a_version_that_fails_its_test_is_rejected(central, models):
     assert measure.reason == "EndpointFailed"
 
 
+@pytest.mark.parametrize(
+    ("why", "awaits_stages", "reasons"),
+    [
+        ("it has to wait", True, []),
+        ("it is worse", False, ["WorseThanLive"]),
+        # An execution of release 0.7 passes on only the sentence.
+        ("its schedule promotes it after the last stage of its roll-out. Its accuracy is 0.9", None, []),
+        ("it is worse", None, ["WorseThanLive"]),
+    ],
+)
+def test_a_version_that_awaits_its_stages_is_not_counted_as_rejected(central, why, awaits_stages, reasons):
+    request = {"training_id": "first", "version": 1, "why": why}
+    if awaits_stages is not None:
+        request["decision"] = {**request, "task": "digits", "is_good_enough": False, "awaits_stages": awaits_stages}
+    reject_model(central.stores, RejectModelRequest.model_validate(request))
+    assert [measure.reason for measure in central.stores.measures.take()] == reasons
+
+
 def test_an_event_that_comes_late_brings_no_earlier_version_back(central, models):
     for name in ("first", "second"):
         trained(central, models["trained"], name)
@@ -297,3 +315,4 @@ def test_a_schedules_training_goes_live_only_on_its_terms(central, models, terms
     version = registered(central, "second")
     assert version.is_good_enough == is_promoted
     assert words in version.why
+    assert version.awaits_stages == ("has_stages" in terms)

@@ -68,6 +68,16 @@ def published(federation, monkeypatch):
     return federation
 
 
+def test_a_promotion_stores_its_audience_also_without_the_names_of_sites(published):
+    key = keys.model_file("toy", 1, keys.MANIFEST_FILE)
+    manifest = read_record(published.stores.models, key, Manifest)
+    at_sites = manifest.model_copy(update={"lineage": manifest.lineage | {"sites": "north,south"}})
+    published.stores.models.put(key, at_sites.model_dump_json().encode())
+    decided, _ = promote(published)
+    assert decided.audience.startswith("Version 1 was trained at the sites north, south. While it is live")
+    assert decided.anonymous_audience.startswith("Version 1 was trained at sites. While it is live")
+
+
 def test_the_first_version_is_promoted_once(published):
     decided, live = promote(published)
     assert (decided.is_promoted, decided.audience, decided.warning, live) == (True, None, None, 1)
