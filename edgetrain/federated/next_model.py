@@ -1,5 +1,11 @@
-"""Compute the next global model from a round's sums, chunk by chunk:
-the strategy gets each chunk with its part of the strategy's state.
+"""Compute the next global model from a round's partial sums.
+
+CloseRound calls `make_next_model`. To bound its memory, it works on one chunk of the parameters at a time: it adds the
+tiles' sums for that chunk, passes them to the strategy with the same chunk of the model and of the strategy's state,
+and writes out the results.
+
+Moving means and variances are too large for the int64 sums. They arrive in two parts, as *rests* in their usual places
+and as *wholes* at the end of each partial sum, and are joined here (`sums/large_numbers.py`).
 """
 
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -72,10 +78,17 @@ def make_next_model(
             or the arrays of the state do not match the strategy's.
     """
     parameters = sum(spec.size for spec in specs)
-    partials, dtype = ([ConcatenatedSource(partials)], "<f8") if ranges else (partials, "<i8")
-    divisor, fraction_bits = (1, 0) if ranges else (weight, number_format.fraction_bits)
-    parts, block_size = _plan_chunks(specs, strategy)
-    longest = max((stop - start for start, stop in parts), default=0)
+    if ranges:  # a robust rule's result is the change itself, in float64, so nothing is left to divide by
+        partials = [ConcatenatedSource(partials)]
+        dtype = "<f8"
+        divisor = 1
+        fraction_bits = 0
+    else:
+        dtype = "<i8"
+        divisor = weight
+        fraction_bits = number_format.fraction_bits
+    chunks, block_size = _plan_chunks(specs, strategy)
+    longest = max((stop - start for start, stop in chunks), default=0)
     state_arrays = StateArrays(strategy, parameters, longest, state, write_state or {})
     wholes = np.zeros(count_wanted_parameters(specs, statistics), np.int64)
     sizes = {8 * parameters, 8 * (parameters + len(wholes))}  # partial sums of earlier versions have no wholes
@@ -91,7 +104,8 @@ def make_next_model(
     reader = ParameterReader(base, header, specs)
     write(encode_header(specs))
     params = np.empty(longest, np.float32)
-    total, addend = (np.empty(len(params), dtype) for _ in range(2))
+    total = np.empty(len(params), dtype)
+    addend = np.empty(len(params), dtype)
     # The position of each statistic's first number among the wholes, minus its position among all parameters.
     shifts = {
         name: among_wholes.start - place.start
@@ -109,6 +123,7 @@ def make_next_model(
 
     @cache
     def compute_group_mean(group: str) -> npt.NDArray[np.float64]:
+        """Return the mean of what the clients sent in an auxiliary tensor, which any chunk may need whole."""
         name = group + AUXILIARY + ONLY
         place = dict(locate_tensors(specs, 0, parameters))[name]
         shape = next(spec.shape for spec in specs if spec.name == name)
@@ -120,7 +135,7 @@ def make_next_model(
     def make_sums(name: str, values: npt.NDArray[Any]) -> Sums:
         return Sums(values, divisor, fraction_bits, name, round_number, share, compute_group_mean, shapes.get(name, ()))
 
-    for start, stop in parts:
+    for start, stop in chunks:
         count = stop - start
         reader.read(start, params[:count])
         _add_partial_sums(partials, start, total[:count], addend[:count])
@@ -136,7 +151,8 @@ def make_next_model(
                         params[block],
                         make_sums(name, join_rests_and_wholes(total[block], block_wholes, number_format)),
                     )
-                    total[block] += block_wholes * count_steps_per_unit(number_format)  # the source of the state
+                    # The strategy's parameters are ignored for this block, but it still computes its state from these.
+                    total[block] += block_wholes * count_steps_per_unit(number_format)
                 next_params, next_state = strategy.apply(
                     params[block], state_arrays.get_block(block), make_sums(name, total[block])
                 )
@@ -147,9 +163,7 @@ def make_next_model(
 
 
 def _plan_chunks(specs: Sequence[TensorSpec], strategy: Strategy) -> tuple[list[tuple[int, int]], int]:
-    """Return the ranges of parameters to load at once, and the largest number of parameters that the strategy
-    gets in one call.
-    """
+    """Return the ranges of parameters to load at once, and the most parameters that the strategy gets in one call."""
     sizes = [spec.size for spec in specs if spec.size]
     if takes_whole_tensors(strategy):
         return list(pairwise(accumulate(sizes, initial=0))), max(sizes, default=1)
@@ -170,8 +184,9 @@ def _add_partial_sums(
 
 
 def _average_statistic(strategy: Strategy, values: Float32, sums: Sums) -> Float32:
-    """Return the next values of a moving mean or variance, or of an auxiliary tensor:
-    by the plain mean, or by `apply_further`.
+    """Return the next values of a moving mean or variance, or of an auxiliary tensor.
+
+    They move by the plain mean of the clients' changes, unless the strategy has its own rule for auxiliary tensors.
     """
     if AUXILIARY in sums.tensor and isinstance(strategy, WithAuxiliary):
         return strategy.apply_further(values.copy(), sums)

@@ -62,12 +62,15 @@ RULES: Final[dict[str, type[Any]]] = {
 
 
 def get_strategy(settings: StrategySettings, server_learning_rate: float | None = None, code: bytes = b"") -> Strategy:
-    """Return the strategy that the run's input names. `code` is the source of a user's own strategy.
+    """Return the strategy that the run's input names.
 
-    `server_learning_rate` is the round's rate, if a schedule changes the input's.
+    Args:
+        settings: the `strategy` of the run's input.
+        server_learning_rate: the round's rate, if a schedule changes the one in `settings`.
+        code: the source of a user's own strategy.
 
     Raises:
-        StrategyInvalid: `code` does not define one.
+        StrategyInvalid: `code` does not define a strategy.
     """
     rate = settings.server_learning_rate if server_learning_rate is None else server_learning_rate
     if settings.name == CUSTOM_STRATEGY:

@@ -65,14 +65,14 @@ class Strategy(Protocol):
 
 @runtime_checkable
 class WithAuxiliary(Protocol):
-    """A strategy that decides about the next values of its auxiliary tensors.
-    Otherwise they move by the mean of what was sent.
+    """A strategy that computes the next values of its auxiliary tensors itself.
+
+    Auxiliary tensors travel with the weights, but are not part of the model; SCAFFOLD's control variates are an
+    example. Without this method, they move by the mean of the changes that the clients sent.
     """
 
     def apply_further(self, values: npt.NDArray[np.float32], sums: Sums) -> npt.NDArray[np.float32]:
-        """Return the next values of a part of an auxiliary tensor,
-        from the sums of the changes that the clients have sent.
-        """
+        """Return the next values of a part of an auxiliary tensor, from the sums of the clients' changes."""
         ...
 
 

@@ -1,9 +1,15 @@
-"""The exact sum of a tile's updates (docs/adr/0003). `edgetrain.federated.next_model` continues with it.
+"""Check updates, and sum them exactly (docs/adr/0003).
 
-A client contributes q = rint_half_even(n d 2^f) to every parameter, added in int64 modulo 2^64. Working memory is a few
-chunks, independent of the model's size and the number of updates: the outer loop goes over chunks of the parameters,
-the inner one over the updates, each read by ranges, some of them ahead.
-Parameters are numbered across all tensors in the global model's order.
+AggregateTile calls `sum_updates` for its *tile*, its share of a round's updates, and `edgetrain.federated.next_model`
+continues with the result.
+
+Floating-point sums depend on their order, so the sum is in fixed point. A client with n examples, whose training
+changed a parameter by d, contributes the integer q = rint_half_even(n d 2^f), where f is the round's number of fraction
+bits. These integers are added in int64, modulo 2^64.
+
+Working memory is a few chunks, whatever the model's size and the number of updates: the outer loop goes over chunks of
+the parameters, and the inner one reads that chunk of each update. Parameters are numbered across all tensors in the
+global model's order.
 """
 
 from collections import deque
@@ -72,7 +78,10 @@ class Update:
 
 @dataclass(frozen=True)
 class TileSum:
-    """The result of a sum. `weight` is M over the accepted updates, or their number for uniform weighting."""
+    """What became of a tile's updates.
+
+    `weight` is the divisor of their mean: the accepted updates' examples, or their number for uniform weighting.
+    """
 
     weight: int
     examples: int
@@ -124,7 +133,11 @@ class UpdateRules:
 
 
 def add_scaled(delta: Float32, scale: np.float64, bound: float, total: Int64, scratch: Float64) -> bool:
-    """Compute `total += rint(delta * scale) + MAGIC_BITS`. Returns False as soon as an element is out of bounds."""
+    """Compute `total += rint(delta * scale) + MAGIC_BITS`, or return False as soon as an element is out of bounds.
+
+    Adding `MAGIC` and reading the bits as int64 rounds and converts in one operation. The caller subtracts the surplus
+    `MAGIC_BITS` once for all updates.
+    """
     for start in range(0, len(delta), BLOCK):
         block = delta[start : start + BLOCK]
         if not is_within_bound(block, bound):
@@ -148,26 +161,32 @@ def sum_updates(
 ) -> TileSum:
     """Write the weighted fixed-point sum of the valid updates to `sink`.
 
-    Return its weight, its examples, and who was accepted or refused.
+    The sum is raw little-endian int64, in the model's order. Normalisation statistics (moving means and variances) can
+    be too large for that, so they are split (`large_numbers`): their remainders are in their places, and their
+    quotients follow at the end.
 
-    The sum is raw little-endian int64, in the model's order.
-    Normalisation statistics (moving means and variances) can be too large for that,
-    so they are split (`large_numbers`): their remainders are in their places, and their quotients follow at the end.
+    Invalid updates are rare, so the values are usually checked while they are summed. If one is invalid, all updates
+    are checked in a second pass, and the valid ones are summed in a third. If the norm has a limit, the checking pass
+    comes first, because a norm is known only at the end of an update. The same applies if there are normalisation
+    statistics. Which updates are refused depends only on their bytes.
 
-    If an update turns out invalid during the sum, all updates are checked in one pass,
-    and summed again without the invalid ones:
-    an update is read three times at most.
-    With a limit of the norm that pass comes first, because a norm is only known at the end of an update: two reads.
-    The same applies if there are normalisation statistics. Which updates are refused depends only on their bytes.
+    Args:
+        updates: the tile's updates.
+        rules: what they are checked against, and how they are read.
+        weighting: whether an update is weighted by its examples, or all count alike.
+        sink: receives the sum.
+        ahead: how many chunks, and how many headers, are read in advance. Use 0 if reading does not wait, as with
+            files.
+        add: may be a faster function that computes the same bits as `add_scaled`.
 
-    `ahead` chunks and as many headers are read while another chunk is summed: 0 if reading does not wait,
-    as with files. `add` may be a faster function that computes the same bits.
+    Returns:
+        The sum's weight and examples, and which updates were accepted and refused.
     """
     opened, refused = _admit_updates(updates, rules, weighting, max(1, ahead))
     norms: list[float] = []
-    checked = rules.max_norm is not None or bool(rules.statistics)
-    if checked or not _write_sum(opened, rules, sink, ahead, add):
-        if not checked:
+    must_check_first = rules.max_norm is not None or bool(rules.statistics)
+    if must_check_first or not _write_sum(opened, rules, sink, ahead, add):
+        if not must_check_first:
             sink.restart()
         opened, norms = _select_valid(opened, refused, rules, ahead)
         if not _write_sum(opened, rules, sink, ahead, add):
@@ -194,13 +213,13 @@ def check_update(update: Update, rules: UpdateRules) -> None:
 def open_valid_updates(
     updates: Sequence[Update], rules: UpdateRules, ahead: int = 0
 ) -> tuple[dict[str, Reader], list[UpdateRefused]]:
-    """Read all updates once.
+    """Read and check all updates once, as `sum_updates` would.
 
-    Returns the valid ones by client, to be read again, and refuses those that `sum_updates` would refuse.
+    Returns a reader for each valid update, by client, and the errors of the others.
     """
     opened, refused = _admit_updates(updates, rules, "uniform", max(1, ahead))
-    good, _ = _select_valid(opened, refused, rules, ahead)
-    return {entry.update.client: entry.reader for entry in good}, refused
+    valid, _ = _select_valid(opened, refused, rules, ahead)
+    return {entry.update.client: entry.reader for entry in valid}, refused
 
 
 @dataclass(frozen=True, slots=True)
@@ -256,14 +275,14 @@ def _admit_updates(
     Return the admitted updates, each with its weight and reader, and the refusals.
     """
 
-    def look(update: Update) -> _OpenedUpdate:
+    def admit(update: Update) -> _OpenedUpdate:
         header = read_header(update.source, client=update.client)
         reader = rules.open_reader(update, header, rules)
         if rules.admit is not None:
             rules.admit(header, update)
         return _OpenedUpdate(update, update.num_examples if weighting == "examples" else 1, reader)
 
-    return open_updates(updates, rules.number_format, look, at_once)
+    return open_updates(updates, rules.number_format, admit, at_once)
 
 
 def open_updates(
@@ -300,15 +319,15 @@ def _select_valid(
 
     Returns the valid ones with their norms, and adds the others' errors to `refused`.
     """
-    good = []
+    valid = []
     norms = []
     for entry in opened:
         try:
             norms.append(entry.check(rules, ahead))
-            good.append(entry)
+            valid.append(entry)
         except UpdateRefused as error:
             refused.append(error)
-    return good, norms
+    return valid, norms
 
 
 def _write_sum(opened: Sequence[_OpenedUpdate], rules: UpdateRules, sink: Sink, ahead: int, add: AddScaled) -> bool:
@@ -334,11 +353,11 @@ def _write_sum(opened: Sequence[_OpenedUpdate], rules: UpdateRules, sink: Sink, 
         for start, stop in split_into_chunks(parameters, chunk):
             sums = total[: stop - start]
             sums[:] = offset
-            large = list(locate_wanted_tensors(specs, statistics, start, stop))
+            statistic_slices = list(locate_wanted_tensors(specs, statistics, start, stop))
             for entry in opened:
                 delta = next(parts)
-                for here, among_wholes in large:
-                    wholes[among_wholes] += entry.weight * split_off_wholes(delta[here], unit)
+                for in_chunk, among_wholes in statistic_slices:
+                    wholes[among_wholes] += entry.weight * split_off_wholes(delta[in_chunk], unit)
                 scale = np.float64(entry.weight * 2.0**number_format.fraction_bits)
                 if not add(delta, scale, bound, sums, scratch):
                     return False

@@ -1,8 +1,9 @@
-"""Combine updates with a robust rule, for a range of the parameters, in bounded memory.
+"""Combine updates with a robust rule, such as the median, in bounded memory.
 
-Every range uses all updates, after each was read completely to find the invalid ones,
-so that all ranges count the same clients. If the rule compares updates, they are read once more.
-`ConcatenatedSource` joins the ranges' results for `make_next_model`.
+A robust rule needs all clients' values of a parameter at once. So AggregateTile divides the work by ranges of the
+parameters, and calls `combine_updates` for each. Every call first reads all updates completely to find the invalid
+ones, so that all ranges count the same clients. If the rule compares updates, as Krum does, they are read once more for
+their distances. `ConcatenatedSource` joins the ranges' results for `make_next_model`.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -33,12 +34,19 @@ WEIGHT_BITS: Final = 20
 def combine_updates(
     updates: Sequence[Update], rules: UpdateRules, rule: Rule, parameters: range, sink: Sink, *, ahead: int = 0
 ) -> tuple[set[str], list[UpdateRefused]]:
-    """Write a robust rule's result for the valid updates and a range of `parameters` to `sink`,
-    as raw little-endian float64.
+    """Write a robust rule's result for a range of the parameters to `sink`, as raw little-endian float64.
 
-    Moving means and variances have the magnitude of the data. So every rule combines them by the median
-    of all valid updates, and ignores them in distances between updates. If no update is valid, the result is all zeros,
-    and the round misses its quorum. `ahead` is the number of chunks to read in advance while updates are checked.
+    Moving means and variances have the magnitude of the data. So every rule combines them by the median of all valid
+    updates, and ignores them in distances between updates. If no update is valid, the result is all zeros, and the
+    round misses its quorum.
+
+    Args:
+        updates: all updates of the round.
+        rules: what they are checked against, and how they are read.
+        rule: the robust rule.
+        parameters: the range to compute, numbered across all tensors.
+        sink: receives the result.
+        ahead: how many chunks are read in advance while updates are checked.
 
     Returns:
         The clients whose updates are valid, and the errors of the others.
@@ -46,26 +54,28 @@ def combine_updates(
     specs = rules.specs
     number_format = rules.number_format
     statistics = rules.statistics
-    good, refused = open_valid_updates(updates, rules, ahead)
-    readers = [good[client] for client in sorted(good)]
+    valid, refused = open_valid_updates(updates, rules, ahead)
+    readers = [valid[client] for client in sorted(valid)]  # so that a tie does not depend on the updates' order
     if not readers:
         for start, stop in split_into_chunks(len(parameters)):
             sink.write(memoryview(bytes(8 * (stop - start))))
-        return set(good), refused
+        return set(valid), refused
     weights = _weigh_updates(readers, specs, number_format, rule, statistics)
     if not statistics:  # updates without a weight need not be read again
         readers = [reader for reader, weight in zip(readers, weights.tolist(), strict=True) if weight]
-    for first, held in _read_ranges(readers, parameters):
-        for name, span in locate_tensors(specs, first, first + held.shape[1]):
+    for first, all_deltas in _read_ranges(readers, parameters):
+        for name, span in locate_tensors(specs, first, first + all_deltas.shape[1]):
             for start, stop in split_into_chunks(span.stop - span.start, BLOCK):
-                deltas = held[:, span.start + start : span.start + stop]
+                deltas = all_deltas[:, span.start + start : span.start + stop]
                 if name in statistics:
                     combined = _compute_median(deltas)
                 else:
-                    chosen = deltas if len(deltas) < len(weights) or weights.all() else deltas[weights > 0]
+                    # The rule gets only the updates with a weight. The others were read if the median needs them.
+                    has_only_weighted = len(deltas) < len(weights) or weights.all()
+                    chosen = deltas if has_only_weighted else deltas[weights > 0]
                     combined = rule.for_tensor(name).combine(chosen, weights, number_format.fraction_bits)
                 sink.write(combined.astype("<f8", copy=False).data.cast("B"))
-    return set(good), refused
+    return set(valid), refused
 
 
 class ConcatenatedSource:
@@ -106,6 +116,7 @@ def _weigh_updates(
             yield deltas
 
     shares = rule.weigh(compute_squared_distances(read_without_statistics(), len(readers), fraction_bits))
+    # An unweighted sum needs bits for the number of updates, the fraction and the bound. The weights get the rest.
     bits_of_sum = (
         (len(readers) - 1).bit_length()
         + fraction_bits
@@ -138,7 +149,7 @@ def _read(reader: Reader, first: int, into: Float32) -> None:
 def _compute_median(deltas: Float32) -> Float64:
     """Return the median of each column.
 
-    A median of 0 is never negative, whichever of the two zeros is in the middle.
+    Adding 0.0 turns -0.0 into 0.0. The two sort as equal, so the result's bits would otherwise depend on their order.
     """
     middle = np.sort(deltas, axis=0).astype(np.float64)
     median: Float64 = (middle[(len(middle) - 1) // 2] + middle[len(middle) // 2]) / 2 + 0.0

@@ -1,4 +1,12 @@
-"""Run a training program in this process: train on a client's examples, and infer."""
+"""Run a training program in this process: train on a client's examples, and infer.
+
+A *training program* is a .tflite file that was compiled from the task's Keras model, so that training needs no
+TensorFlow (ADR 2). This module checks the inputs and runs the loop over the batches. An *engine*, in C or in LiteRT,
+computes each step, and `steps.py` has the equations.
+
+If the model begins with frozen layers, their output, the *features*, is computed separately and cached. The engine then
+trains only the layers after them.
+"""
 
 import math
 import time
@@ -78,10 +86,14 @@ class TrainingProgram:
         threads: int = 1,
         cache: Path | None = None,
     ) -> None:
-        """Load `program`, a .tflite file. Its steps run in C if possible, or in the given `engine`.
+        """Load a program.
 
-        It computes in at most `threads` threads. No result depends on their number.
-        Features in `cache` outlast this process.
+        Args:
+            program: the .tflite file.
+            spec: its `task.json`.
+            engine: the engine for its steps. By default they run in C if possible.
+            threads: the most threads to compute in. No result depends on their number.
+            cache: a folder in which features outlast this process.
 
         Raises:
             ProgramInvalid: it is not a program, or its signatures or its plan do not match `spec`.
@@ -99,6 +111,7 @@ class TrainingProgram:
         #: Positions of the learned weights; the others are statistics.
         self._learned = [i for i, tensor in enumerate(spec.weights) if tensor.name not in spec.statistics]
         self._draws = np.random.default_rng(0)
+        #: The last optimiser's settings, and the optimiser itself, for `_restart_optimizer`.
         self._spare: tuple[object, Optimizer | None] = None, None
 
     @property
@@ -145,17 +158,24 @@ class TrainingProgram:
         round_number: int = 1,  # noqa: ARG002
         scaler: Scaler | None = None,
     ) -> Outcome:
-        """Train from `base` on batches that `rng` shuffles,
-        with the given `settings` (`edgetrain.models.runtime.steps` has the equations).
+        """Train from `base` on shuffled batches of the examples.
 
-        `x` is [examples, ...] and so is each of `y`, as `spec` defines; a weighted program also takes `sample_weight`.
-        A batch smaller than the program's is masked; a larger one is split, and the
-        gradients of its parts are added before the step. The returned loss is the client's own, without FedProx's term.
-        `deadline` is in seconds of `clock`. For `optimizer` see `train_on`.
-        Only a trainer reads `round_number`.
+        A batch smaller than the program's is masked. A larger one is split, and the gradients of its parts are added
+        before the step. The returned loss is the client's own, without FedProx's term. With `example_privacy` the steps
+        are those of DP-SGD (`edgetrain.models.runtime.private_steps`), and nothing depends on `rng`.
 
-        With `example_privacy` the steps are those of `edgetrain.models.runtime.private_steps`,
-        and nothing depends on `rng`. A `scaler` standardises each of their examples, behind the frozen layers.
+        Args:
+            base: the weights to start from, by name.
+            x: the inputs, [examples, ...].
+            y: the targets by name, each [examples, ...]. A weighted program also takes `sample_weight`.
+            settings: the learning rate, batch size, optimiser and so on.
+            rng: shuffles the batches, and draws the numbers of layers such as Dropout.
+            deadline: when to stop between two batches, in seconds of `clock`, or None.
+            optimizer: the optimiser of an earlier training, to continue it. By default a new one is used.
+            correction: a strategy's change to each step, such as a constant that is added to the gradient.
+            clock: returns the time.
+            round_number: unused here. A trainer, which has the same method, reads it.
+            scaler: standardises each example, after the frozen layers.
 
         Raises:
             DataInvalid: the examples or `base` do not match `spec`, or `example_privacy` cannot cover the program.
@@ -192,28 +212,33 @@ class TrainingProgram:
         clock: Callable[[], float] = time.time,
         scaler: Scaler | None = None,
     ) -> Outcome:
-        """Train as `train` does, on planned batches with their own learning rates;
-        of `settings` only those that change a step are used.
+        """Train as `train` does, but on `planned` batches, each with its own learning rate.
 
-        To continue an earlier training, pass its `optimizer` (`optimizer_for`); otherwise a new one is used. `draws`
-        generates random numbers for layers such as Dropout, and chooses the views of images.
+        Of `settings`, only those that change a single step are used. To continue an earlier training, pass its
+        `optimizer` (`optimizer_for`); otherwise a new one is used. `draws` generates random numbers for layers such as
+        Dropout, and chooses the views of images.
 
         Raises:
             DataInvalid, TrainingFailed: see `train`.
         """
-        given = y.get(SAMPLE_WEIGHT)
+        sample_weights = y.get(SAMPLE_WEIGHT)
         y = self._checked(x, y)
-        noisy = self._noisy_gradients(settings, len(x), 1.0 if scaler is None else scaler.gradient_unit)
-        weighting = self._weighting(x, y, given, is_training=True)
-        weigh = None if weighting is None else weighting.of if noisy is None else weighting.of_each
+        noisy_gradients = self._noisy_gradients(settings, len(x), 1.0 if scaler is None else scaler.gradient_unit)
+        weighting = self._weighting(x, y, sample_weights, is_training=True)
+        weigh = None
+        if weighting is not None:
+            weigh = weighting.of if noisy_gradients is None else weighting.of_each
         start = self._checked_weights(base)
         self._engine.set_weights(start)
         rule = self._rule(settings, optimizer or self._restart_optimizer(settings), start, correction or Correction())
-        self._draws = (draws or np.random.default_rng(0)) if noisy is None else secret_draws()
+        if noisy_gradients is None:
+            self._draws = draws or np.random.default_rng(0)
+        else:  # DP-SGD needs draws that cannot be repeated from the round's seed
+            self._draws = secret_draws()
         planned, examples_of = self._examples(x, y, settings, planned)
         is_in_memory = self.spec.features is None and not settings.views
         fetched_rows = MAX_FETCHED_INPUTS // self.spec.x.size if is_in_memory else 0
-        total = 0.0
+        loss_sum = 0.0
         examples = 0
         steps = 0
         stopped = False
@@ -228,24 +253,24 @@ class TrainingProgram:
                     batch = self._scale(batch, scaler)
                 elif self.spec.program_batch < len(rows) <= fetched_rows:
                     batch = batch.fetch()
-                if noisy is None:
+                if noisy_gradients is None:
                     loss = self._engine.step(batch, learning_rate, self._draws)
                     if not math.isfinite(loss):
                         raise TrainingFailed(f"the loss became {loss} in step {steps}: expected a number")
-                    total = total + loss * len(rows)
+                    loss_sum = loss_sum + loss * len(rows)
                     examples = examples + len(rows)
                 else:
-                    self._engine.private_step(batch, noisy, learning_rate, self._draws)
+                    self._engine.private_step(batch, noisy_gradients, learning_rate, self._draws)
                 self._project()
         weights = dict(zip((tensor.name for tensor in self.spec.weights), self._engine.copied_weights(), strict=True))
-        return Outcome(weights, total / examples if examples else None, steps, stopped, self._features.take_notes())
+        return Outcome(weights, loss_sum / examples if examples else None, steps, stopped, self._features.take_notes())
 
     def optimizer_for(self, settings: ClientSettings) -> Optimizer | None:
         """Return the optimiser before its first step, or None for plain SGD."""
         return optimizer_of((self.spec.weights[i].shape for i in self._learned), settings)
 
     def _restart_optimizer(self, settings: ClientSettings) -> Optimizer | None:
-        """Return `optimizer_for`.
+        """Return an optimiser before its first step, or None for plain SGD.
 
         A small model reuses the last one, because making it costs a client as much as a step.
         """
@@ -324,13 +349,12 @@ class TrainingProgram:
         return labels[self.spec.y[0].name], None if weighting is None else weighting.weights
 
     def counted(self, x: Array) -> npt.NDArray[np.bool_] | None:
-        """Return which labels of these examples are not padding, [examples, *steps];
-        None if the model masks nothing.
-        """
+        """Return which labels are not padding, [examples, *steps], or None if the model masks nothing."""
         if not self.spec.masked:
             return None
         seen = self._features.of(x)
         size = self.spec.program_batch
+        # The program takes only full batches, so the last one is filled with copies of the last row.
         batches_of_rows = np.minimum(np.arange(-(-len(x) // size) * size), len(x) - 1).reshape(-1, size)
         arguments = ({signatures.X: seen(rows).astype(np.float32)} for rows in batches_of_rows)
         parts = [one[signatures.COUNTED] > 0 for one in self._interpreters.map(signatures.UNMASKED, arguments)]
@@ -348,8 +372,9 @@ class TrainingProgram:
     def _examples(
         self, x: Array, y: Mapping[str, Array], settings: ClientSettings, planned: Planned
     ) -> tuple[Planned, Callable[[Rows], Part]]:
-        """Return the planned batches as the settings change them,
-        and a function that returns the examples for their rows.
+        """Return the planned batches, and a function that returns the examples for a batch's rows.
+
+        Both include the augmentation of images that the settings ask for: random views, or horizontal flips.
         """
         if settings.views:
             draws = self._draws
@@ -372,6 +397,7 @@ class TrainingProgram:
         seen = self._features.of(x, mirrored=settings.mirror)
         if settings.mirror:
             y = {name: with_mirrored(objects) for name, objects in y.items()}
+            # The flipped copy of row i is row len(x) + i. Each row of a batch is flipped with probability 1/2.
             planned = ((rows + len(x) * self._draws.integers(2, size=len(rows)), rate) for rows, rate in planned)
         return planned, lambda rows: (seen(rows), {name: values.take(rows, 0) for name, values in y.items()})
 
@@ -391,10 +417,13 @@ class TrainingProgram:
     def _rule(
         self, settings: ClientSettings, optimizer: Optimizer | None, start: Sequence[Float32], correction: Correction
     ) -> Rule:
+        """Return how a step turns gradients into new weights. FedProx pulls them towards `start` by default."""
         names = [tensor.name for tensor in self.spec.weights]
-        given = correction.constant or {}
+        by_name = correction.constant or {}
         anchor = start if correction.anchor is None else self._checked_weights(correction.anchor)
-        constants = {i: np.ascontiguousarray(given[names[i]], np.float32) for i in self._learned if names[i] in given}
+        constants = {
+            i: np.ascontiguousarray(by_name[names[i]], np.float32) for i in self._learned if names[i] in by_name
+        }
         decay = settings.of_optimizer["weight_decay"]
         return Rule(self._learned, optimizer, decay, settings.proximal_mu, settings.clip_norm, anchor, constants)
 
@@ -403,11 +432,9 @@ class TrainingProgram:
         if (reason := find_dp_sgd_obstacle(self.spec, settings)) is not None:
             raise DataInvalid(reason)
         privacy = settings.example_privacy
-        return (
-            None
-            if privacy is None
-            else NoisyGradients(privacy, self.spec.weights, count_for_dp_sgd(settings, examples), gradient_unit)
-        )
+        if privacy is None:
+            return None
+        return NoisyGradients(privacy, self.spec.weights, count_for_dp_sgd(settings, examples), gradient_unit)
 
     def _project(self) -> None:
         """Apply the constraints of the weights that have some."""
@@ -420,21 +447,21 @@ class TrainingProgram:
             self._engine.weight(i)[...] = projected[signatures.weight(i)]
 
     def _weighting(
-        self, x: Array, y: Mapping[str, Array], given: Array | None, *, is_training: bool
+        self, x: Array, y: Mapping[str, Array], sample_weights: Array | None, *, is_training: bool
     ) -> Weighting | None:
-        """Return the weights of the labels, or None if the program takes none. `given` are those of the examples."""
+        """Return each label's weight in the loss, from its class and its example; None if the program takes none."""
         spec = self.spec
         if not spec.weighted:
-            if given is not None:
+            if sample_weights is not None:
                 raise DataInvalid(
                     f"the examples have {SAMPLE_WEIGHT}, and task {spec.task!r} was built without: "
                     "expected `weighted = True` in its file"
                 )
             return None
-        if given is not None:
-            _check_array(SAMPLE_WEIGHT, given, (len(x), *spec.steps), None)
+        if sample_weights is not None:
+            _check_array(SAMPLE_WEIGHT, sample_weights, (len(x), *spec.steps), None)
         return weighting_of(
-            y[spec.y[0].name], spec.steps, self.counted(x), spec.class_weight if is_training else None, given
+            y[spec.y[0].name], spec.steps, self.counted(x), spec.class_weight if is_training else None, sample_weights
         )
 
     # --- checks -----------------------------------------------------------------------------------------------
@@ -469,17 +496,23 @@ class TrainingProgram:
 
 
 def _planned(x: Float32, settings: ClientSettings, rng: np.random.Generator) -> Iterator[tuple[Rows, float]]:
-    """Yield a client's batches, all with the same learning rate. `x` is not used before it is checked."""
+    """Yield a client's batches, all with the same learning rate.
+
+    As a generator, it does not touch `x` before `train_on` has checked it.
+    """
     for rows in batches(len(x), settings, rng):
         yield rows, settings.learning_rate
 
 
 def _batch(examples_of: Callable[[Rows], Part], weigh: Callable[[Rows], Float32] | None, rows: Rows) -> Batch:
+    """Return a batch of `rows` that fetches its examples only when the engine asks for a part of it."""
     weights = {} if weigh is None else {SAMPLE_WEIGHT: weigh(rows)}
 
     def part(which: slice) -> Part:
         x, labels = examples_of(rows[which])
-        return x, {**labels, **_rows(weights, which)} if weights else labels
+        if not weights:
+            return x, labels
+        return x, {**labels, **_rows(weights, which)}
 
     return Batch(len(rows), part)
 

@@ -1,4 +1,15 @@
-"""Create a client's update for one round. The same examples give the same file in a function and on a device."""
+"""Create a client's update for one round: the trained weights minus the round's global model.
+
+Lambda functions, devices and sites all call `make_update`, so the same examples give the same file. It trains in one of
+four ways:
+
+- A *learner*, such as boosted trees, takes no steps. Its update is a vector of sums over the examples.
+- A run with `scaling` trains on standardised inputs (`scaled_training.py`).
+- A strategy with a *client side*, such as SCAFFOLD, controls the training itself, and may keep state.
+- Otherwise, the program trains once from the global model.
+
+The difference is then clipped if the run is private, checked against the round's bounds, and encoded.
+"""
 
 import glob
 import secrets
@@ -67,10 +78,13 @@ class TrainedUpdate:
 
 @dataclass(frozen=True)
 class OwnChoices:
-    """A client's own choices: its update's weight in `examples`, `draws` in place of the seed's,
-    and `changed` settings.
+    """What a device or site decides for itself, in place of the round's defaults.
 
-    If the trainer counts its examples itself, `accepted` converts their number into that weight.
+    Attributes:
+        examples: the number of examples by which its update is weighted.
+        draws: the random generator to train with, in place of the one from the round's seed.
+        changed: returns the settings to train with, given those of the round.
+        accepted: converts a trainer's own count of its examples into the update's weight.
     """
 
     examples: int
@@ -94,11 +108,21 @@ def make_update(
     note: Callable[[str], None] = lambda _: None,
     data_id: str = "",
 ) -> TrainedUpdate:
-    """Train from `base`, the round's global model, and return the update. `deadline` is in seconds of `clock`.
+    """Train on a client's examples, and return its update.
 
-    `state` is what the client has kept for the run's strategy, and `code` the source of a user's own.
-    `note` gets sentences that only the owner of the examples may read.
-    `data_id` is their checksum, by which a learner may keep results for the next round.
+    Args:
+        program: the task's training program or trainer.
+        base: the round's global model.
+        x: the examples' inputs.
+        y: their targets by name, with any sample weights.
+        assignment: the client's name, and the round's terms, such as its settings and its privacy.
+        deadline: when to give up, in seconds of `clock`.
+        state: what the client has kept for the run's strategy.
+        code: the source of a user's own strategy.
+        clock: returns the time.
+        choices: what a device or site decides for itself.
+        note: receives warnings that only the owner of the examples may read.
+        data_id: the examples' checksum, by which a learner may keep results for the next round.
 
     Raises:
         DataInvalid: the examples do not match the program.
@@ -111,18 +135,20 @@ def make_update(
         return _make_sums_update(program, base, x, y, assignment, data_id, lambda: clock() > deadline)
     client = assignment.client
     terms = assignment.terms
-    own = choices or OwnChoices(len(x))
-    rng = own.draws
-    examples = own.examples
-    figures: list[dict[str, float] | None] = []
+    own_choices = choices or OwnChoices(len(x))
+    rng = own_choices.draws
+    examples = own_choices.examples
+    # One entry for each training. A strategy's client side may train several times, and the first is reported.
+    train_metrics: list[dict[str, float] | None] = []
 
     def refuse_if_late(outcome: Outcome) -> None:
         if outcome.stopped or clock() > deadline:
             raise UpdateLate(f"the round's deadline passed after {outcome.steps} training steps", client=client)
 
     def run(start: Tensors, settings: ClientSettings, adam: Adam | None, correction: Correction | None) -> Outcome:
+        """Train once from `start`."""
         nonlocal examples, rng
-        settings = own.changed(settings)
+        settings = own_choices.changed(settings)
         if rng is None and _needs_draws(program.spec, settings):
             rng = assignment.draws()
         try:
@@ -141,44 +167,47 @@ def make_update(
         except TrainingFailed as error:
             if terms.privacy is None:
                 raise
-            raise UpdateNotFinite(str(error), client=client) from error  # see `RunInput.quorum_of`
+            # A private run's quorum ignores this refusal, so that one client's data cannot end the run and thereby
+            # show that it took part (`RunInput.quorum_of`).
+            raise UpdateNotFinite(str(error), client=client) from error
         refuse_if_late(outcome)
         if outcome.examples is not None:
-            examples = own.accepted(outcome.examples)
-        figures.append(
-            outcome.train_metrics if terms.privacy is None and terms.settings.example_privacy is None else None
-        )
+            examples = own_choices.accepted(outcome.examples)
+        is_private = terms.privacy is not None or terms.settings.example_privacy is not None
+        train_metrics.append(None if is_private else outcome.train_metrics)
         is_noised = terms.privacy is not None and program.spec.trainer is not None
-        for sentence in (*outcome.notes, *(_unchanged(start, outcome.weights) if is_noised else ())):
+        for sentence in (*outcome.notes, *(_describe_unchanged_weights(start, outcome.weights) if is_noised else ())):
             note(sentence)
         return outcome
 
     _check_auxiliary(program.spec, terms, base)
     if terms.settings.scaling is not None:
-        settings = own.changed(terms.settings)
+        settings = own_choices.changed(terms.settings)
         change = compute_scaled_change(program, base, x, y, settings, terms.round, deadline=deadline, clock=clock)
         refuse_if_late(change)
         for sentence in change.notes:
             note(sentence)
-        return _encoded(program.spec, assignment, change.weights, examples, None)
+        return _encode_update(program.spec, assignment, change.weights, examples, None)
     client_side = create_client_side(terms.settings, code)
     if client_side is not None:
-        done = run_client_side(client_side, program.spec, base, assignment, own.examples, state or {}, run)
-        update = _encoded(program.spec, assignment, done.delta, examples, done.loss)
+        result = run_client_side(client_side, program.spec, base, assignment, own_choices.examples, state or {}, run)
+        update = _encode_update(program.spec, assignment, result.delta, examples, result.loss)
         # A user's strategy may reuse the arrays that it returns for the next client, so its file is copied.
         return replace(
-            update, file=update.body if code else update.file, state=done.state, train_metrics=next(iter(figures), None)
+            update,
+            file=update.body if code else update.file,
+            state=result.state,
+            train_metrics=next(iter(train_metrics), None),
         )
     outcome = run(base, terms.settings, None, None)
+    # Subtract in place, to save one copy of the model.
     delta = {name: np.subtract(outcome.weights[name], value, out=outcome.weights[name]) for name, value in base.items()}
-    update = _encoded(program.spec, assignment, delta, examples, outcome.loss)
-    return update if figures[0] is None else replace(update, train_metrics=figures[0])
+    update = _encode_update(program.spec, assignment, delta, examples, outcome.loss)
+    return update if train_metrics[0] is None else replace(update, train_metrics=train_metrics[0])
 
 
 def _needs_draws(spec: TaskSpec, settings: ClientSettings) -> bool:
-    """Return whether a training may draw random numbers: for its batches, for layers such as Dropout, for images,
-    or in a trainer.
-    """
+    """Return whether a training may draw random numbers: for batches, Dropout, views of images, or in a trainer."""
     return not settings.full_batch or bool(spec.noise or settings.views or settings.mirror) or spec.trainer is not None
 
 
@@ -191,22 +220,24 @@ def _make_sums_update(
     data_id: str,
     is_late: Callable[[], bool],
 ) -> TrainedUpdate:
-    """Return the update of a task with a learner."""
+    """Return the update of a task with a learner: integer sums over the examples, in place of changed weights."""
     terms = assignment.terms
     spec = program.spec
     if terms.learner is None or not isinstance(program, TrainingProgram):
         raise DataInvalid("task.json has a learner: expected a round that names it, and no trainer")
     if terms.privacy is not None or terms.settings.example_privacy is not None:
         raise DataInvalid("the round has differential privacy, which does not cover a learner's sums")
-    found = sum_examples(program, base, as_array(x), y, Step(terms.round, terms.seed), data_id=data_id, is_late=is_late)
-    if found is None:
+    summed = sum_examples(
+        program, base, as_array(x), y, Step(terms.round, terms.seed), data_id=data_id, is_late=is_late
+    )
+    if summed is None:
         raise UpdateLate("the round's deadline passed while the examples were summed", client=assignment.client)
-    check_sums(found.sums, len(x), terms.learner.max_term, client=assignment.client)
-    file = get_update_format(terms).encode({SUMS: found.sums}, spec.exchanged(terms.settings), assignment, len(x))
-    return TrainedUpdate(file, len(x), found.loss)
+    check_sums(summed.sums, len(x), terms.learner.max_term, client=assignment.client)
+    file = get_update_format(terms).encode({SUMS: summed.sums}, spec.exchanged(terms.settings), assignment, len(x))
+    return TrainedUpdate(file, len(x), summed.loss)
 
 
-def _unchanged(start: Tensors, trained: Tensors) -> tuple[str, ...]:
+def _describe_unchanged_weights(start: Tensors, trained: Tensors) -> tuple[str, ...]:
     """Return a note about the weights that a trainer has left as they were, unless it has left all."""
     names = [name for name, values in trained.items() if np.array_equal(values, start[name])]
     if len(names) in (0, len(trained)):
@@ -221,7 +252,10 @@ def _unchanged(start: Tensors, trained: Tensors) -> tuple[str, ...]:
 
 
 def sample_for(terms: RoundTerms, examples: int) -> Rows | None:
-    """Return as many rows as a round accepts from one client, or None for all. Each round draws others."""
+    """Return a random sample of a client's rows if it has more `examples` than the round accepts, or else None.
+
+    Each round draws another sample.
+    """
     if examples <= terms.max_examples:
         return None
     return np.sort(np.random.default_rng([terms.seed, terms.round]).choice(examples, terms.max_examples, replace=False))
@@ -235,42 +269,46 @@ def empty_update(spec: TaskSpec, assignment: Assignment, state: ClientState | No
     zeros = {
         tensor.name: np.zeros(tensor.shape, np.float32) for tensor in spec.exchanged(assignment.terms.settings).weights
     }
-    return replace(_encoded(spec, assignment, zeros, 0, None), state=state or {})
+    return replace(_encode_update(spec, assignment, zeros, 0, None), state=state or {})
 
 
-def _encoded(
+def _encode_update(
     spec: TaskSpec, assignment: Assignment, delta: dict[str, npt.NDArray[np.float32]], examples: int, loss: float | None
 ) -> TrainedUpdate:
     """Protect, check and encode the difference to the global model. The update may share its memory."""
     client = assignment.client
     terms = assignment.terms
-    reported = assignment.get_reported_examples(examples)
-    kept = list_local_statistics(spec, terms.norm_statistics)
-    for name in kept:
+    reported_examples = assignment.get_reported_examples(examples)
+    local_statistics = list_local_statistics(spec, terms.norm_statistics)
+    for name in local_statistics:
         delta[name] = np.zeros_like(delta[name])
     if terms.privacy is not None:
         for name, part in delta.items():  # an infinite update cannot be clipped, and would look finite after the noise
             check_values(name, part, MAX_FLOAT, client=client, advice=spec.rate_advice)
         seed = secrets.token_bytes(32)  # of noise that nobody else may know
-        delta = privatize_update(delta, spec.weights, kept, terms.privacy, terms.number_format, seed)
+        delta = privatize_update(delta, spec.weights, local_statistics, terms.privacy, terms.number_format, seed)
         loss = None
-    _check_bounds(spec, terms, client, delta, reported)
-    file = get_update_format(terms).encode(delta, spec.exchanged(terms.settings), assignment, reported)
+    _check_bounds(spec, terms, client, delta, reported_examples)
+    file = get_update_format(terms).encode(delta, spec.exchanged(terms.settings), assignment, reported_examples)
     return TrainedUpdate(file, examples, loss)
 
 
 def _check_auxiliary(spec: TaskSpec, terms: RoundTerms, base: Tensors) -> None:
-    """Raise `DataInvalid` if the global model has other auxiliary tensors than the terms ask for,
-    or noise would not cover them.
+    """Check that the global model has exactly the auxiliary tensors that the round's strategy exchanges.
+
+    Raises:
+        DataInvalid: it has others, or the round is private: its noise would not cover these tensors.
     """
-    found = {name: values.shape for name, values in base.items() if AUXILIARY in name}
-    wanted = {tensor.name: tensor.shape for tensor in spec.exchanged(terms.settings).weights[len(spec.weights) :]}
-    if found != wanted:
+    shapes = {name: values.shape for name, values in base.items() if AUXILIARY in name}
+    expected_shapes = {
+        tensor.name: tensor.shape for tensor in spec.exchanged(terms.settings).weights[len(spec.weights) :]
+    }
+    if shapes != expected_shapes:
         raise DataInvalid(
-            f"the global model has {len(found)} auxiliary tensors: "
-            f"expected {len(wanted)}, in the shapes of the round's terms"
+            f"the global model has {len(shapes)} auxiliary tensors: "
+            f"expected {len(expected_shapes)}, in the shapes of the round's terms"
         )
-    if wanted and terms.privacy is not None:
+    if expected_shapes and terms.privacy is not None:
         raise DataInvalid("the round has auxiliary tensors, which its privacy does not cover")
 
 

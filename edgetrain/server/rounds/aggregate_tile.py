@@ -1,5 +1,10 @@
-"""AggregateTile: sum one tile of the round's sealed updates exactly,
-or apply a robust rule to the tile's range of parameters.
+"""AggregateTile: sum one tile of the round's updates exactly.
+
+A *tile* is a range of the sealed list of updates. Tiles run in parallel, each writes a partial sum, and CloseRound adds
+these. An update with invalid values is refused here, where it is first read.
+
+A robust rule, such as the median, cannot be computed from partial results. With such a rule, each tile reads all
+updates, and computes the result for its range of the model's parameters (ADR 3).
 """
 
 from collections.abc import Sequence
@@ -81,8 +86,7 @@ def compute_tile(
     sink: Sink,
     code: bytes = b"",
 ) -> TileSum:
-    """Write a tile's partial sum, or its range of a robust rule's result, to `sink`,
-    and return which of its updates were accepted.
+    """Write a tile's partial sum, or its range of a robust rule's result, to `sink`.
 
     Repeating it writes the same bytes and refuses the same updates.
 
@@ -95,6 +99,9 @@ def compute_tile(
         spec: the tensors that an update must have.
         sink: receives the output.
         code: the source of a user's own robust rule, if the run has one.
+
+    Returns:
+        Which of the tile's updates were accepted and refused, and the weight of the accepted ones.
     """
     # Imported late: only sums need the engine in C, and not the start of every function.
     from edgetrain.models.runtime.native.sums import fastest_sums
@@ -112,19 +119,20 @@ def _apply_robust_rule(
 ) -> TileSum:
     """Apply the rule to all updates, on the tile's range of the parameters.
 
-    Return which of the tile's own updates were accepted.
+    Every tile checks all updates, but reports only those in its range of the list, so that each is reported once.
     """
     updates = _open_updates(store, sealed.accepted)
     parameters = sum(spec.size for spec in rules.specs)
+    # The tile gets the same fraction of the parameters as it has of the list of updates.
     start, stop = (index * parameters // len(updates) for index in (tile.start, tile.stop))
-    good, refused = combine_updates(updates, rules, rule, range(start, stop), sink, ahead=store.ahead)
-    own = {update.client: update for update in updates[tile.start : tile.stop]}
-    accepted = tuple(client for client in own if client in good)
+    valid_clients, refused = combine_updates(updates, rules, rule, range(start, stop), sink, ahead=store.ahead)
+    tile_updates = {update.client: update for update in updates[tile.start : tile.stop]}
+    accepted = tuple(client for client in tile_updates if client in valid_clients)
     return TileSum(
         weight=len(accepted),
-        examples=sum(own[client].num_examples for client in accepted),
+        examples=sum(tile_updates[client].num_examples for client in accepted),
         accepted=accepted,
-        refused=tuple(error for error in refused if error.client in own),
+        refused=tuple(error for error in refused if error.client in tile_updates),
     )
 
 
@@ -152,9 +160,7 @@ def _open_updates(store: ObjectStore, receipts: Sequence[Receipt]) -> list[Updat
 def _build_tile_result(
     run: RunRecord, cohort: Cohort, tile: Tile, receipts: Sequence[Receipt], summed: TileSum, written: Written
 ) -> TileResult:
-    """Return a tile's record: where its partial sum is stored, its weight, and which updates were accepted,
-    refused and unclipped.
-    """
+    """Return a tile's record: where its partial sum is stored, its weight, and what became of its updates."""
     kinds = {receipt.client: receipt.kind for receipt in receipts}
     return TileResult(
         tile=tile,

@@ -1,5 +1,7 @@
-"""Choose the round whose model is published when a run's input has `keep: best`,
-and count for its `patience` (docs/adr/0053).
+"""Choose the round whose model is published if a run's input has `keep: best` (docs/adr/0053).
+
+Each round's record names the best round so far, so EvaluateModel only compares the new round with that one. The record
+also counts the rounds without improvement, which end a run that has `patience`.
 """
 
 from collections.abc import Mapping
@@ -59,9 +61,7 @@ def _read_best_round(runs: ObjectStore, run: RunRecord, number: int) -> BestRoun
 
 
 def check_patience_left(runs: ObjectStore, run: RunRecord, row: RunRow) -> None:
-    """Raise `InvalidRunInput` if a run that has succeeded would not use further rounds,
-    because its patience has run out.
-    """
+    """Raise `InvalidRunInput` if a run that has succeeded is given more rounds after its patience has run out."""
     if run.input.patience is None or row.status != "SUCCEEDED":
         return
     best = _read_best_round(runs, run, row.rounds_done)
@@ -75,7 +75,7 @@ def check_patience_left(runs: ObjectStore, run: RunRecord, row: RunRow) -> None:
 
 def read_kept_round(runs: ObjectStore, run: RunRecord, last: int) -> EvaluatedRound:
     """Return the round that the run publishes if it ends after round `last`."""
-    found = read_record(runs, keys.evaluated_round(run.run_id, last), EvaluatedRound)
-    if found.best is None or found.best.round == last:
-        return found
-    return read_record(runs, keys.evaluated_round(run.run_id, found.best.round), EvaluatedRound)
+    evaluated = read_record(runs, keys.evaluated_round(run.run_id, last), EvaluatedRound)
+    if evaluated.best is None or evaluated.best.round == last:
+        return evaluated
+    return read_record(runs, keys.evaluated_round(run.run_id, evaluated.best.round), EvaluatedRound)

@@ -1,5 +1,11 @@
-"""CloseRound: combine the tiles' sums to the next global model, record what it was made from,
-and update the registry of clients.
+"""CloseRound: combine the tiles' partial sums into the next global model.
+
+The step adds the partial sums, removes the masks of secure aggregation, and adds a private run's noise. It passes the
+total to the strategy, or to the task's learner, and stores the resulting model.
+
+The round's record, `closed.json`, lists what the model was made from. It has the SHA-256 of the previous round's
+record, so the records form a chain that `edgetrain verify` can check (ADR 3). Finally, the step notes in the registry
+of clients whether each remote client's update has counted.
 """
 
 import math
@@ -79,6 +85,7 @@ def close_round(
         stores.measures.add("CloseRoundExamples", closed.examples)
         for refusal in closed.refused:
             stores.measures.add("CloseRoundRefused", reason=refusal.error)
+    # Also if the record existed: the earlier attempt may have ended right after writing it.
     _record_device_outcomes(stores, request.run_id, closed)
     return {"updates": len(closed.updates), "examples": closed.examples, "refused": len(closed.refused)}
 
@@ -90,10 +97,10 @@ def _compute_closed_round(
     run, run_sha256 = read_digested(stores.runs, keys.run_record(request.run_id), RunRecord)
     cohort, cohort_sha256 = read_digested(stores.runs, keys.cohort(run.run_id, request.round), Cohort)
     sealed, sealed_sha256 = read_digested(stores.runs, keys.sealed_round(run.run_id, request.round), SealedRound)
-    last = None
+    previous_round = None
     previous_sha256 = run_sha256
     if request.round > 1:
-        last, previous_sha256 = read_digested(
+        previous_round, previous_sha256 = read_digested(
             stores.runs, keys.closed_round(run.run_id, request.round - 1), ClosedRound
         )
     results = [
@@ -101,17 +108,18 @@ def _compute_closed_round(
         for tile in sealed.tiles
     ]
     accepted, refused = list_accepted_and_refused(sealed, results)
+    # SealRound has checked the quorum, but the tiles may have refused more updates since.
     quorum = run.quorum_of(len(cohort.clients), (refusal.error for refusal in refused))
     require_quorum(len(accepted), refused, quorum, request.round)
     spec = read_spec(stores, run.task, run.program_id)
     masks = fetch_mask_sum(stores, run, cohort, sealed, accepted, spec.exchanged(run.client))
     secret = read_round_secret(stores.runs, seeds, cohort)
-    next_model, state = _write_next_model(stores, run, cohort, spec, results, accepted, masks, last, secret)
+    next_model, state = _write_next_model(stores, run, cohort, spec, results, accepted, masks, previous_round, secret)
     if run.client.has_state:
         this_round = {
-            one.client: CountedUpdate(round=cohort.round, sha256=one.sha256)
-            for one in accepted
-            if PARTICIPANTS_BY_KIND[one.kind].are_known_to_run
+            receipt.client: CountedUpdate(round=cohort.round, sha256=receipt.sha256)
+            for receipt in accepted
+            if PARTICIPANTS_BY_KIND[receipt.kind].are_known_to_run
         }
         clients = last_updates(stores.runs, run, cohort.round - 1) | this_round
         write_record(stores.runs, keys.counted_updates(run.run_id, cohort.round), CountedUpdates(clients=clients))
@@ -142,9 +150,7 @@ class TileOutcome(Protocol):
 def list_accepted_and_refused(
     sealed: SealedRound, tiles: Iterable[TileOutcome]
 ) -> tuple[list[Receipt], tuple[Refusal, ...]]:
-    """Return the receipts of the updates that the tiles accepted, and all refusals,
-    both from sealing and from the tiles.
-    """
+    """Return the receipts of the updates that the tiles accepted, and the refusals of both the seal and the tiles."""
     results = tuple(tiles)
     summed = {client for result in results for client in result.accepted}
     accepted = [receipt for receipt in sealed.accepted if receipt.client in summed]
@@ -178,9 +184,20 @@ def _write_next_model(
     last: ClosedRound | None,
     secret: bytes,
 ) -> tuple[ModelPointer, tuple[StatePointer, ...]]:
-    """Write the model and the strategy's state.
+    """Write the next global model and the strategy's state, and return the pointers to them.
 
     Repeating it writes the same bytes, or fails if other bytes are stored.
+
+    Args:
+        stores: the step's stores.
+        run: the run's record.
+        cohort: the round's clients, global model and number format.
+        task: the task's spec, without the strategy's auxiliary tensors.
+        results: the record of each tile.
+        accepted: the receipts of the updates in the sum.
+        masks: the mask keeper's sum of masks, if the run has a keeper.
+        last: the previous round's record, or None in the first round.
+        secret: the secret from which a private round's noise is derived, or empty.
     """
     spec = task.exchanged(run.client)
     partials = [
@@ -250,9 +267,7 @@ def compute_participation_rate(run: RunRecord, weight: int) -> float | None:
 def _open_previous_state(
     stores: RoundStores, run: RunRecord, last: ClosedRound | None, names: Sequence[str]
 ) -> dict[str, ByteSource] | None:
-    """Return the strategy's state after the round `last`, with its checksums verified,
-    or None before the first round.
-    """
+    """Open the verified arrays of the strategy's state after the round `last`, or return None if it has none."""
     if last is None or not names:
         return None
     pointers = {pointer.name: pointer for pointer in last.state}
@@ -270,8 +285,9 @@ def average_train_loss(receipts: Sequence[Receipt]) -> float | None:
 
 
 def average_train_metrics(receipts: Sequence[Receipt]) -> dict[str, float | None] | None:
-    """Return the example-weighted mean of each training metric over the clients that sent it,
-    or None if no client sent any.
+    """Return the mean of each training metric over the clients that sent it, weighted by examples.
+
+    Returns None if no client sent any.
     """
     sent = defaultdict[str, list[tuple[int, float]]](list)
     for receipt in receipts:
@@ -299,8 +315,10 @@ def build_update_entry(receipt: Receipt) -> UpdateEntry:
 
 
 def _record_device_outcomes(stores: RoundStores, run_id: str, closed: ClosedRound) -> None:
-    """Record the result of each device's update in the registry, once per round,
-    and suspend devices that repeatedly send invalid ones.
+    """Record in each remote client's registry row whether its update has counted.
+
+    A row's `settled` names the last round that was applied to it, so a retry of this step counts nothing twice. A
+    device that sends several invalid updates in a row is suspended.
     """
     outcomes: dict[str, Refusal | None] = {entry.client: None for entry in closed.updates if is_remote(entry.kind)}
     outcomes |= {refusal.client: refusal for refusal in closed.refused if is_remote(refusal.kind)}
@@ -310,18 +328,20 @@ def _record_device_outcomes(stores: RoundStores, run_id: str, closed: ClosedRoun
     round_id = f"{run_id}/{closed.round}"
     with_state = closed.updates if run.client.has_state else ()
     updates = {entry.client: {run_id: CountedUpdate(round=closed.round, sha256=entry.sha256)} for entry in with_state}
-    at = datetime.fromtimestamp(closed.closed_at, UTC).isoformat(timespec="seconds")
+    closed_at = datetime.fromtimestamp(closed.closed_at, UTC).isoformat(timespec="seconds")
 
     def remember_run(row: CheckIn) -> CheckIn:
         # A private run does not publish who has taken part.
         if row.kind != "device" or row.settled == round_id or run.input.privacy is not None:
             return row
         is_counted = outcomes[row.client] is None
-        return row.with_update(run.run_id, at, is_counted=is_counted, kept_runs=limits.RECENT_DEVICE_RUNS)
+        return row.with_update(run.run_id, closed_at, is_counted=is_counted, kept_runs=limits.RECENT_DEVICE_RUNS)
 
     def record_outcome(client: str) -> None:
         if (known := stores.tickets.checked_in(run.task, client)) is not None:
-            apply_outcome = partial(_apply_round_outcome, round_id, outcomes[client], at, updates.get(client, {}))
+            apply_outcome = partial(
+                _apply_round_outcome, round_id, outcomes[client], closed_at, updates.get(client, {})
+            )
             # The row may have expired since it was read.
             stores.tickets.check_in(run.task, client, lambda row: apply_outcome(remember_run(row or known)))
 
@@ -340,6 +360,8 @@ def _apply_round_outcome(
     if row.settled == round_id:
         return row
     if refusal is None:
+        # This run moves to the end, because only the most recent runs are kept. A late retry of an earlier round
+        # must not replace a newer update.
         earlier = [(run_id, last) for run_id, last in row.last_updates.items() if run_id not in update]
         newest = [
             (run_id, max(last, row.last_updates.get(run_id, last), key=lambda one: one.round))

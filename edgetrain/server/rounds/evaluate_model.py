@@ -1,5 +1,15 @@
-"""EvaluateModel: measure the round's model on the test set and on the clients' own test data,
-and decide whether the run continues.
+"""EvaluateModel: measure the round's model, and decide whether the run continues.
+
+After each round, the step writes the round's metrics, counts the round in the run's row, and returns the run's
+position. After the last round, it also writes the fuller assessment that is published with the model.
+
+Where the metrics come from depends on the run:
+
+- Usually, this step runs the model on the imported test set.
+- If a task reads its own data, each client's test set gives a *tally*: counts that are summed, and then turned into
+  metrics.
+- A private run without a public test set publishes one metric, with noise.
+- Sites and devices measure a model when they get it, one round later (`reported_metrics.py`).
 """
 
 import math
@@ -100,12 +110,18 @@ def evaluate_model(
     clock: Clock = time.time,
     measure: MeasureClients | None = None,
 ) -> RunPosition:
-    """Write the round's metrics, once.
+    """Write the round's metrics, once, and return the run's position.
 
-    Returns the run's position: its next round, and whether a fresh execution takes over.
+    Args:
+        stores: the step's stores.
+        sessions: opens the stores with the rights of one client, to read its data.
+        programs: the cache of the training program.
+        request: the run and the round. With `is_last`, sites or devices have just evaluated the final model.
+        clock: returns the time.
+        measure: evaluates clients in other processes. Only a simulation passes it.
 
-    A client's data are read in the client's own session.
-    A simulation may pass `measure` to evaluate clients in other processes.
+    Returns:
+        The run's next round, if it has one, and whether a fresh execution takes over.
 
     Raises:
         ModelDiverged: a metric is NaN or infinite.
@@ -127,10 +143,11 @@ def evaluate_model(
     row = stores.state_table.change_run(run.run_id, lambda row: _advance_run_row(row, request.round, result))
     # A later repetition gives the same answer as the first attempt.
     position_after = find_run_position(stores, run, row.model_copy(update={"rounds_done": request.round}), clock())
-    if not position_after.more_rounds and (request.is_last or position_after.last_evaluation is None):
-        _record_final_quality(
-            stores, sessions, programs, run, evaluated.best.round if evaluated.best else request.round, measure, began
-        )
+    # If sites or devices have yet to evaluate the final model, this step runs again with their results.
+    has_all_metrics = request.is_last or position_after.last_evaluation is None
+    if not position_after.more_rounds and has_all_metrics:
+        published_round = evaluated.best.round if evaluated.best else request.round
+        _record_final_quality(stores, sessions, programs, run, published_round, measure, began)
     is_hand_over_due = position_after.more_rounds and hand_over.hands_over_after(run.input, request.round)
     return position_after.model_copy(update={"hand_over": is_hand_over_due})
 
@@ -169,30 +186,32 @@ def _record_final_quality(
     measure: MeasureClients | None,
     began: float,
 ) -> None:
-    """Write the reference and the quality report of the published model, that of round `number`,
-    once and only if privacy allows it.
+    """Write the drift reference and the quality report of the model that will be published, that of round `number`.
+
+    Both are written once, and only as far as the run's privacy allows. `began` is the `time.monotonic()` at which this
+    step started, so that long measurements can end before the function's timeout.
     """
     key = keys.round_quality(run.run_id, number)
     if stores.runs.find(key) is not None:
         return
-    is_measured = run.trainer is None or stores.is_simulated
+    is_measured = run.trainer is None or stores.is_simulated  # the cloud never runs a trainer's code
     program = programs.get(stores, run.task, run.program_id, run.thresholds) if is_measured else None
     spec = read_spec(stores, run.task, run.program_id) if program is None else program.spec
     record_reference(stores, program, spec, run, number)
     if spec.kind == "detection":
         record_detector_quality(stores, sessions, program, spec, run, number)
         return
-    last = read_record(stores.runs, keys.evaluated_round(run.run_id, number), EvaluatedRound)
+    evaluated = read_record(stores.runs, keys.evaluated_round(run.run_id, number), EvaluatedRound)
     reported = find_record(stores.runs, keys.reported_round(run.run_id, number), ReportedRound)
     index = read_run_index(stores, run)
     assessment = None if reported is None else reported.assessment
     if run.input.privacy is not None and (run.origins is None or run.origins.metrics != "public"):
         return
-    if program is not None and last.metrics:
+    if program is not None and evaluated.metrics:
         if run.is_protected and not has_public_test(index):  # it publishes only its metrics
-            assessment = assess_metrics(program.spec, last.metrics, index.test_examples, index.test_row_clients)
+            assessment = assess_metrics(program.spec, evaluated.metrics, index.test_examples, index.test_row_clients)
         elif program.spec.reads_own_data and not has_public_test(index):
-            tallies = _collect_client_tallies(sessions, programs, run, index, last.closed, measure)
+            tallies = _collect_client_tallies(sessions, programs, run, index, evaluated.closed, measure)
             assessment = assess_client_tallies(program.spec, tallies)
         else:
             x, y = read_test_examples(stores, program, run, index)
@@ -200,23 +219,35 @@ def _record_final_quality(
             clients = index.test_row_clients[part]
             owners = index.test_row_owners[part]
             assessment = assess_on(
-                program, read_published_weights(stores, last), after_round(x, number), y, last.metrics, clients, owners
+                program,
+                read_published_weights(stores, evaluated),
+                after_round(x, number),
+                y,
+                evaluated.metrics,
+                clients,
+                owners,
             )
         assessment = add_caveats(assessment, list_caveats(stores, run))
-        assessment = add_new_clients(stores, sessions, program, run, last, assessment, began)
+        assessment = add_new_clients(stores, sessions, program, run, evaluated, assessment, began)
     elif assessment is not None and run.is_protected:
         assessment = Assessment(**assessment.model_dump(include={"metric", "examples", "tested_by", "thresholds"}))
     if assessment is not None:
-        assessment = assessment.with_client_results(rank_evaluations(last.clients or (reported or last).clients))
-        shown = assessment
-        if run.is_protected:
-            shown = drop_examples(assessment).model_copy(update={"naive": {}, "has_dates": False})
-        if run.divides_test_set:  # the rows are numbered as in the whole test set
-            rows = range(index.test_examples)[TEST_HALF]
-            shown = shown.model_copy(
-                update={"worst": tuple(one.model_copy(update={"row": rows[one.row]}) for one in shown.worst)}
-            )
+        assessment = assessment.with_client_results(
+            rank_evaluations(evaluated.clients or (reported or evaluated).clients)
+        )
+        shown = _prepare_for_publishing(assessment, run, index)
         write_record(stores.runs, key, RunQuality(quality=with_lacking_classes(shown, run, index, spec)))
+
+
+def _prepare_for_publishing(assessment: Assessment, run: RunRecord, index: DataIndex) -> Assessment:
+    """Remove what a private run must not show, and number the worst examples as in the whole test set."""
+    if run.is_protected:
+        assessment = drop_examples(assessment).model_copy(update={"naive": {}, "has_dates": False})
+    if run.divides_test_set:
+        rows = range(index.test_examples)[TEST_HALF]
+        worst = tuple(example.model_copy(update={"row": rows[example.row]}) for example in assessment.worst)
+        assessment = assessment.model_copy(update={"worst": worst})
+    return assessment
 
 
 def _collect_client_tallies(
@@ -227,18 +258,16 @@ def _collect_client_tallies(
     closed: ClosedRound,
     measure: MeasureClients | None,
 ) -> dict[str, Tally]:
-    """Evaluate a round's model on every client's own test set,
-    and return their tallies (the counts behind the metrics).
-    """
+    """Evaluate a round's model on every client's own test set, and return the tallies by client."""
     tests = index.client_tests
     local_tallies = (
         compute_client_tally(
-            sessions.open_stores(run.run_id, one.client), programs, run, closed.round, closed.next, one
+            sessions.open_stores(run.run_id, test.client), programs, run, closed.round, closed.next, test
         )
-        for one in tests
+        for test in tests
     )
     tallies = measure(run, closed.round, closed.next, tests) if measure else local_tallies
-    return {one.client: tally for one, tally in zip(tests, tallies, strict=True)}
+    return {test.client: tally for test, tally in zip(tests, tallies, strict=True)}
 
 
 def _evaluate_round(
@@ -250,9 +279,7 @@ def _evaluate_round(
     clock: Clock,
     measure: MeasureClients | None,
 ) -> EvaluatedRound:
-    """Measure the model of round `number`, and return the record with its metrics,
-    its cost and the best round so far.
-    """
+    """Measure the model of round `number`, and return the record with its metrics, cost and the best round so far."""
     closed = read_record(stores.runs, keys.closed_round(run.run_id, number), ClosedRound)
     if run.trainer is not None and not stores.is_simulated:  # only clients run its code
         now = clock()
@@ -288,9 +315,10 @@ def _evaluate_round(
     if run.input.keep == "best":
         validation = metrics_on(program, model, *_read_validation(stores, program, index), only_defined=True)
         best = choose_best_round(stores.runs, run, number, validation, len(program.spec.labels))
+    # Choosing thresholds takes another pass over the validation images, which only a published model needs.
     may_be_published = _may_be_last_round(run, number) if best is None else best.round == number
-    chosen = _choose_detector_thresholds(stores.data, program, run, index, model) if may_be_published else None
-    min_score, doubt_score = chosen or (None, None)
+    thresholds = _choose_detector_thresholds(stores.data, program, run, index, model) if may_be_published else None
+    min_score, doubt_score = thresholds or (None, None)
     evaluated_at = clock()
     return EvaluatedRound(
         closed=closed,
@@ -339,8 +367,7 @@ def _compute_private_metric(
     number: int,
     privacy: ModelPrivacy | None,
 ) -> dict[str, float]:
-    """Return the task's first metric, averaged over sampled clients' own test sets,
-    with noise for differential privacy.
+    """Return the task's first metric as a mean over sampled clients' own test sets, with noise for privacy.
 
     The result is empty unless the round was charged for this measurement. A client is left out of the mean if it has no
     test set, or if the metric is undefined or the model diverges on its examples.
@@ -379,10 +406,10 @@ def _evaluate_on_clients(
     model: Model,
     number: int,
 ) -> tuple[ClientEvaluation, ...]:
-    """Measure the model on the test data of `evaluation_clients` clients, the same ones in every round,
-    so that rounds are comparable.
+    """Measure the model on the own test data of `evaluation_clients` clients.
 
-    A personalised run also measures each client's own model, and samples some clients by default, unless it is private.
+    They are the same clients in every round, so that rounds are comparable. A personalised run also measures each
+    client's own model, and samples some clients by default, unless it is private.
     """
     is_personal = run.client.is_personal and not run.input.sites
     count = run.input.evaluation_clients
@@ -468,8 +495,10 @@ def _decode_examples(program: Program, body: bytes) -> Examples:
 
 
 def adapt_norm_statistics(run: RunRecord, program: Program, model: Model, examples: Examples) -> Model:
-    """Return the model with normalisation statistics computed from these examples if `norm_statistics` is local,
-    or else unchanged.
+    """Return the model with the moving means and variances of these examples, if `norm_statistics` is local.
+
+    With that setting, clients keep these statistics to themselves, so the global model has not learned them. With any
+    other setting, the model is returned unchanged.
     """
     if run.input.norm_statistics != "local" or isinstance(program, SelfTrainingProgram):
         return model

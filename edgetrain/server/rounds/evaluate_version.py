@@ -1,5 +1,8 @@
-"""Evaluate a published version in a run that has no rounds: on the imported test set,
-or on the data of sites or devices.
+"""Evaluate a published version, in a run that has no rounds.
+
+EvaluateModel calls `evaluate_version` for such a run. The version is measured on the imported test set, or sites or
+devices have measured it on their data. The result is stored with the run and added to the version's chart. If it is
+clearly worse than at publication, the task is marked as needing attention.
 """
 
 import tempfile
@@ -48,14 +51,16 @@ def evaluate_version(stores: RoundStores, programs: ProgramCache, run: RunRecord
     key = keys.reported_round(run.run_id, EVALUATION_ROUND)
     if stores.runs.find(key) is None:
         write_record(stores.runs, key, _measure_version(stores, programs, run, request))
-    if (
-        stores.devices is not None and run.input.thresholds is None
-    ):  # other thresholds say nothing about the version in use
+    # A result with other thresholds says nothing about the version in use.
+    if stores.devices is not None and run.input.thresholds is None:
         _signal_result(stores, stores.devices, run, read_record(stores.runs, key, ReportedRound))
 
 
 def _signal_result(stores: RoundStores, devices: DeviceStore, run: RunRecord, reported: ReportedRound) -> None:
-    """Add the result to the version's chart. It needs attention while the latest result in any place is alarming."""
+    """Add the result to the version's chart, and raise or clear the task's need for attention.
+
+    The cloud, the sites and the devices each have their latest result. Attention is needed while any is alarming.
+    """
     metric = main_metric(reported.metrics)
     manifest = _read_manifest(stores, run)
     if metric not in reported.metrics:
@@ -64,7 +69,8 @@ def _signal_result(stores: RoundStores, devices: DeviceStore, run: RunRecord, re
     evaluation = describe_run_evaluation(run, spec, reported)
     points = devices.monitoring.list_evaluations(run.task, manifest.version)
     facts = metric_of(metric)
-    if all(one.run_id != run.run_id for one in points):
+    if all(one.run_id != run.run_id for one in points):  # a retry adds no second point
+        # Expect the published value, or else the first one that was measured in the same place.
         earlier = (one.value for one in points if (one.metric, one.tested_by) == (metric, evaluation.tested_by))
         published = read_published_result(manifest, is_imported=evaluation.tested_by == "cloud")
         expected = (manifest.metrics | published.metrics).get(metric, next(earlier, None))
@@ -124,14 +130,12 @@ def _measure_version(
 
 
 def _measure_test_set(stores: RoundStores, programs: ProgramCache, run: RunRecord) -> ReportedRound:
-    """Measure the run's initial model on the stored test set, and return its metrics with an assessment,
-    or a detector's findings.
-    """
+    """Measure the version on the stored test set. Return its metrics with an assessment, or a detector's findings."""
     spec = read_spec(stores, run.task, run.program_id)
     examples = weights.decode_as_views(read_test_set(stores, read_run_index(stores, run).test))
     x = examples["x"]
     y = {spec.y[0].name: examples[spec.y[0].name]}
-    found = ReportedRound(
+    result = ReportedRound(
         round=EVALUATION_ROUND,
         metrics={},
         examples=len(x),
@@ -146,7 +150,7 @@ def _measure_test_set(stores: RoundStores, programs: ProgramCache, run: RunRecor
     objects = y[spec.y[0].name]
     if run.measured_as is not None and run.measured_as.model == "export":
         measured = _measure_export(stores, run, spec, x, objects)
-        found = found.model_copy(update={"caveats": (*measured.caveats, *found.caveats)})
+        result = result.model_copy(update={"caveats": (*measured.caveats, *result.caveats)})
         metrics = measured.metrics
         assessment = measured.assessment
         detections = measured.found
@@ -165,11 +169,11 @@ def _measure_test_set(stores: RoundStores, programs: ProgramCache, run: RunRecor
             detections = ()
             assessment = assess_on(program, model, x, y, metrics, clients, owners)
     if assessment is not None:
-        return found.model_copy(update={"metrics": metrics, "assessment": assessment})
+        return result.model_copy(update={"metrics": metrics, "assessment": assessment})
     metrics = average_precision(detections, objects, spec.labels) | constant_metrics(objects, spec.labels)
     min_score = read_version_threshold(stores.models, run)
     findings = findings_in(detections, objects, spec.labels, min_score, clients, owners)
-    return found.model_copy(update={"metrics": metrics, "findings": findings, "min_score": min_score})
+    return result.model_copy(update={"metrics": metrics, "findings": findings, "min_score": min_score})
 
 
 def _read_manifest(stores: RoundStores, run: RunRecord) -> Manifest:

@@ -32,10 +32,10 @@ def fail_run(stores: RoundStores, request: FailRunRequest) -> RunFailure:
     return failure
 
 
-def resolve_run_id(execution_arn: str, given: Any) -> str:
-    """Return the run id in the execution's input `given`, or else the one derived from its name.
+def resolve_run_id(execution_arn: str, execution_input: Any) -> str:
+    """Return the run id in the execution's input, or else the one derived from the execution's name.
 
     The run need not exist.
     """
-    named = given.get("run_id") if isinstance(given, dict) else None
+    named = execution_input.get("run_id") if isinstance(execution_input, dict) else None
     return str(named or run_id_from(execution_arn.rsplit(":", 1)[-1]))

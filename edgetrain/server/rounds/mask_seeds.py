@@ -1,6 +1,13 @@
 """Secure aggregation: choose a run's masks, and check before sealing that a round's masks can be removed.
 
-It does not import NumPy.
+Each client adds a random mask to its update, so that the server learns only the sum. The masks are removed in one of
+two ways (docs/secure_aggregation.md):
+
+- A client encrypts its mask's seed for the *mask keeper*, a separate function that returns only sums of masks. One
+  unreadable seed would spoil the whole sum, so such an update is refused before the round is sealed.
+- Sites that are *peers* mask against each other, and their masks cancel in the sum of all their updates.
+
+This module does not import NumPy. `masked_rounds.py` removes the masks.
 """
 
 import secrets
@@ -69,9 +76,9 @@ def collect_mask_seeds(
             return error
 
     with ThreadPoolExecutor(REQUESTS_AT_ONCE) as pool:
-        found = dict(zip([receipt.client for receipt in receipts], pool.map(read_seed, receipts), strict=True))
-    seeds = {client: result for client, result in found.items() if isinstance(result, str)}
-    errors = {client: result for client, result in found.items() if isinstance(result, UpdateRefused)}
+        results = dict(zip([receipt.client for receipt in receipts], pool.map(read_seed, receipts), strict=True))
+    seeds = {client: result for client, result in results.items() if isinstance(result, str)}
+    errors = {client: result for client, result in results.items() if isinstance(result, UpdateRefused)}
     question = SeedsQuestion(**build_keeper_request_fields(run.masks, cohort), seeds=seeds)
     for client in mask_keeper(stores).unreadable(question) if seeds else ():
         del seeds[client]
@@ -86,9 +93,7 @@ def collect_mask_seeds(
 
 
 def _require_same_mask_context(stores: RoundStores, cohort: Cohort, receipts: Sequence[Receipt]) -> None:
-    """Raise `MasksDiffer` unless the headers of all peers' updates name the same masking context,
-    so that the masks cancel.
-    """
+    """Raise `MasksDiffer` unless all peers' updates name the same masking context, so that their masks cancel."""
     with ThreadPoolExecutor(REQUESTS_AT_ONCE) as pool:
         headers = pool.map(partial(_read_update_header, stores), receipts)
         contexts = {one.client: header.metadata.get(CONTEXT) for one, header in zip(receipts, headers, strict=True)}

@@ -1,4 +1,9 @@
-"""Secure aggregation: remove the masks from the sum of a round's updates (docs/secure_aggregation.md)."""
+"""Secure aggregation: remove the masks from the sum of a round's updates (docs/secure_aggregation.md).
+
+CloseRound calls this module. It sends the accepted clients' encrypted seeds to the *mask keeper*, a separate function
+that alone can decrypt them, and gets back only the sum of their masks. Subtracting that leaves the sum of the updates.
+Sites that mask against each other need no keeper, because their masks cancel.
+"""
 
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -75,5 +80,5 @@ def unmask_partial_sums(
     """
     if number_format.masked_bytes is None:
         return partials
-    found = None if masks is None else open_verified(store, masks.key, masks.sha256)
-    return [UnmaskedSum(partials, found, number_format.masked_bytes)]
+    mask_sum = None if masks is None else open_verified(store, masks.key, masks.sha256)
+    return [UnmaskedSum(partials, mask_sum, number_format.masked_bytes)]

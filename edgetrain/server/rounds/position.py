@@ -1,4 +1,7 @@
-"""Find a run's position: its next round, if it has one."""
+"""Find a run's position: its next round, if it has one.
+
+StartRun and EvaluateModel return the position, and the state machine chooses its next state by it.
+"""
 
 from edgetrain import keys
 from edgetrain.contracts import EvaluatedRound, LastEvaluation, ReportedRound, RunPosition, RunRecord, RunRow
@@ -10,10 +13,11 @@ from edgetrain.storage.base import read_record
 
 
 def find_run_position(stores: RoundStores, record: RunRecord, row: RunRow, now: float) -> RunPosition:
-    """Return the run's next round, and whether it is due: a run ends at its number of rounds, its target,
-    its patience or its budget.
+    """Return the run's next round, and whether it is due.
 
-    A finished round that the run's row does not count yet is repeated, from its records.
+    A run ends at its number of rounds, its target, its patience or its budget. A finished round that the run's row does
+    not count yet is repeated, from its records. The time limit of a last evaluation is extended by the time that
+    sleeping devices need to wake up.
     """
     position = _find_position(stores, record, row)
     if (last := position.last_evaluation) is None:
@@ -23,35 +27,33 @@ def find_run_position(stores: RoundStores, record: RunRecord, row: RunRow, now: 
 
 
 def _find_position(stores: RoundStores, record: RunRecord, row: RunRow) -> RunPosition:
-    """Return the position as it is if no device sleeps."""
+    """Return the position, without the extra time for sleeping devices."""
     rounds_done = row.rounds_done
     if record.input.is_evaluation:
         evaluation = LastEvaluation(round=EVALUATION_ROUND, seconds=record.input.device_wait_seconds)
         return RunPosition(
             run_id=record.run_id, next_round=EVALUATION_ROUND, more_rounds=False, last_evaluation=evaluation
         )
-    more = rounds_done < row.rounds
-    if more and rounds_done and record.input.may_end_early:
+    more_rounds = rounds_done < row.rounds
+    if more_rounds and rounds_done and record.input.may_end_early:
         last = read_record(stores.runs, keys.evaluated_round(record.run_id, rounds_done), EvaluatedRound)
-        reached = record.input.target is not None and record.input.target.reached_by(
+        has_reached_target = record.input.target is not None and record.input.target.reached_by(
             last.metrics or _read_reported_metrics(stores, record, rounds_done - 1)
         )
         has_stalled = last.best is not None and last.best.exhausts(record.input.patience)
         is_affordable = last.cost is None or last.cost.leaves_room_in(record.input.budget_dollars)
-        more = is_affordable and not reached and not has_stalled
+        more_rounds = is_affordable and not has_reached_target and not has_stalled
     return RunPosition(
         run_id=record.run_id,
         next_round=rounds_done + 1,
-        more_rounds=more,
+        more_rounds=more_rounds,
         is_private=record.input.privacy is not None,
-        last_evaluation=None if more else get_awaited_participants(record).plan_last_evaluation(rounds_done),
+        last_evaluation=None if more_rounds else get_awaited_participants(record).plan_last_evaluation(rounds_done),
     )
 
 
 def _read_reported_metrics(stores: RoundStores, run: RunRecord, number: int) -> dict[str, float]:
-    """Return the metrics that sites or devices reported for the model of round `number`;
-    empty if they do not report.
-    """
+    """Return the metrics that sites or devices reported for the model of round `number`, if they report any."""
     if not run.is_reported or not number:
         return {}
     return read_record(stores.runs, keys.reported_round(run.run_id, number), ReportedRound).metrics

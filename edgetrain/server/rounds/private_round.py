@@ -1,6 +1,7 @@
-"""The special steps when a private round is closed: add noise to the sum, choose its divisor,
-and record the privacy loss.
+"""What CloseRound does differently in a run with differential privacy.
 
+It adds noise to the sum, divides by a fixed number, and records the privacy loss. The server's noise is derived from
+the run's secret, so a retry adds the same noise, and does not release a second noisy sum of the same updates.
 `edgetrain.server.rounds.verification` repeats these steps with the same functions.
 """
 
@@ -49,8 +50,7 @@ def read_round_secret(records: ObjectStore, seeds: OpenSeedStore | None, cohort:
 
 
 def build_noise_sources(run: RunRecord, cohort: Cohort, spec: TaskSpec, secret: bytes) -> list[ByteSource]:
-    """Return the noise of a private round as a list of one partial sum,
-    which is added to the partial sums of the updates.
+    """Return a private round's noise in the form of one more partial sum, in a list.
 
     The list is empty if the round is not private, or if the mask keeper adds the noise.
     """
@@ -64,16 +64,15 @@ def build_noise_sources(run: RunRecord, cohort: Cohort, spec: TaskSpec, secret: 
 
 
 def choose_sum_divisor(cohort: Cohort, summed: int) -> int:
-    """Return the divisor of the round's sum: the total weight `summed`,
-    or in a private round the fixed expected number of clients.
+    """Return the divisor of the round's sum, which is usually `summed`, the total weight of its updates.
+
+    A private round divides by the expected number of clients, because the actual number depends on who took part.
     """
     return summed if cohort.privacy is None else cohort.privacy.expected_clients
 
 
 class TileClipCounts(Protocol):
-    """What adaptive clipping needs of a tile:
-    its accepted clients, and how many of their updates were within the clip norm.
-    """
+    """What adaptive clipping needs of a tile: its accepted clients, and how many were within the clip norm."""
 
     @property
     def accepted(self) -> tuple[str, ...]: ...
@@ -85,15 +84,14 @@ class TileClipCounts(Protocol):
 def compute_spent_privacy(
     run: RunRecord, cohort: Cohort, tiles: Iterable[TileClipCounts], secret: bytes
 ) -> SpentPrivacy | None:
-    """Return the epsilon and delta spent up to this round, and the next round's clip norm;
-    None if the run is not private.
-    """
+    """Return the epsilon and delta spent so far, and the next round's clip norm; None if the run is not private."""
     settings = run.input.privacy
     privacy = cohort.privacy
     if settings is None or privacy is None:
         return None
     counts = [(tile.unclipped or 0, len(tile.accepted)) for tile in tiles]
-    unclipped, clients = (sum(column) for column in zip(*counts, strict=True)) if counts else (0, 0)
+    unclipped = sum(count for count, _ in counts)
+    clients = sum(count for _, count in counts)
     seed = derive_seed(secret, "count", cohort.round)
     norm = adapt_clip_norm(settings, privacy, unclipped, clients, seed, earlier=run.origins is None)
     return SpentPrivacy(epsilon=privacy.epsilon, delta=privacy.delta, next_clip_norm=norm, model=privacy.model)

@@ -1,4 +1,9 @@
-"""PublishModel: publish the run's last or best global model as a version in the registry."""
+"""PublishModel: publish the run's last or best global model as a version in the registry.
+
+A version is a numbered folder in the models bucket. It has the weights, the training program, and the *frozen model*,
+the .tflite file that makes predictions. Its manifest lists these files, the metrics, and the *lineage*: the run, data
+and program that made the version. Publishing does not make a version live; PromoteResult does.
+"""
 
 import hashlib
 import time
@@ -48,38 +53,41 @@ from edgetrain.storage.base import copy_verified, find_record, parse_record, rea
 
 
 def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: Clock = time.time) -> PublishedModel:
-    """Store program, weights and frozen model under the next version number, and finally the manifest,
-    which makes the version valid.
+    """Store the version's files under the next version number, and then its manifest.
+
+    The manifest comes last, because it makes the version valid. A retry gets the same version number.
 
     Raises:
-        InvalidRunInput: the run is not private, and its data have a privacy budget by now.
+        InvalidRunInput: the run is not private, and its data have got a privacy budget since it started.
     """
     run = read_run_record(stores.runs, request.run_id)
     row = stores.state_table.run(run.run_id)
     if run.input.base_version is not None and run.input.is_evaluation:
         return _end_evaluation(stores, run, run.input.base_version, clock)
-    last = read_kept_round(stores.runs, run, row.rounds_done)
-    # A completed run that got more rounds publishes again.
+    kept_round = read_kept_round(stores.runs, run, row.rounds_done)
+    # Each owner gets one version number. A completed run that got more rounds needs another, so it is a new owner.
     owner = f"{run.run_id}@{row.rounds_done}" if row.rounds_done > run.input.rounds else run.run_id
     require_privacy(stores, run.input)
-    reported = _read_reported_round(stores, run, last)
-    min_score, doubt_score = _resolve_thresholds(stores, run, reported if last.min_score is None else last)
-    files = _build_version_files(stores, run, last, min_score)
-    measured = find_record(stores.runs, keys.round_quality(run.run_id, last.closed.round), RunQuality)
+    reported = _read_reported_round(stores, run, kept_round)
+    min_score, doubt_score = _resolve_thresholds(stores, run, reported if kept_round.min_score is None else kept_round)
+    files = _build_version_files(stores, run, kept_round, min_score)
+    measured = find_record(stores.runs, keys.round_quality(run.run_id, kept_round.closed.round), RunQuality)
     quality = None if measured is None else measured.quality
-    metrics = last.metrics or reported.metrics
+    metrics = kept_round.metrics or reported.metrics
     spec = read_spec(stores, run.task, run.program_id)
-    scores = make_threshold_lineage(spec, run.thresholds)
+    lineage_fields = make_threshold_lineage(spec, run.thresholds)
     if spec.is_solved and spec.learner is not None:
-        scores[SOLVED_LAYER] = spec.learner.model_dump(mode="json")
+        lineage_fields[SOLVED_LAYER] = spec.learner.model_dump(mode="json")
     if doubt_score is not None:
-        scores[DOUBT_SCORE] = doubt_score
+        lineage_fields[DOUBT_SCORE] = doubt_score
     if run.trainer is not None and spec.kind == "detection":
-        scores[TRAINER_MIN_SCORE] = MIN_SCORE if min_score is None else min_score
-    lineage = add_example_lineage(_build_lineage(run, last, files, scores, quality, metrics), run, last.closed.round)
+        lineage_fields[TRAINER_MIN_SCORE] = MIN_SCORE if min_score is None else min_score
+    lineage = add_example_lineage(
+        _build_lineage(run, kept_round, files, lineage_fields, quality, metrics), run, kept_round.closed.round
+    )
     if (choice := read_round_choice(stores.runs, run, row)) is not None:
         lineage |= choice.to_lineage()
-    if not last.metrics and isinstance(reported, ReportedRound) and reported.deviation is not None:
+    if not kept_round.metrics and isinstance(reported, ReportedRound) and reported.deviation is not None:
         lineage[METRICS_DEVIATION] = reported.deviation
     if run.trains_at_owners and TABLE_COLUMNS in spec.preprocessing:
         files.setdefault(keys.REFERENCE_FILE, EMPTY_REFERENCE)  # a constant, which needs no origin in a private run
@@ -151,9 +159,7 @@ def _set_published_version(row: RunRow, version: int, promote: bool) -> RunRow:
 
 
 def _read_reported_round(stores: RoundStores, run: RunRecord, last: EvaluatedRound) -> ReportedRound | EvaluatedRound:
-    """Return the metrics that sites or devices reported for the published round,
-    or the server's evaluation if they do not report.
-    """
+    """Return the metrics that sites or devices reported for the published round, or else the server's evaluation."""
     key = keys.reported_round(run.run_id, last.closed.round)
     return read_record(stores.runs, key, ReportedRound) if last.is_reported else last
 
@@ -172,8 +178,9 @@ def _resolve_thresholds(
 
 
 def _read_version_weights(stores: RoundStores, run: RunRecord, last: EvaluatedRound) -> bytes:
-    """Return the weights file to publish: without auxiliary tensors,
-    and with the normalisation statistics used in its evaluation.
+    """Return the weights file to publish.
+
+    It lacks the strategy's auxiliary tensors, and has the normalisation statistics with which it was evaluated.
     """
     body = read_verified(stores.runs, last.closed.next.key, last.closed.next.sha256)
     if last.statistics is None:
@@ -243,8 +250,9 @@ def _set_detector_threshold(detector: bytes, min_score: float | None) -> bytes:
 def _store_version_file(
     stores: RoundStores, task: str, version: int, name: str, body: bytes | ModelPointer
 ) -> FileEntry:
-    """Store one file of a version, from bytes or as a verified copy of a run's model,
-    and return its entry for the manifest.
+    """Store one file of a version, and return its entry for the manifest.
+
+    If `body` is a pointer, the file is a verified copy of that global model.
     """
     key = keys.model_file(task, version, name)
     if isinstance(body, ModelPointer):
@@ -259,12 +267,14 @@ def _build_lineage(
     run: RunRecord,
     last: EvaluatedRound,
     files: Iterable[str],
-    scores: Mapping[str, Any],
+    extra_fields: Mapping[str, Any],
     quality: ModelResults | None,
     metrics: Iterable[str],
 ) -> dict[str, Any]:
-    """Return the manifest's lineage: the run, data and program that made the version, its quality,
-    and its privacy loss.
+    """Return the manifest's lineage: the run, data and program that made the version, its quality and privacy loss.
+
+    `files` and `metrics` are the names of the version's files and metrics. Of a private run's lineage, only what its
+    privacy covers is kept.
     """
     base = run.input.base_version
     privacy = last.closed.privacy
@@ -279,7 +289,7 @@ def _build_lineage(
         **({} if base is None else {"base_version": base}),
         **({"sites": ",".join(run.input.sites)} if run.input.sites else {}),
         **({} if run.learner is None else {"learner": run.method}),
-        **scores,
+        **extra_fields,
         **({} if run.trainer is None else {CLIENT_MEANS: list(run.means_among(metrics))}),
         **({TEST_PART: "half"} if run.divides_test_set else {}),
         **(quality.to_lineage() if quality else {}),

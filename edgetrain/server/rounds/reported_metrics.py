@@ -1,6 +1,11 @@
-"""Record the metrics that sites or devices report.
+"""Record the metrics that sites or devices report. EvaluateModel calls this module.
 
-They measure a model when they get it: in the next round, or in a last evaluation.
+Clients measure a model when they get it: in the next round, or in a last evaluation. Each sends a *tally*, a vector of
+counts. Unlike metrics, tallies can be summed, also under secure aggregation, and their sum gives the metrics of all
+test sets together.
+
+Clients also count their *omissions*, the examples that they could not use. Test examples of classes that the task lacks
+are counted as wrong, so that leaving them out does not improve the metrics.
 """
 
 from collections.abc import Mapping
@@ -51,9 +56,7 @@ def record_reported_metrics(stores: RoundStores, run: RunRecord, request: RoundR
 
 
 def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> ReportedRound:
-    """Sum the tallies (evaluation counts) that sites or devices sent in this round or final evaluation,
-    and return their metrics.
-    """
+    """Sum the tallies that sites or devices sent in this round or last evaluation, and return their metrics."""
     number = _get_measured_round(request)
     reports = get_awaited_participants(run).read_reports(stores, request)
     spec = set_thresholds(read_spec(stores, run.task, run.program_id), run.thresholds)
@@ -125,19 +128,21 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
 def _read_omissions(
     stores: RoundStores, run: RunRecord, spec: TaskSpec, summed: TallySum, number: int
 ) -> Omissions | None:
-    """Return what the owners have left out, as others may see it.
+    """Return the examples that the clients have left out, with the counts of small groups hidden.
 
-    None: it is unknown, or the run's epsilon does not cover it.
+    Returns None if they are unknown, or if the run is private: its epsilon does not cover these counts.
     """
     if summed.omissions is None or run.is_protected:
         return None
-    told = decode_omissions(summed.omissions, summed.telling, _name_unit(spec))
+    omissions = decode_omissions(summed.omissions, summed.telling, _name_unit(spec))
     owners = max(len(summed.clients), len(run.input.sites))
     if run.input.is_evaluation:  # it trains on nothing, so it has no cap
-        told = told.model_copy(update={"beyond_cap": 0})
+        omissions = omissions.model_copy(update={"beyond_cap": 0})
     elif (closed := find_record(stores.runs, keys.closed_round(run.run_id, number), ClosedRound)) is not None:
         owners = max(owners, sum(is_remote(update.kind) for update in closed.updates))
-    return hide_small_omissions(told.model_copy(update={"unknown_owners": owners - summed.telling}), limits.MIN_GROUP)
+    return hide_small_omissions(
+        omissions.model_copy(update={"unknown_owners": owners - summed.telling}), limits.MIN_GROUP
+    )
 
 
 def _name_unit(spec: TaskSpec) -> OmissionUnit:
@@ -176,11 +181,11 @@ def _list_client_evaluations(reports: MetricReports) -> tuple[ClientEvaluation, 
     return tuple(
         ClientEvaluation(
             client=site,
-            examples=one.examples,
-            metrics=dict(one.metrics.items()),
-            personal=None if one.personal is None else dict(one.personal.items()),
+            examples=report.examples,
+            metrics=dict(report.metrics.items()),
+            personal=None if report.personal is None else dict(report.personal.items()),
         )
-        for site, one in reports.own.items()
+        for site, report in reports.own.items()
     )
 
 

@@ -1,5 +1,10 @@
-"""ReservePrivacy: charge a private round to the data's budget before any training, reserve the run's other rounds,
-and draw the clients.
+"""ReservePrivacy: charge a private round to the data's privacy budget, and draw its clients.
+
+The step comes before any training, so that nothing is computed from the data that has not been paid for. It also
+reserves the run's remaining rounds, so that another run cannot use up the budget halfway through this one.
+
+The clients are drawn from the run's secret, because sampling improves privacy only if the sample is unknown. A run's
+*share* is its entry in the budget: its noise, its sampling probability and its rounds so far.
 """
 
 import hashlib
@@ -64,21 +69,19 @@ def reserve_privacy(
 def _reserve_round(
     stores: RoundStores, seeds: ObjectStore, request: RoundRequest, describe: Describe | None
 ) -> ReservedRound:
-    """Sample the round's clients, check the run's epsilon, charge the privacy budget,
-    and return the round's privacy parameters.
-    """
+    """Draw the round's clients, check the run's epsilon, charge the budget, and return the round's record."""
     run = read_run_record(stores.runs, request.run_id)
     number = request.round
     settings = run.input.privacy
     if settings is None:
         raise DataInvalid(f"run {run.run_id!r} is not private: expected privacy in its input")
     index = read_index_of(stores.data, run)
-    before = None
+    previous = None
     if number > 1:
-        before = read_record(stores.runs, keys.round_privacy(run.run_id, number - 1), ReservedRound).privacy
-    secret, secret_sha256 = _read_or_create_secret(seeds, run, before)
+        previous = read_record(stores.runs, keys.round_privacy(run.run_id, number - 1), ReservedRound).privacy
+    secret, secret_sha256 = _read_or_create_secret(seeds, run, previous)
     drawn = sampling.draw_poisson_sample(index.clients, run.input.functions, derive_seed(secret, "clients", number))
-    share = _find_prior_share(run, len(index.clients), before)
+    share = _find_prior_share(run, len(index.clients), previous)
     is_measured = share.metric_noise is not None and number >= stores.state_table.run(run.run_id).rounds
     share = share.model_copy(update={"rounds": number, "measurements": share.measurements + is_measured})
     epsilon = compute_epsilon(Uses(runs=(share,)), settings.delta)
@@ -107,7 +110,7 @@ def _read_or_create_secret(seeds: ObjectStore, run: RunRecord, before: RoundPriv
     if before is not None:
         return read_secret(seeds, run.run_id, before), before.seed_sha256
     seeds.put_once(keys.noise_seed(run.run_id), secrets.token_bytes(SECRET_BYTES))
-    secret = seeds.get(keys.noise_seed(run.run_id))
+    secret = seeds.get(keys.noise_seed(run.run_id))  # an earlier attempt may have stored another one
     return secret, hashlib.sha256(secret).hexdigest()
 
 
@@ -120,20 +123,21 @@ def _find_prior_share(run: RunRecord, clients: int, before: RoundPrivacy | None)
     """
     if before is not None and before.model is not None:
         return before.model.share
-    given = run.input
-    if before is not None and given.privacy is not None:
+    run_input = run.input
+    if before is not None and run_input.privacy is not None:  # keep the noise of the earlier rounds
         noise = {"epsilon": None, "noise_multiplier": before.noise_multiplier}
-        given = given.model_copy(update={"privacy": given.privacy.model_copy(update=noise)})
-    share = share_of_run(run.run_id, given, clients, run.origins)
+        run_input = run_input.model_copy(update={"privacy": run_input.privacy.model_copy(update=noise)})
+    share = share_of_run(run.run_id, run_input, clients, run.origins)
     if run.origins is None:  # an earlier version began the run, and charges devices for every round
-        probability = 1.0 if given.devices else share.sampling_probability
+        probability = 1.0 if run_input.devices else share.sampling_probability
         return share.model_copy(update={"clients": None, "sampling_probability": probability})
     return share.model_copy(update={"measurements": 0})
 
 
 def _compute_model_privacy(run: RunRecord, share: RunShare, delta: float, *, is_measured: bool) -> ModelPrivacy | None:
-    """Return the privacy loss of the round's model, including that of the task's column statistics and of the versions
-    it descends from.
+    """Return the privacy loss of the round's model.
+
+    It includes the loss of the task's column statistics, and of the versions from which the model descends.
     """
     if run.origins is None:
         return None
@@ -142,9 +146,7 @@ def _compute_model_privacy(run: RunRecord, share: RunShare, delta: float, *, is_
 
 
 def _choose_clip_norm(stores: RoundStores, run: RunRecord, settings: PrivacySettings, number: int) -> float:
-    """Return the clip norm of round `number`:
-    the fixed one, or with adaptive clipping the one that the previous round computed.
-    """
+    """Return the clip norm of round `number`: the fixed one, or the adaptive one that the previous round computed."""
     if settings.clip_norm != ADAPTIVE:
         return float(settings.clip_norm)
     if number == 1:

@@ -1,4 +1,10 @@
-"""Add the results for new clients to a run's assessment, if its data are meant for folds of clients (ADR 61)."""
+"""Estimate how well a run's model does for new clients, by cross-validation over clients (ADR 61).
+
+If every client has examples in both the training and the test set, the test set shows only how well the model does for
+known clients. So the clients are divided into *folds*, and each fold is tested with a model that was solved without it.
+That is affordable only for a linear layer on frozen features, which is solved in one round. EvaluateModel calls
+`add_new_clients` after the last round.
+"""
 
 import math
 import time
@@ -48,9 +54,18 @@ def add_new_clients(
     known: Assessment,
     began: float,
 ) -> Assessment:
-    """Return the assessment on `known` clients with the results for new ones, or with a caveat on why there are none.
+    """Return the assessment with the results for new clients added, or with a caveat on why there are none.
 
-    The step `began` at this `time.monotonic()`. A private run reads no training examples here.
+    A private run reads no training examples here, and gets the assessment back unchanged.
+
+    Args:
+        stores: the step's stores.
+        sessions: opens the stores with the rights of one client, to read its data.
+        program: the task's training program.
+        run: the run's record.
+        last: the round whose model is published.
+        known: the assessment on the test set, whose clients have also trained.
+        began: the `time.monotonic()` at which the step started.
     """
     if run.is_protected or not read_run_index(stores, run).has_client_folds:
         return known
@@ -82,17 +97,17 @@ def _measure_folds(
         raise _NoFolds("devices and sites keep their examples")
     index = read_run_index(stores, run)
     trained = {update.client for update in last.closed.updates}
-    members = [one for one in index.clients if one.client in trained]
-    largest_bytes = 4 * program.spec.x.size * max(one.num_examples for one in members)
+    members = [member for member in index.clients if member.client in trained]
+    largest_bytes = 4 * program.spec.x.size * max(member.num_examples for member in members)
     if largest_bytes > MAX_CLIENT_BYTES and not stores.is_simulated:
         raise _NoFolds("a client's examples are too large for a function; a simulation has no such limit")
     reader = _FeatureReader(sessions, program, run, _choose_share(program.spec, members), check_time)
-    tests = {one.client: one for one in index.client_tests}
-    clients = [reader.read_client(one, tests.get(one.client)) for one in members]
-    found = assess_folds(program.skip_frozen_layers(), read_published_weights(stores, last), clients)
-    if found is None:
+    tests = {member.client: member for member in index.client_tests}
+    clients = [reader.read_client(member, tests.get(member.client)) for member in members]
+    results = assess_folds(program.skip_frozen_layers(), read_published_weights(stores, last), clients)
+    if results is None:
         raise _NoFolds("too few clients with the same labels have trained, or their examples are copies")
-    return found
+    return results
 
 
 def _choose_share(spec: TaskSpec, members: Sequence[ClientData]) -> float:
@@ -120,7 +135,11 @@ class _FeatureReader:
         self._rng = np.random.default_rng(run.input.seed)
 
     def read_client(self, member: ClientData, test: ClientData | None) -> FoldClient:
-        """Return a client that is tested on both of its parts, without the noisy copies of its training examples."""
+        """Return a client's features and labels, for training and for testing.
+
+        A fold's model has seen nothing of the client, so it is tested on the client's training examples as well as on
+        its test examples. The noisy copies that follow each training example are not tested.
+        """
         name = self._program.spec.y[0].name
         group = 1 + find_encoding_settings(self._program.spec).count_copies()
         x, y, own_naive = self._read_part(member, group)

@@ -75,19 +75,19 @@ def execute_round(
     stores: RoundStores,
     sessions: ClientSessions,
     programs: ProgramCache,
-    this: RoundRequest,
+    request: RoundRequest,
     train: CohortTrainer,
     measure: MeasureClients | None = None,
 ) -> RunPosition:
     """Select clients, train them, combine their updates into the next model, and measure it."""
-    train_round(stores, this, train)
-    return evaluate_model(stores, sessions, programs, this, measure=measure)
+    train_round(stores, request, train)
+    return evaluate_model(stores, sessions, programs, request, measure=measure)
 
 
-def train_round(stores: RoundStores, this: RoundRequest, train: CohortTrainer) -> None:
+def train_round(stores: RoundStores, request: RoundRequest, train: CohortTrainer) -> None:
     """Do the steps of a round that make its model."""
-    cohort = select_clients(stores, this)
+    cohort = select_clients(stores, request)
     train(cohort, BATCHES.validate_json(stores.runs.get(cohort.batches_key)))
-    for tile in seal_round(stores, SealRoundRequest(run_id=this.run_id, round=this.round)).tiles:
-        aggregate_tile(stores, AggregateTileRequest(run_id=this.run_id, round=this.round, tile=tile))
-    close_round(stores, this)
+    for tile in seal_round(stores, SealRoundRequest(run_id=request.run_id, round=request.round)).tiles:
+        aggregate_tile(stores, AggregateTileRequest(run_id=request.run_id, round=request.round, tile=tile))
+    close_round(stores, request)

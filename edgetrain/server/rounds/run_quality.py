@@ -1,5 +1,8 @@
-"""Record how well a run's published detector does at its score threshold,
-for the version's manifest and the run's report.
+"""Record how well a run's published detector does at its score threshold.
+
+Average precision covers all thresholds, but users run a detector at one. Its *findings* there are the objects that it
+finds and misses, and its false alarms. EvaluateModel writes them to `quality.json` after the last round, for the
+version's manifest and the run's report.
 """
 
 from typing import Any, Final
@@ -41,12 +44,11 @@ DetectionsAndTruth = tuple[list[tuple[Detection, ...]], npt.NDArray[Any]]
 def record_detector_quality(
     stores: RoundStores, sessions: ClientSessions, program: Program | None, spec: TaskSpec, run: RunRecord, number: int
 ) -> None:
-    """Write `quality.json` of a detector after round `number`,
-    if the cloud's test set or clients' tallies have measured it.
+    """Write `quality.json` of the detector of round `number`, from the cloud's test set or else clients' tallies.
 
-    `program` is None if the task has its own trainer and the run is not simulated: then only clients run the model.
-    A run with `privacy` uses only a public test set.
-    No private run reads training images for it, or names images to show.
+    `program` is None if the task has its own trainer and the run is not simulated: then only clients run the model. A
+    run with `privacy` uses only a public test set. No private run reads training images for it, or names images to
+    show.
     """
     key = keys.round_quality(run.run_id, number)
     last = read_record(stores.runs, keys.evaluated_round(run.run_id, number), EvaluatedRound)
@@ -71,13 +73,11 @@ def record_detector_quality(
 
 
 def read_published_weights(stores: RoundStores, last: EvaluatedRound) -> dict[str, npt.NDArray[np.float32]]:
-    """Return an evaluated round's weights as they are published:
-    with the normalisation statistics used in its evaluation.
-    """
-    found: dict[str, npt.NDArray[np.float32]] = {}
+    """Return a round's weights as they are published, with the normalisation statistics used in its evaluation."""
+    model: dict[str, npt.NDArray[np.float32]] = {}
     for part in filter(None, (last.closed.next, last.statistics)):
-        found |= drop_auxiliary_tensors(weights.decode_as_views(read_verified(stores.runs, part.key, part.sha256)))
-    return found
+        model |= drop_auxiliary_tensors(weights.decode_as_views(read_verified(stores.runs, part.key, part.sha256)))
+    return model
 
 
 class _PublishedDetector:
@@ -90,8 +90,9 @@ class _PublishedDetector:
         self._weights = read_published_weights(stores, last)
 
     def detect(self, examples: bytes, max_images: int | None = None, part: slice = ALL_ROWS) -> DetectionsAndTruth:
-        """Return the detections and the ground truth for the rows `part` of a file of examples,
-        or for `max_images` spread over it.
+        """Return the detections and the true objects in a file of examples.
+
+        It takes the rows `part`, or, if `max_images` is given, that many rows spread over the file.
         """
         tensors = weights.decode_as_views(examples)
         rows = part if max_images is None else spread_rows(len(tensors["x"]), max_images)
@@ -116,7 +117,8 @@ def _measure_in_cloud(
     labels = model.spec.labels
     part = TEST_HALF if run.divides_test_set else ALL_ROWS
     detections_and_truth = model.detect(read_test_set(stores, index.test), part=part)
-    clients, owners = ((), ()) if run.is_protected else (index.test_row_clients[part], index.test_row_owners[part])
+    clients = () if run.is_protected else index.test_row_clients[part]
+    owners = () if run.is_protected else index.test_row_owners[part]
     test = findings_in(*detections_and_truth, labels, min_score, clients, owners)
     if run.is_protected:
         return RunQuality(quality=_build_quality(run, model.spec, min_score, chosen_on, test))
@@ -138,9 +140,7 @@ def _measure_in_cloud(
 def _detect_training_sample(
     sessions: ClientSessions, model: _PublishedDetector, run: RunRecord, index: DataIndex, closed: ClosedRound
 ) -> DetectionsAndTruth | None:
-    """Run the detector on a sample of the training images of the round's imported clients,
-    each read in its client's session.
-    """
+    """Run the detector on a sample of the imported clients' training images, each read in its client's session."""
     trained = {update.client for update in closed.updates if not is_remote(update.kind)}
     members = [member for member in index.clients if member.client in trained]
     members = [members[row] for row in spread_rows(len(members), MAX_SAMPLED_CLIENTS)]

@@ -1,4 +1,8 @@
-"""The reference histograms of the model that a run publishes (ADR 84)."""
+"""Record the reference histograms of the model that a run publishes (ADR 84).
+
+The *reference* says how the model's inputs and answers were distributed when it was trained. Devices and endpoints
+count the same bins in use, and a difference shows drift. EvaluateModel writes it after the last round.
+"""
 
 from functools import partial
 
@@ -19,10 +23,12 @@ from edgetrain.storage.base import find_record, read_record, write_record
 
 
 def record_reference(stores: RoundStores, program: Program | None, spec: TaskSpec, run: RunRecord, number: int) -> None:
-    """Write `reference.json` for the model of round `number`, once: of a test set that the run may describe,
-    or else of the training rows.
+    """Write `reference.json` for the model of round `number`, once.
 
-    The cloud does not run a trainer, so its reference has only the input. That of its simulation is the same.
+    It describes the test set, if that is large enough and the run's privacy allows it. Otherwise it describes the
+    training rows, if a learner has counted them.
+
+    The cloud does not run a trainer, so a trainer's reference covers only the inputs, in a simulation as well.
     """
     index = read_run_index(stores, run)
     if spec.reads_own_data or index.test_examples < limits.MIN_COUNTED_ANSWERS or not _may_describe(run, index):

@@ -22,8 +22,7 @@ def resolve_threshold(
 
 
 def read_base_thresholds(models: ObjectStore, run: RunRecord) -> tuple[float | None, float | None]:
-    """Return the score threshold of the version that the run started from,
-    and its score below which a detection counts as uncertain.
+    """Return the base version's score threshold, and its score below which a detection counts as uncertain.
 
     Both are None if the run is private or has no base version, or if that version lacks either value.
     """
@@ -39,9 +38,7 @@ def read_base_thresholds(models: ObjectStore, run: RunRecord) -> tuple[float | N
 
 
 def read_version_threshold(models: ObjectStore, run: RunRecord) -> float:
-    """Return the score threshold of the run's base version, or the default,
-    for a run that only evaluates that version.
-    """
+    """Return the score threshold of the version that a run only evaluates, or the default if it has none."""
     min_score = _find_threshold(models, run.task, run.input.base_version or 0)
     return MIN_SCORE if min_score is None else min_score
 

@@ -1,4 +1,9 @@
-"""SealRound: decide finally which updates count."""
+"""SealRound: decide finally which updates count.
+
+Updates can arrive at any time, but the sum must be reproducible. So this step fixes the list of accepted receipts in
+the round's *seal*, from which all later steps work. It also divides that list into *tiles*, the parts that
+AggregateTile sums in parallel. It checks receipts only; the updates' values are checked when they are summed.
+"""
 
 import time
 from dataclasses import asdict
@@ -59,28 +64,38 @@ def _close_and_write_seal(stores: RoundStores, run: RunRecord, request: SealRoun
     """
     cohort = read_record(stores.runs, keys.cohort(run.run_id, request.round), Cohort)
     kinds = list_participants(run)
-    first = [kind.collect(stores, cohort, request) for kind in kinds]
-    found = CollectedUpdates.join(first)
-    missing = kinds[-1].record_missing(stores, first[-1], now)
-    quorum = run.quorum_of(len(cohort.clients), (refusal.error for refusal in found.refused))
+    awaited = kinds[-1]  # the sites or devices, if the run has any
+
+    # Look without closing, so that a round that misses its quorum can be resumed.
+    before_closing = [kind.collect(stores, cohort, request) for kind in kinds]
+    collected = CollectedUpdates.join(before_closing)
+    missing = awaited.record_missing(stores, before_closing[-1], now)
+    quorum = run.quorum_of(len(cohort.clients), (refusal.error for refusal in collected.refused))
     if quorum < run.input.clients_per_round:  # otherwise a round closes without spare updates
-        stores.measures.add("SealRoundSpare", len(found.accepted) - quorum)
-    absence = "; ".join(filter(None, (describe_missing(missing), kinds[-1].describe_absence(first[-1]))))
-    require_quorum(len(found.accepted), found.refused, quorum, request.round, absence)
-    for kind, own in zip(kinds, first, strict=True):
-        kind.require_quorum(own, request.round, missing)
+        stores.measures.add("SealRoundSpare", len(collected.accepted) - quorum)
+    absence = "; ".join(filter(None, (describe_missing(missing), awaited.describe_absence(before_closing[-1]))))
+    require_quorum(len(collected.accepted), collected.refused, quorum, request.round, absence)
+    for kind, of_kind in zip(kinds, before_closing, strict=True):
+        kind.require_quorum(of_kind, request.round, missing)
+
     # From here on, receipts are late. Functions close last, with the seal in the state table.
-    last = [kind.close(stores, cohort, request, own) for kind, own in zip(kinds[::-1], first[::-1], strict=True)]
-    found = CollectedUpdates.join(last[::-1])
+    after_closing = [
+        kind.close(stores, cohort, request, of_kind)
+        for kind, of_kind in zip(kinds[::-1], before_closing[::-1], strict=True)
+    ]
+    collected = CollectedUpdates.join(after_closing[::-1])
     if run.input.devices or run.input.sites:
         delete_parts(stores.runs, keys.update_parts(run.run_id, request.round))
-    accepted, without_seeds, seeds = collect_mask_seeds(stores, run, cohort, found.accepted)
-    refused = [*found.refused, *without_seeds]
+    accepted, without_seeds, seeds = collect_mask_seeds(stores, run, cohort, collected.accepted)
+    refused = [*collected.refused, *without_seeds]
     stores.measures.add("SealRoundAccepted", len(accepted))
-    standing = set(stores.state_table.refusals(run.run_id, request.round, [refusal.client for refusal in refused]))
-    map_at_once(stores.state_table.put_refusal, [one for one in refused if one not in standing], REQUESTS_AT_ONCE)
-    unanswered = found.unanswered if run.input.privacy is None else ()
-    late = tuple(one.client for one in unanswered if not invitations.is_lost(one, now))
+
+    recorded = set(stores.state_table.refusals(run.run_id, request.round, [refusal.client for refusal in refused]))
+    new_refusals = [refusal for refusal in refused if refusal not in recorded]
+    map_at_once(stores.state_table.put_refusal, new_refusals, REQUESTS_AT_ONCE)
+    # A private run does not publish who has taken part.
+    unanswered = collected.unanswered if run.input.privacy is None else ()
+    late = tuple(ticket.client for ticket in unanswered if not invitations.is_lost(ticket, now))
     sealed = SealedRound(
         run_id=run.run_id,
         round=request.round,
@@ -88,12 +103,12 @@ def _close_and_write_seal(stores: RoundStores, run: RunRecord, request: SealRoun
         refused=tuple(refused),
         tiles=sampling.split_into_tiles(len(accepted), run.input.updates_per_tile),
         sealed_at=now,
-        tickets=found.tickets,
+        tickets=collected.tickets,
         lost=len(unanswered) - len(late),
         late=late,
         missing_devices=missing,
         seeds=seeds,
-        sites=found.outcomes,
+        sites=collected.outcomes,
         architecture=stores.architecture,
         **({} if stores.memory is None else asdict(stores.memory)),
     )

@@ -1,4 +1,10 @@
-"""SelectClients: choose the clients that functions train in this round, the number format, and the batches."""
+"""SelectClients: begin a round by choosing the imported clients that Lambda functions train in it.
+
+The step writes the round's *cohort*: its clients, its global model, its learning rates and the fixed-point format of
+its sums. It divides the clients into *batches*, each of which is one invocation of TrainClient. Its reply has the
+deadline and the time limits that the state machine needs. Devices and sites are not chosen here; InviteDevices lets
+them join.
+"""
 
 import time
 from datetime import UTC, datetime
@@ -40,18 +46,19 @@ def select_clients(stores: RoundStores, request: RoundRequest, *, clock: Clock =
         InvalidRunInput: the run is not private, and its data have a privacy budget by now.
     """
     run = read_run_record(stores.runs, request.run_id)
-    given = run.input
-    require_privacy(stores, given)
+    run_input = run.input
+    require_privacy(stores, run_input)
     index = read_run_index(stores, run)
     privacy = None
-    if given.privacy is not None:
+    if run_input.privacy is not None:
+        # ReservePrivacy has drawn the clients, from a secret that this step cannot read.
         reserved = read_record(stores.runs, keys.round_privacy(run.run_id, request.round), ReservedRound)
         privacy = reserved.privacy
         chosen = sampling.select_by_name(index.clients, reserved.clients)
-    elif given.cohorts is None:
-        chosen = sampling.select_uniform_sample(index.clients, given.functions, given.seed, request.round)
+    elif run_input.cohorts is None:
+        chosen = sampling.select_uniform_sample(index.clients, run_input.functions, run_input.seed, request.round)
     else:
-        chosen = sampling.select_by_name(index.clients, given.cohorts[request.round - 1])
+        chosen = sampling.select_by_name(index.clients, run_input.cohorts[request.round - 1])
     now = clock()
     latest_updates = last_updates(stores.runs, run, request.round - 1)
     cohort = Cohort(
@@ -62,34 +69,35 @@ def select_clients(stores: RoundStores, request: RoundRequest, *, clock: Clock =
         number_format=choose_round_format(run, chosen, privacy),
         started_at=now,
         client_learning_rate=compute_scheduled_rate(
-            run.client.learning_rate, run.client.schedule, request.round, given.rounds
+            run.client.learning_rate, run.client.schedule, request.round, run_input.rounds
         ),
         server_learning_rate=compute_scheduled_rate(
-            given.strategy.server_learning_rate, given.strategy.schedule, request.round, given.rounds
+            run_input.strategy.server_learning_rate, run_input.strategy.schedule, request.round, run_input.rounds
         ),
         privacy=privacy,
         last_updates={
             member.client: latest_updates[member.client] for member in chosen if member.client in latest_updates
         },
     )
+    # A retry continues with the cohort that the first attempt has stored.
     cohort = write_record(stores.runs, keys.cohort(run.run_id, request.round), cohort)
     batches = split_into_batches(run, cohort)
     key = keys.batches(run.run_id, request.round)
     body = BATCHES.dump_json(batches)
     stores.runs.put_once(key, body, content_type="application/json")
-    waking = find_waking_seconds(stores.tickets, given, now)
+    waking_seconds = find_waking_seconds(stores.tickets, run_input, now)
     return SelectedCohort(
         run_id=run.run_id,
         round=request.round,
         batches_key=key,
-        max_concurrency=given.max_concurrency,
-        timeout_seconds=min(given.round_timeout_seconds, limits.LAMBDA_TIMEOUT_SECONDS) + GRACE_SECONDS,
-        deadline=now + given.round_timeout_seconds,
-        deadline_at=f"{datetime.fromtimestamp(now + given.round_timeout_seconds, UTC):%Y-%m-%dT%H:%M:%SZ}",
-        pause_seconds=_compute_max_pause(min(len(batches), given.max_concurrency), given.round_timeout_seconds),
-        devices=given.devices,
-        device_wait_seconds=given.device_wait_seconds + waking,
-        device_silence_seconds=get_awaited_participants(run).silence_seconds + waking,
+        max_concurrency=run_input.max_concurrency,
+        timeout_seconds=min(run_input.round_timeout_seconds, limits.LAMBDA_TIMEOUT_SECONDS) + GRACE_SECONDS,
+        deadline=now + run_input.round_timeout_seconds,
+        deadline_at=f"{datetime.fromtimestamp(now + run_input.round_timeout_seconds, UTC):%Y-%m-%dT%H:%M:%SZ}",
+        pause_seconds=_compute_max_pause(min(len(batches), run_input.max_concurrency), run_input.round_timeout_seconds),
+        devices=run_input.devices,
+        device_wait_seconds=run_input.device_wait_seconds + waking_seconds,
+        device_silence_seconds=get_awaited_participants(run).silence_seconds + waking_seconds,
         no_batches=not batches,
     )
 

@@ -1,4 +1,8 @@
-"""Parts that the steps share: their stores, the program, the quorum."""
+"""Parts that the steps of a run share: their stores, the reading of the program and the data, and the quorum.
+
+Every step gets a `RoundStores`. It holds S3 and DynamoDB in a deployment, and local stand-ins in a simulation, so both
+run the same steps. The *quorum* is the smallest number of accepted updates with which a round counts.
+"""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -36,10 +40,11 @@ Clock = Callable[[], float]
 
 @dataclass(frozen=True)
 class RoundStores:
-    """The stores of the steps. Data, runs and models are buckets; tickets are in the state table.
-    Steps record metrics in `measures`.
+    """Everything that a step reads and writes, and the caches that it keeps between rounds.
 
-    `keeper` is set if a mask keeper is deployed.
+    `data`, `runs` and `models` are buckets. `tickets`, the permissions of devices and sites to send an update, are in
+    the state table. Steps record CloudWatch metrics in `measures`. `keeper` is set if the mask keeper of secure
+    aggregation is deployed.
     """
 
     data: ObjectStore
@@ -70,8 +75,9 @@ class RoundStores:
 
 
 class ClientSessions(Protocol):
-    """Opens the stores on behalf of one client, with access to only its data,
-    its updates and its state table rows of one run.
+    """Opens the stores on behalf of one client.
+
+    Such a session reaches only that client's data, and its updates and state table rows of one run (ADR 17).
     """
 
     def open_stores(self, run_id: str, client: str) -> RoundStores:
@@ -111,9 +117,10 @@ def list_caveats(stores: RoundStores, run: RunRecord) -> tuple[str, ...]:
 
 
 def with_lacking_classes(results: ResultsT, run: RunRecord, index: DataIndex, spec: TaskSpec) -> ResultsT:
-    """Name the classes that a run's examples lack.
+    """Return `results` with the names of the classes for which the run had no examples.
 
-    The index shows those of the training only if nothing else was trained on.
+    The data index knows which classes the imported training examples lack. That says nothing about the model if it has
+    also learned at devices or sites, or in a base version, and a private run must not publish it.
     """
     has_other_data = run.input.devices or run.input.sites or run.input.base_version is not None
     return name_lacking_classes(results, spec.labels, () if has_other_data or run.is_protected else index.untrained)
@@ -157,7 +164,10 @@ def read_program(stores: RoundStores, task: str, program_id: str) -> ProgramFile
 
 
 def require_privacy(stores: RoundStores, run_input: RunInput) -> None:
-    """Raise `InvalidRunInput` if the run is not private, and its data have a privacy budget by now."""
+    """Raise `InvalidRunInput` if the run is not private, although its data have a privacy budget.
+
+    Several steps check this, because the budget may have been set after the run started.
+    """
     if run_input.privacy is None:
         refuse_without_privacy(stores.state_table.privacy_budget(run_input.task))
 
@@ -165,18 +175,29 @@ def require_privacy(stores: RoundStores, run_input: RunInput) -> None:
 def require_quorum(
     accepted: int, refused: Sequence[Refusal], quorum: int, round_number: int, absence: str = ""
 ) -> None:
-    """Raise `QuorumNotReached` if fewer than `quorum` updates are left.
+    """Raise `QuorumNotReached` if fewer than `quorum` updates were accepted.
 
-    The message names refusals, and the `absence` of clients.
+    Args:
+        accepted: the number of accepted updates.
+        refused: the round's refusals, which the message groups by cause.
+        quorum: the number of updates that the round needs.
+        round_number: the round, for the message.
+        absence: explains why clients are missing without a refusal, or is empty.
     """
     if accepted < quorum:
-        site_reasons = by_cause((one.client, f"{one.error}: {one.message}") for one in refused if one.kind == "site")
+        site_reasons = by_cause(
+            (refusal.client, f"{refusal.error}: {refusal.message}") for refusal in refused if refusal.kind == "site"
+        )
         reasons = site_reasons or "; ".join(
             f"{cause.clients[0]} {cause.error}: {cause.message}"
             + (f" (and {len(cause.clients) - 1} more)" if len(cause.clients) > 1 else "")
             for cause in group_by_cause(refused)
         )
-        causes = [*([f"refused: {reasons}"] if refused else []), *([absence] if absence else [])]
+        causes = []
+        if refused:
+            causes.append(f"refused: {reasons}")
+        if absence:
+            causes.append(absence)
         raise QuorumNotReached(
             "; ".join([f"round {round_number}: {accepted} updates were accepted, min_clients is {quorum}", *causes])
         )

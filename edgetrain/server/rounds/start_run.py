@@ -1,4 +1,12 @@
-"""StartRun: check the input, then create the run or find its position."""
+"""StartRun: check the input, then create the run or find out where it continues.
+
+A run can outlast an execution of the state machine, so an execution reaches this step in one of three ways:
+
+- It starts a new run. The step writes the run's record, the model of round 0, and the run's row.
+- It resumes a run that exists. The step makes it the run's owner, in place of the earlier execution.
+- It was started by another execution, whose history would otherwise grow too long. This is a *hand-over* (ADR 15), and
+  the owner stays the same.
+"""
 
 import hashlib
 import time
@@ -63,46 +71,48 @@ def start_run(stores: RoundStores, request: StartRunRequest, *, clock: Clock = t
             record = record.model_copy(update={"initial_sha256": hashlib.sha256(initial).hexdigest()})
         record = write_record(stores.runs, keys.run_record(run_id), record)
         stores.measures.add("StartRunStarted")
-    given = check_resumable(record, request.input)
-    check_example_epsilon(record, given.rounds)
+    run_input = check_resumable(record, request.input)
+    check_example_epsilon(record, run_input.rounds)
     _put_initial_model(stores, record, initial)
     stores.state_table.run_index.add_earlier()
     row = stores.state_table.create_run(first_row(record))
     stores.state_table.run_index.add(row)
-    if not _is_complete(row, given.rounds):
+    if not _is_complete(row, run_input.rounds):
         check_not_deleted(stores, record, row.rounds_done + 1)
         check_patience_left(stores.runs, record, row)
         require_privacy(stores, record.input)
-    row = stores.state_table.change_run(run_id, lambda row: _take_over_run(request.execution_arn, given.rounds, row))
+    row = stores.state_table.change_run(
+        run_id, lambda row: _take_over_run(request.execution_arn, run_input.rounds, row)
+    )
     if row.status == "SUCCEEDED" or not can_afford_round(stores, record, row.rounds_done):
         row = row.model_copy(update={"rounds": row.rounds_done})
     return find_run_position(stores, record, row, clock())
 
 
-def _parse_run_input(given: Any) -> RunInput:
+def _parse_run_input(raw_input: Any) -> RunInput:
     """Parse the run's input.
 
     If its only errors are unknown fields, the message adds that the deployment may be out of date.
     """
     try:
-        return parse_input(given, stored=True)
+        return parse_input(raw_input, stored=True)
     except InvalidRunInput as error:
         cause = error.__cause__
         if isinstance(cause, ValidationError) and all(
             problem["type"] == "extra_forbidden" and problem["loc"] != (PLACEHOLDER,) for problem in cause.errors()
         ):
-            again = "if a newer version of Edgetrain has it, run `edgetrain up` or `cdk deploy` again"
-            raise InvalidRunInput(f"{error}; {again}") from cause
+            remedy = "if a newer version of Edgetrain has it, run `edgetrain up` or `cdk deploy` again"
+            raise InvalidRunInput(f"{error}; {remedy}") from cause
         raise
 
 
-def _continue_after_hand_over(stores: RoundStores, given: Mapping[str, Any], now: float) -> RunPosition:
+def _continue_after_hand_over(stores: RoundStores, raw_input: Mapping[str, Any], now: float) -> RunPosition:
     """Return the position of a handed-over run.
 
     Its row keeps naming the execution that handed it over, whose status is the run's.
     """
     try:
-        part = ContinuedRun.model_validate(given)
+        part = ContinuedRun.model_validate(raw_input)
     except ValidationError as error:
         raise InvalidRunInput(
             f"the input has {STARTED_BY}: expected a run_id and the ARN of the execution that runs it, and nothing else"
@@ -118,6 +128,7 @@ def _continue_after_hand_over(stores: RoundStores, given: Mapping[str, Any], now
 def _build_run_record(
     stores: RoundStores, execution_arn: str, checked: CheckedRun, run_id: str, now: float
 ) -> RunRecord:
+    """Return the record of a new run: its checked input, and everything else that stays fixed for all its rounds."""
     run_input = checked.input.model_copy(update={"run_id": run_id})
     index = checked.index
     spec = checked.spec
@@ -127,6 +138,12 @@ def _build_run_record(
         run_input.strategy.name in ("scaffold", CUSTOM_STRATEGY) and run_input.strategy.weighting == "examples"
     )
     cloud_measures = bool(index.test_examples) and spec.trainer is None and checked.compared_at is None
+    total_examples = None
+    if needs_total_examples and not spec.counts_own_data:
+        total_examples = sum(member.num_examples for member in index.clients)
+    client_means = None
+    if spec.trainer is not None:
+        client_means = _list_averaged_metrics(checked, is_simulated=stores.is_simulated)
     base_result = None
     if run_input.is_evaluation and checked.base and run_input.thresholds is None:
         base_result = read_published_result(checked.base, is_imported=not (run_input.devices or run_input.sites))
@@ -146,9 +163,7 @@ def _build_run_record(
         created_at=datetime.fromtimestamp(now, UTC).isoformat(timespec="milliseconds"),
         code_version=__version__,
         clients=len(index.clients),
-        examples=sum(member.num_examples for member in index.clients)
-        if needs_total_examples and not spec.counts_own_data
-        else None,
+        examples=total_examples,
         masks=choose_run_masks(run_input, checked.peers or checked.keeper),
         parameters=spec.parameters if run_input.secure_aggregation and run_input.privacy is not None else None,
         defaults=checked.defaults,
@@ -156,9 +171,7 @@ def _build_run_record(
         learner=spec.learner,
         min_group=None if spec.learner is None else limits.MIN_GROUP,
         trainer_settings=spec.select_trainer_settings(client),
-        client_means=None
-        if spec.trainer is None
-        else _list_averaged_metrics(checked, is_simulated=stores.is_simulated),
+        client_means=client_means,
         program_features=list_program_features(spec),
         origins=checked.origins,
         example_uses=checked.example_uses,
@@ -181,13 +194,13 @@ def _list_averaged_metrics(checked: CheckedRun, *, is_simulated: bool) -> tuple[
     return spec.evaluated if spec.reads_own_data and not has_public_test(checked.index) else ()
 
 
-def _put_initial_model(stores: RoundStores, record: RunRecord, made: bytes | None) -> None:
-    """Store the model of round 0, unless it exists. This attempt may have `made` it already."""
+def _put_initial_model(stores: RoundStores, record: RunRecord, initial_model: bytes | None) -> None:
+    """Store the model of round 0, unless it exists. `initial_model` is its file, if this attempt has built it."""
     key = keys.global_model(record.run_id, 0)
     source = locate_first_weights(record)
     if stores.runs.find(key) is not None:
         return
-    if (body := made or _make_initial_model(stores, record)) is None:
+    if (body := initial_model or _make_initial_model(stores, record)) is None:
         copy_verified(stores.models, source, record.initial_sha256, stores.runs, key)
     elif hashlib.sha256(body).hexdigest() != record.initial_sha256:
         raise DataInvalid(f"{source} has changed: expected initial weights with the SHA-256 {record.initial_sha256}")
@@ -205,9 +218,10 @@ def locate_first_weights(record: RunRecord) -> str:
 
 
 def _make_initial_model(stores: RoundStores, record: RunRecord, sha256: str | None = None) -> bytes | None:
-    """Return the model of round 0, with carried weights and the strategy's auxiliary tensors.
+    """Build the model of round 0, or return None if it is a plain copy of the first weights.
 
-    None: it is a copy of the first weights. `sha256` is their checksum, if it is known.
+    It has to be built if the strategy adds auxiliary tensors, or if weights are *carried* over from a version of a task
+    that has changed since (ADR 65). `sha256` is the checksum of the first weights, if it is known.
     """
     measured = None if record.measured_as is None else record.measured_as.model
     is_carried = bool(record.carried) or measured == "carried"
@@ -234,18 +248,19 @@ def _make_initial_model(stores: RoundStores, record: RunRecord, sha256: str | No
 
 
 def _take_over_run(execution_arn: str, rounds: int, row: RunRow) -> RunRow:
-    """Return the row of a run that this execution runs from now on,
-    until `rounds` or its previous number of rounds are done.
+    """Return the run's row with this execution as its owner, and with at least `rounds` rounds to do.
 
-    A completed run stays unchanged, unless it gets more rounds.
-    It also stays unchanged if this execution has already recorded its end, or lost the run to another execution:
-    then this is a late or repeated request, and nothing would record the run's end again.
+    A completed run stays unchanged, unless it gets more rounds. It also stays unchanged if this execution has already
+    recorded its end, or lost the run to another execution: then this is a late or repeated request, and nothing would
+    record the run's end again.
     """
     refuse_deleted_run(row, "resumed")
     if _is_complete(row, rounds) or execution_arn in (row.execution_arn, *row.earlier_executions):
         return row
-    number, owner = (parse_execution_number(row.run_id, arn) for arn in (execution_arn, row.execution_arn))
-    if 0 < number < owner:  # it was stopped during this step, and the execution that resumed the run was quicker
+    number = parse_execution_number(row.run_id, execution_arn)
+    owner_number = parse_execution_number(row.run_id, row.execution_arn)
+    if 0 < number < owner_number:
+        # This execution was stopped during this step, and the later one that resumed the run was quicker.
         return row
     row = row.model_copy(update={"rounds": max(rounds, row.rounds)})
     taken_over = {"status": "RUNNING", "execution_arn": execution_arn, "error": None, "cause": None}

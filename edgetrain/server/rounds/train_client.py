@@ -1,7 +1,11 @@
-"""TrainClient: train the clients of one batch, one after the other, each with its own receipt and its own failure.
+"""TrainClient: train the clients of one batch, one after the other, in one Lambda invocation.
 
-While a client trains, the previous client's update is stored, which mostly means waiting for S3.
-A large update is stored before the next client begins, so that only one is in memory.
+Each client ends with a *receipt*, a row in the state table that names its stored update, or with a *refusal* that says
+why it has none. One client's failure does not stop the others, and a retry skips those with a receipt.
+
+While a client trains, the previous client's update is stored, which mostly means waiting for S3. For this, each
+client's work is a generator that yields once, between training and storing. A large update is stored before the next
+client begins, so that only one is in memory.
 """
 
 import logging
@@ -83,11 +87,12 @@ class ProgramCache:
         self._held = None
 
     def model(self, stores: RoundStores, pointer: ModelPointer) -> Tensors:
-        """Return a global model's weights, read only if it is not the cached one:
-        one environment trains several batches of a round.
+        """Return a global model's weights.
+
+        The last model is cached, because one execution environment trains several batches of a round.
         """
         if self._model[0] != pointer.sha256:
-            self._model = "", {}  # one at a time
+            self._model = "", {}  # frees the old model, so that two are never in memory
             self._model = (
                 pointer.sha256,
                 weights.decode_as_views(read_verified(stores.runs, pointer.key, pointer.sha256)),
@@ -109,8 +114,15 @@ def train_client(
 ) -> dict[str, int]:
     """Train every client of the batch that has no receipt yet, each in its own session.
 
-    Returns how many clients have a receipt now, and how many were finally refused.
-    `note` receives a trainer's warnings, which are meant only for the owner of the data.
+    Args:
+        sessions: opens the stores with the rights of one client.
+        programs: the cache of the training program and the global model.
+        request: the run, the round, the batch's clients and the deadline.
+        clock: returns the time, in the deadline's seconds.
+        note: receives a trainer's warnings, which are meant only for the owner of the data.
+
+    Returns:
+        How many clients have a receipt (`trained`), and how many were refused for good (`refused`).
 
     Raises:
         TransientError: some clients failed in a way that a retry may fix. The others are done.
@@ -147,7 +159,7 @@ def _run_client_steps(clients: Iterable[ClientSteps[None]], *, overlap: bool) ->
     with ThreadPoolExecutor(1, thread_name_prefix="storing") as pool:
         storing: Future[None] | None = None
         for steps in clients:
-            next(steps, None)
+            next(steps, None)  # trains; the second `next` stores
             if storing is not None:  # one at a time: each has an update in memory
                 storing.result()
             if overlap:
@@ -161,7 +173,8 @@ def _run_client_steps(clients: Iterable[ClientSteps[None]], *, overlap: bool) ->
 @dataclass(frozen=True)
 class _BatchWork:
     """The values that the clients of a batch share.
-    `base` is the global model, and `code` the source of a user's own strategy.
+
+    `base` is the global model, and `code` is the source of a user's own strategy, or empty.
     """
 
     run: RunRecord
@@ -179,9 +192,7 @@ class _BatchWork:
 def _read_batch_work(
     stores: RoundStores, programs: ProgramCache, request: TrainClientRequest, clock: Clock, note: Callable[[str], None]
 ) -> _BatchWork:
-    """Read what the clients of a batch share: the run, the cohort, the training program,
-    the global model and any own strategy's code.
-    """
+    """Read the records, the training program and the global model that all clients of a batch need."""
     run = read_run_record(stores.runs, request.run_id)
     cohort = read_record(stores.runs, keys.cohort(run.run_id, request.round), Cohort)
     program = programs.get(stores, run.task, run.program_id, run.thresholds)
@@ -236,6 +247,7 @@ def _train_one(stores: RoundStores, work: _BatchWork, client: str) -> ClientStep
     update = _make_update(stores, work, member)
     seconds = round(work.clock() - started, 6)  # a small client takes less than a millisecond
     yield
+    # The receipt is written last: it makes the update count, and a retry skips a client that has one.
     if run.client.has_state:
         ClientStates(stores.data, client, run.run_id).keep(
             cohort.round, update.file, update.state, cohort.last_updates.get(client)
@@ -282,8 +294,9 @@ def _make_update(stores: RoundStores, work: _BatchWork, member: ClientData) -> T
 
 
 def _store_update(stores: RoundStores, cohort: Cohort, member: ClientData, update: Body) -> StoredObject:
-    """Store the update, or return the stored one: a retry on another kind of CPU computes other bits,
-    and the first ones count.
+    """Store the update, or return the one that an earlier attempt has stored.
+
+    A retry on another kind of processor may compute other bits. The first ones count.
     """
     key = keys.update(cohort.run_id, cohort.round, member.client)
     stored = stores.runs.put_once(key, update).stored
@@ -295,9 +308,10 @@ def _store_update(stores: RoundStores, cohort: Cohort, member: ClientData, updat
 
 
 def read_client_examples(stores: RoundStores, program: Program, member: ClientData) -> ClientExamples:
-    """Read a client's verified examples as inputs and targets, with any sample weights.
+    """Read a client's examples, and return the inputs, and the targets by name with any sample weights.
 
-    Raise `DataInvalid` if the index disagrees.
+    Raises:
+        DataInvalid: the file is missing, or its checksum or its number of examples differs from the data index.
     """
     try:
         body = read_verified(stores.data, member.key, member.sha256)
@@ -306,9 +320,10 @@ def read_client_examples(stores: RoundStores, program: Program, member: ClientDa
     if program.spec.reads_own_data:
         return OwnData.decoded(body), {}
     tensors = weights.decode_as_views(body)
-    x, *rest = (tensors.get(name) for name in ("x", *(spec.name for spec in program.spec.y)))
     names = [spec.name for spec in program.spec.y]
-    if x is None or any(part is None or len(part) != member.num_examples for part in (x, *rest)):
+    x = tensors.get("x")
+    targets = [tensors.get(name) for name in names]
+    if x is None or any(part is None or len(part) != member.num_examples for part in (x, *targets)):
         raise DataInvalid(f"{member.key}: expected {member.num_examples} examples in tensors x, {', '.join(names)}")
     return x, {name: tensors[name] for name in (*names, SAMPLE_WEIGHT) if name in tensors}
 

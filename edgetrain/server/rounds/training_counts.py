@@ -1,4 +1,9 @@
-"""Keep the histograms of the rows on which devices and sites train, as far as a learner's sums show them (ADR 84)."""
+"""Keep the histograms of the rows on which devices and sites train (ADR 84).
+
+Detecting drift needs a reference of the training data, which the cloud never sees in such a run. But the sums for
+boosted trees count the rows in each column's bins. CloseRound stores these counts, and `run_reference.py` makes the
+reference from them.
+"""
 
 from collections import Counter
 
@@ -23,12 +28,12 @@ def record_training_counts(runs: ObjectStore, run_id: str, number: int, counts: 
     A bin gets its largest count, and not the sum, because most rows are counted in each round.
     """
     earlier = find_training_counts(runs, run_id, number - 1)
-    known = {one.name: one.bins for one in earlier.histograms} if earlier else {}
+    known = {histogram.name: histogram.bins for histogram in earlier.histograms} if earlier else {}
     histograms = tuple(
-        one.model_copy(update={"bins": dict(Counter(one.bins) | Counter(known.get(one.name, {})))})
-        for one in counts.histograms
+        histogram.model_copy(update={"bins": dict(Counter(histogram.bins) | Counter(known.get(histogram.name, {})))})
+        for histogram in counts.histograms
     )
-    joined = Counts(answers=max((one.total for one in histograms), default=1), histograms=histograms)
+    joined = Counts(answers=max((histogram.total for histogram in histograms), default=1), histograms=histograms)
     write_record(runs, keys.training_counts(run_id, number), joined)
 
 

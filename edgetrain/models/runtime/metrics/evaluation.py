@@ -1,4 +1,10 @@
-"""Evaluate a model on test examples, and summarise the results of several clients."""
+"""Evaluate a model on test examples, and summarise the results of several clients.
+
+`evaluate` is the entry point. It runs the model to get its *answers*, the raw outputs such as logits, and computes the
+loss and the task's metrics from these. A *trainer*, the user's own training code, may instead return metrics from its
+`evaluate`, or answers from its `predict`. `tallies.py` builds on the same parts to compute counts that can be summed
+over clients.
+"""
 
 import math
 from collections.abc import Callable, Generator, Mapping, Sequence
@@ -32,7 +38,10 @@ MIN_SCORE: Final = 0.01
 
 @dataclass(frozen=True)
 class Tested:
-    """Labels with a model's `answers`, which of them are `counted` and not padding (None: all), and their mean loss."""
+    """A model's answers to test examples, with their labels and their mean loss.
+
+    `counted` marks the labels that are not padding. It is None if all of them count.
+    """
 
     labels: Array
     answers: Float32
@@ -48,9 +57,14 @@ def evaluate(
     *,
     only_defined: bool = False,
 ) -> dict[str, float]:
-    """Return `loss`, the mean of the program's own loss, and the metrics that `program.spec` names (`scores_of`).
+    """Return the model's mean `loss` on the examples, and the metrics that `program.spec` names.
 
-    Padding does not count.
+    Args:
+        program: the task's training program or trainer.
+        weights: the model's weights, by name.
+        x: the examples' inputs.
+        y: their targets, by name. Padding does not count.
+        only_defined: whether to leave out the metrics that are undefined on these examples.
 
     Raises:
         DataInvalid: there are no examples, or examples or weights do not match `program.spec`.
@@ -58,19 +72,19 @@ def evaluate(
         TaskInvalid: a trainer's `evaluate` or `predict` fails. Of its metrics, those that are not finite are left out.
     """
     if isinstance(program, SelfTrainingProgram):
-        return _of_trainer(program, weights, x, y, only_defined=only_defined)
-    found = tested(program, weights, x, y)
-    if found is None:
+        return _evaluate_trainer(program, weights, x, y, only_defined=only_defined)
+    result = tested(program, weights, x, y)
+    if result is None:
         if only_defined:
             return {}
         raise DataInvalid(f"the model masks all of {len(x)} examples as padding: expected some that count")
     scores = scores_of(
-        program.spec, found.answers, found.labels, program.measure, found.counted, only_defined=only_defined
+        program.spec, result.answers, result.labels, program.measure, result.counted, only_defined=only_defined
     )
-    return {"loss": found.loss, **scores}
+    return {"loss": result.loss, **scores}
 
 
-def _of_trainer(
+def _evaluate_trainer(
     program: SelfTrainingProgram,
     weights: Mapping[str, Float32],
     x: Inputs,
@@ -80,29 +94,34 @@ def _of_trainer(
 ) -> dict[str, float]:
     """Return a trainer's metrics. All its answers are held at once, which a tally avoids."""
     spec = program.spec
-    own = evaluated(program, weights, x, y)
-    if (found := join_pieces([*predicted(program, weights, x, y, for_loss="loss" not in own)])) is not None:
-        own = {"loss": found.loss, **scores_of(spec, found.answers, found.labels, only_defined=only_defined), **own}
-    return {name: own[name] for name in ("loss", *spec.metrics) if math.isfinite(own.get(name, math.nan))}
+    metrics = evaluated(program, weights, x, y)
+    result = join_pieces([*predicted(program, weights, x, y, for_loss="loss" not in metrics)])
+    if result is not None:  # the trainer's own values take precedence over those from its answers
+        metrics = {
+            "loss": result.loss,
+            **scores_of(spec, result.answers, result.labels, only_defined=only_defined),
+            **metrics,
+        }
+    return {name: metrics[name] for name in ("loss", *spec.metrics) if math.isfinite(metrics.get(name, math.nan))}
 
 
 def join_pieces(pieces: Sequence[Tested]) -> Tested | None:
     """Return the pieces of `predicted` as one, or None if there are none."""
     if not pieces:
         return None
-    answers = np.concatenate([one.answers for one in pieces])
-    labels = np.concatenate([one.labels for one in pieces])
-    return Tested(labels, answers, None, math.fsum(one.loss * len(one.labels) for one in pieces) / len(labels))
+    answers = np.concatenate([piece.answers for piece in pieces])
+    labels = np.concatenate([piece.labels for piece in pieces])
+    return Tested(labels, answers, None, math.fsum(piece.loss * len(piece.labels) for piece in pieces) / len(labels))
 
 
 def evaluated(
     program: SelfTrainingProgram, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]
 ) -> dict[str, float]:
     """Return the metrics of a trainer's `evaluate`, if it has one. For the errors see `evaluate`."""
-    own = program.evaluate(weights, x, y)
-    if examples := int(own.get(EXAMPLES, len(x))):
-        _check_loss(program.spec, own.get("loss", 0.0), examples)
-    return own
+    metrics = program.evaluate(weights, x, y)
+    if examples := int(metrics.get(EXAMPLES, len(x))):
+        _check_loss(program.spec, metrics.get("loss", 0.0), examples)
+    return metrics
 
 
 def predicted(
@@ -139,11 +158,10 @@ def tested(
     counted = program.counted(x)
     if counted is not None and not counted.any():
         return None
-    loss = compute_loss(
-        program.spec.kind,
-        program.spec.loss,
-        *((answers, labels) if counted is None else (answers[counted], labels[counted])),
-    )
+    if counted is None:
+        loss = compute_loss(program.spec.kind, program.spec.loss, answers, labels)
+    else:
+        loss = compute_loss(program.spec.kind, program.spec.loss, answers[counted], labels[counted])
     if loss is None:
         loss = program.loss(weights, x, {tensor.name: labels})
     _check_loss(program.spec, loss, len(x))
@@ -164,20 +182,26 @@ def scores_of(
     *,
     only_defined: bool = False,
 ) -> dict[str, float]:
-    """Return the metrics that `spec` names;
-    for a detector COCO's average precision (`edgetrain.models.detection.scoring`).
+    """Compute the metrics that `spec` names from a model's answers. A detector gets COCO's average precision.
 
-    `measure` computes the metrics that the task defines as functions; without it they are left out. `counted` says
-    which labels are not padding. For `only_defined` see `edgetrain.models.runtime.metrics.task_metrics.measured`.
+    Args:
+        spec: the task.
+        answers: the model's outputs.
+        labels: the true labels, or a detector's true objects.
+        measure: computes the metrics that the task defines as functions. Without it they are left out.
+        counted: marks the labels that are not padding.
+        only_defined: whether to leave out the metrics that are undefined on these examples
+            (`edgetrain.models.runtime.metrics.task_metrics.measured`).
     """
     if spec.kind != "detection":
         known = [name for name in spec.metrics if SHORT_METRICS.get(name, name) in METRICS]
         kept = slice(None) if counted is None else counted
         values = measured(spec.kind, known, labels[kept], answers[kept], spec.thresholds, only_defined=only_defined)
         values |= measure_heads(spec, labels, answers, only_defined=only_defined)
-        values |= {} if measure is None else measure(labels, answers, counted)
+        if measure is not None:
+            values |= measure(labels, answers, counted)
         return {name: values[name] for name in spec.metrics if name in values}
-    if only_defined and not (labels[..., 0] >= 0).any():
+    if only_defined and not (labels[..., 0] >= 0).any():  # the images have no objects
         return {}
     return average_precision(detections_in(spec, answers), labels, spec.labels)
 
@@ -223,26 +247,24 @@ def cross_entropy(logits: Float32, labels: Array) -> float:
     `logits` is [examples, classes], `labels` [examples]; the sums are in float64.
     """
     z = logits.astype(np.float64)
-    z -= z.max(1, keepdims=True)
+    z -= z.max(1, keepdims=True)  # so that exp cannot overflow
     chosen = z[np.arange(len(z)), labels.astype(np.int64)]
     return float(np.mean(np.log(np.exp(z).sum(1)) - chosen))
 
 
 def spread_of(evaluations: Sequence[ClientEvaluation]) -> dict[str, MetricSpread]:
-    """Summarise each metric over the clients' evaluations,
-    because a mean hides the clients that the model serves badly.
+    """Summarise each metric over the clients, because a mean hides those that the model serves badly.
 
-    `weighted_mean` is weighted by examples, `mean` counts every client once; the percentiles are over clients,
-    with linear interpolation.
-    Of equally bad clients the first is the worst.
-    Clients for which a metric is undefined are left out of it, and counted.
+    `weighted_mean` is weighted by examples, and `mean` counts every client once. The percentiles are over clients, with
+    linear interpolation. Of equally bad clients the first is the worst. Clients for which a metric is undefined are
+    left out of it, and counted.
     """
     spreads = {}
     for metric in dict.fromkeys(metric for evaluation in evaluations for metric in evaluation.metrics):
         defined = [evaluation for evaluation in evaluations if metric in evaluation.metrics]
         values = [evaluation.metrics[metric] for evaluation in defined]
         examples = [evaluation.examples for evaluation in defined]
-        at = metric_of(metric).worst_of(values)
+        worst_index = metric_of(metric).worst_of(values)
         low, middle, high = (float(percentile) for percentile in np.percentile(values, (10, 50, 90)))
         spreads[metric] = MetricSpread(
             clients=len(values),
@@ -251,8 +273,8 @@ def spread_of(evaluations: Sequence[ClientEvaluation]) -> dict[str, MetricSpread
             p10=low,
             p50=middle,
             p90=high,
-            worst=values[at],
-            worst_client=defined[at].client,
+            worst=values[worst_index],
+            worst_client=defined[worst_index].client,
             undefined=len(evaluations) - len(defined),
         )
     return spreads

@@ -1,8 +1,9 @@
 """The kinds of clients in a round, as one object each: functions, devices with browsers, and sites.
 
-No module here imports NumPy.
+Each kind is invited, collected and closed in its own way. The steps call the methods of `Participants` (`base.py`), and
+so need not branch on the kind.
 
-A step asks these objects, and does not branch on the kind.
+No module here imports NumPy, so that the functions that need no arithmetic start faster.
 """
 
 from typing import Final
@@ -33,7 +34,5 @@ def list_participants(run: RunRecord) -> tuple[Participants, ...]:
 
 
 def get_awaited_participants(run: RunRecord) -> Participants:
-    """Return the kind of client that a round waits for: the run's sites or devices if it has any,
-    or else its Lambda functions.
-    """
+    """Return the kind of client that a round waits for: the run's sites or devices, or else its Lambda functions."""
     return list_participants(run)[-1]

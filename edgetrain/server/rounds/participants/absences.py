@@ -17,13 +17,14 @@ from edgetrain.server.state.fleet.reachable import needed_devices
 
 
 def count_enough(stores: RoundStores, run: RunRecord, row: OpenRound, now: float) -> int | None:
-    """Return with how many updates a round may end because devices are absent, or None if it waits for its goal.
+    """Return how many updates suffice to end a round early because devices are absent.
 
-    It waits as long as the others are too few for its quorum or for secure aggregation.
+    Returns None if the round has to wait for its full goal. That is the case if no absence lowers the goal, or if the
+    remaining devices are too few for the quorum or for secure aggregation.
     """
     clients = read_awaited_clients(stores.tickets, row, row.only_devices)
-    absent = sum(one.is_absent for one in clients)
-    present = sum(not one.is_absent and _may_come(one, row, now) for one in clients)
+    absent = sum(client.is_absent for client in clients)
+    present = sum(not client.is_absent and _may_come(client, row, now) for client in clients)
     enough = max(present, row.goal - absent)
     if enough >= row.goal or enough < _count_needed(run, row):
         return None
@@ -32,7 +33,10 @@ def count_enough(stores: RoundStores, run: RunRecord, row: OpenRound, now: float
 
 
 def mark_absent(stores: RoundStores, row: OpenRound, now: float, among: Collection[str] | None) -> tuple[str, ...]:
-    """Mark the devices of `find_missing`, and return their names."""
+    """Mark the devices that the round has waited for in vain, and return their names.
+
+    `among` restricts this to some devices, if it is not None.
+    """
     missing = find_missing(stores.tickets, row, now, among)
 
     def mark(known: CheckIn) -> None:
@@ -43,6 +47,7 @@ def mark_absent(stores: RoundStores, row: OpenRound, now: float, among: Collecti
 
 
 def _marked(known: CheckIn, current: CheckIn | None) -> CheckIn:
+    """Return a device's `current` row with the mark. `known` replaces a row that has expired since it was read."""
     return (current or known).model_copy(update={"is_absent": True})
 
 

@@ -1,4 +1,11 @@
-"""What the steps of a round ask of each kind of client, and the check of a receipt."""
+"""`Participants`, the interface between the steps of a round and each kind of client, and the check of a receipt.
+
+InviteDevices calls `invite`. SealRound calls `collect` to see whether there are enough updates, and then `close`.
+EvaluateModel calls `read_reports` for the metrics that the clients have measured.
+
+A *receipt* names a client's stored update, and a *refusal* says why the client has none that counts. A *ticket* is a
+device's or site's permission to send an update in one round.
+"""
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
@@ -39,9 +46,7 @@ REQUESTS_AT_ONCE: Final = 16
 
 @dataclass(frozen=True)
 class InvitationResult:
-    """The result of inviting clients: how many could join the round,
-    and whether there is no client left to wait for.
-    """
+    """The result of inviting clients: how many could join the round, and whether there is none left to wait for."""
 
     available: int
     is_done: bool
@@ -49,8 +54,10 @@ class InvitationResult:
 
 @dataclass(frozen=True)
 class CollectedUpdates:
-    """A round's updates so far: a receipt or a refusal for each, the number of tickets issued,
-    and the outcome of each site's work.
+    """A round's updates so far.
+
+    `verdicts` has a receipt or a refusal for each, `tickets` is the number of tickets issued, and `outcomes` says how
+    each site's work ended.
     """
 
     verdicts: tuple[Receipt | Refusal, ...]
@@ -82,10 +89,13 @@ class CollectedUpdates:
 
 @dataclass(frozen=True)
 class MetricReports:
-    """The clients' evaluations of one model, by client:
-    `tallies` (counts to be summed into metrics) and sites' `own` metrics.
+    """The clients' evaluations of one model.
 
-    `terms` is the request that they answer, and `why_none` is the reason to show if no client has sent a tally.
+    Attributes:
+        terms: the request that they answer.
+        tallies: by client, the counts that are summed into metrics.
+        why_none: the reason to show if no client has sent a tally.
+        own: by site, the metrics on its data alone, if it shares them.
     """
 
     terms: SiteTerms | Measuring
@@ -134,22 +144,18 @@ class Participants(ABC):
         `weight` is that of a round's updates.
         """
 
-    def describe_absence(self, own: CollectedUpdates) -> str:
-        """Explain, for a quorum error, why clients are missing without a refusal, or return "".
-
-        `own` is the result of `collect`.
-        """
+    def describe_absence(self, collected: CollectedUpdates) -> str:
+        """Explain, for a quorum error, why clients are missing without a refusal, or return ""."""
         return ""
 
-    def record_missing(self, stores: RoundStores, own: CollectedUpdates, now: float) -> tuple[str, ...]:
-        """Spare later rounds the wait for clients that have not come,
-        and return the names that the round may publish.
-        """
+    def record_missing(self, stores: RoundStores, collected: CollectedUpdates, now: float) -> tuple[str, ...]:
+        """Spare later rounds the wait for clients that have not come, and return the names that may be published."""
         return ()
 
-    def require_quorum(self, own: CollectedUpdates, number: int, missing: tuple[str, ...]) -> None:  # noqa: B027
-        """Raise `QuorumNotReached` if this kind has a separate quorum,
-        and its `own` accepted updates in round `number` are too few.
+    def require_quorum(self, collected: CollectedUpdates, number: int, missing: tuple[str, ...]) -> None:  # noqa: B027
+        """Raise `QuorumNotReached` if this kind has a separate quorum, and round `number` misses it.
+
+        `missing` is the result of `record_missing`.
         """
 
     @property
@@ -158,9 +164,7 @@ class Participants(ABC):
         return -(-self.run.input.device_wait_seconds // 2)
 
     def plan_last_evaluation(self, rounds_done: int) -> LastEvaluation | None:
-        """Return the round and the time limit for the clients' evaluation of the final model,
-        or None if they do not evaluate it.
-        """
+        """Return the round and the time limit for the clients' evaluation of the final model, if they evaluate it."""
         return None
 
     def read_reports(self, stores: RoundStores, request: RoundRequest) -> MetricReports:

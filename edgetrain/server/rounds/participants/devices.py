@@ -1,4 +1,11 @@
-"""Devices and browsers, which ask for work when they like, and may drop out."""
+"""Devices and browsers in a round. They ask for work when they like, and may drop out.
+
+The server cannot call a device. So inviting means *opening* the round: storing a row from which the API gives tickets
+to the devices that ask. The round's *goal* is the number of updates that it waits for.
+
+Devices measure a model when they get it for training, and send a *tally* of counts. The final model is trained no
+further, so it gets a *last evaluation*, which is opened and closed like a round.
+"""
 
 import time
 from collections import Counter
@@ -68,6 +75,7 @@ class Devices(Participants):
         number = request.round
         census = Census(stores.tickets.pollers.current(now))
         available = _estimate_available_devices(stores, run, number, census.group(run.task))
+        # A round of training has None here, and keeps the goal that the run's input sets.
         goal = self._count_expected_tallies(stores, number) if request.is_last else None
         if goal == 0 or (goal is None and stores.state_table.is_sealed(run.run_id, number)):
             return InvitationResult(available, is_done=True)
@@ -80,27 +88,32 @@ class Devices(Participants):
             deadline = row.deadline if run.input.is_evaluation else now + self.silence_seconds
             row = row.model_copy(update={"goal": goal, "deadline": deadline})
         if run.input.same_devices_as is not None:
-            same = list_measuring_devices(stores.runs, run.input.same_devices_as)
-            if not same:  # that run was deleted meanwhile
+            same_devices = list_measuring_devices(stores.runs, run.input.same_devices_as)
+            if not same_devices:  # that run was deleted meanwhile
                 return InvitationResult(available, is_done=True)
-            row = row.model_copy(update={"only_devices": same, "goal": len(same), "share": 1.0})
+            row = row.model_copy(update={"only_devices": same_devices, "goal": len(same_devices), "share": 1.0})
         deadline = row.deadline + compute_waking_seconds(census, run.task)
-        is_small = available <= limits.MAX_AWAITED_CLIENTS
+        is_small_fleet = available <= limits.MAX_AWAITED_CLIENTS
         # The last evaluation of a training only expects the devices that have just trained.
-        enough = count_enough(stores, run, row, now) if is_small and (goal is None or run.input.is_evaluation) else None
+        enough = (
+            count_enough(stores, run, row, now)
+            if is_small_fleet and (goal is None or run.input.is_evaluation)
+            else None
+        )
         opened = stores.tickets.open(row.model_copy(update={"deadline": deadline, "enough": enough}))
         return InvitationResult(available, is_done=opened.closed or opened.is_complete)
 
     def _count_expected_tallies(self, stores: RoundStores, number: int) -> int:
-        """Return how many devices the final evaluation waits for:
-        0 if it is done, or if they are too few for secure aggregation.
+        """Return how many devices the final evaluation waits for.
+
+        That is 0 if it is done, or if they are too few for secure aggregation.
         """
         if stores.runs.find(keys.reported_round(self.run.run_id, number)) is not None:
             return 0
         if self.run.input.is_evaluation:
             return self.run.input.most_updates
-        able = len(self._read_measuring_receipts(stores, number))
-        return able if self.run.masks is None or able >= self.run.masks.fewest else 0
+        measuring_devices = len(self._read_measuring_receipts(stores, number))
+        return measuring_devices if self.run.masks is None or measuring_devices >= self.run.masks.fewest else 0
 
     def _read_measuring_receipts(self, stores: RoundStores, number: int) -> list[Receipt]:
         """Return the receipts of the devices in sealed round `number` whose evaluations are summed."""
@@ -109,23 +122,26 @@ class Devices(Participants):
 
     def collect(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest) -> CollectedUpdates:
         """Accept or refuse each update that devices and browsers have sent so far. The round stays open."""
-        own = collect_tickets(stores, cohort, {})
-        if len(own.accepted) >= needed_devices(self.run.input):
-            return own
+        collected = collect_tickets(stores, cohort, {})
+        if len(collected.accepted) >= needed_devices(self.run.input):
+            return collected
         clients = islice(stores.tickets.all_checked_in(self.run.task), limits.MAX_AWAITED_CLIENTS)
         declines = (client.declines.get(cohort.run_id) for client in clients)
-        return replace(own, declines=tuple(one.cause for one in declines if one and one.round == cohort.round))
+        return replace(
+            collected,
+            declines=tuple(decline.cause for decline in declines if decline and decline.round == cohort.round),
+        )
 
-    def record_missing(self, stores: RoundStores, own: CollectedUpdates, now: float) -> tuple[str, ...]:
+    def record_missing(self, stores: RoundStores, collected: CollectedUpdates, now: float) -> tuple[str, ...]:
         """Mark the devices that a round with too few updates has lacked.
 
         A private run does not publish who has taken part.
         """
-        given = self.run.input
-        if len(own.accepted) >= given.devices_wanted:
+        run_input = self.run.input
+        if len(collected.accepted) >= run_input.devices_wanted:
             return ()
         names = self._mark_absent(stores, now)
-        return names if given.privacy is None else ()
+        return names if run_input.privacy is None else ()
 
     def _mark_absent(self, stores: RoundStores, now: float, among: Collection[str] | None = None) -> tuple[str, ...]:
         """Mark the devices that the run's latest round or evaluation lacks, and return their names."""
@@ -134,45 +150,46 @@ class Devices(Participants):
             return ()
         return mark_absent(stores, opened.round, now, opened.round.only_devices or among)
 
-    def describe_absence(self, own: CollectedUpdates) -> str:
-        """Explain, for a quorum error, that too few devices came or sent an update in time;
-        return "" if neither is the case.
-        """
-        if own.declines:
-            return self._describe_declines(own)
-        given = self.run.input
-        silent = own.tickets - len(own.verdicts)
-        if not own.tickets:
+    def describe_absence(self, collected: CollectedUpdates) -> str:
+        """Explain, for a quorum error, that devices declined, did not come, or sent no update in time; or return ""."""
+        if collected.declines:
+            return self._describe_declines(collected)
+        run_input = self.run.input
+        silent = collected.tickets - len(collected.verdicts)
+        if not collected.tickets:
             turnout = "no device or browser came"
         elif silent:
-            turnout = f"{silent} of the {own.tickets} devices and browsers that came sent no update"
-        elif own.tickets < given.most_updates - given.functions:
-            turnout = f"only {own.tickets} of {given.devices} devices and browsers came"
+            turnout = f"{silent} of the {collected.tickets} devices and browsers that came sent no update"
+        elif collected.tickets < run_input.most_updates - run_input.functions:
+            turnout = f"only {collected.tickets} of {run_input.devices} devices and browsers came"
         else:
             return ""
         return (
-            f"{turnout} in time (device_wait_seconds is {given.device_wait_seconds}): see what `edgetrain device train "
-            f"--task {self.run.task}` prints on the devices, and resume the run when they are ready"
+            f"{turnout} in time (device_wait_seconds is {run_input.device_wait_seconds}): "
+            f"see what `edgetrain device train --task {self.run.task}` prints on the devices, "
+            "and resume the run when they are ready"
         )
 
-    def _describe_declines(self, own: CollectedUpdates) -> str:
+    def _describe_declines(self, collected: CollectedUpdates) -> str:
         causes = "; ".join(
             f"{counted(count, 'device')} refused, because {DECLINE_CAUSES[cause]}"
-            for cause, count in Counter(own.declines).most_common()
+            for cause, count in Counter(collected.declines).most_common()
         )
         return (
             f"{causes}: see what `edgetrain device train --task {self.run.task}` prints on the devices. "
             "Then resume the run, or start one that they accept"
         )
 
-    def require_quorum(self, own: CollectedUpdates, number: int, missing: tuple[str, ...]) -> None:
-        """Raise `QuorumNotReached` if fewer than `min_devices` updates of devices and browsers were accepted in
-        round `number`.
-        """
-        accepted = len(own.accepted)
+    def require_quorum(self, collected: CollectedUpdates, number: int, missing: tuple[str, ...]) -> None:
+        """Raise `QuorumNotReached` if round `number` has fewer than `min_devices` updates of devices and browsers."""
+        accepted = len(collected.accepted)
         wanted = self.run.input.min_devices or 0
         if accepted < wanted:
-            remedy = self._describe_declines(own) if own.declines else "resume the run when more of them are online"
+            remedy = (
+                self._describe_declines(collected)
+                if collected.declines
+                else "resume the run when more of them are online"
+            )
             absence = f"; {describe_missing(missing)}" if missing else ""
             raise QuorumNotReached(
                 f"round {number}: {accepted} updates of devices and browsers were accepted, "
@@ -202,12 +219,14 @@ class Devices(Participants):
         return LastEvaluation(round=rounds_done, seconds=self.silence_seconds) if self.run.devices_report else None
 
     def read_reports(self, stores: RoundStores, request: RoundRequest) -> MetricReports:
-        """Read the evaluation tallies of only the devices that have a receipt, so that the set is final,
-        as the mask keeper requires.
+        """Read the tallies that devices sent in a sealed round, or in the last evaluation, which this call closes.
+
+        Only devices with a receipt count. That makes the set of tallies final, as the mask keeper requires.
         """
         run = self.run
         number = request.round
-        receipts = able = [] if run.input.is_evaluation else self._read_measuring_receipts(stores, number)
+        round_receipts = [] if run.input.is_evaluation else self._read_measuring_receipts(stores, number)
+        receipts = round_receipts
         missing = tuple[str, ...]()
         if request.is_last:
             received = stores.tickets.close(run.task, run.run_id, place_of(number, is_evaluation=True))
@@ -216,22 +235,22 @@ class Devices(Participants):
             )
             if run.input.is_evaluation:
                 missing = self._mark_absent(stores, time.time())
-            elif len(receipts) < len(able):
-                missing = self._mark_absent(stores, time.time(), [one.client for one in able])
+            elif len(receipts) < len(round_receipts):
+                missing = self._mark_absent(stores, time.time(), [receipt.client for receipt in round_receipts])
         clients = [receipt.client for receipt in receipts]
 
         def read_tally(client: str) -> Tally | None:
             return find_record(stores.runs, keys.tally(run.run_id, number, request.work, client), Tally)
 
-        found = dict(zip(clients, map_at_once(read_tally, clients, choose_concurrency(stores)), strict=True))
-        left_out = {client: "it has sent no tally" for client, tally in found.items() if tally is None}
+        tallies = dict(zip(clients, map_at_once(read_tally, clients, choose_concurrency(stores)), strict=True))
+        left_out = {client: "it has sent no tally" for client, tally in tallies.items() if tally is None}
         if THRESHOLDS in run.program_features:
             left_out = {client: f"{reason}, perhaps because {TOO_OLD}" for client, reason in left_out.items()}
             left_out |= dict.fromkeys(self._list_too_old(stores) if request.is_last else (), TOO_OLD)
         return MetricReports(
             build_measuring_request(run, number, request.work),
-            {client: tally for client, tally in found.items() if tally is not None},
-            _explain_missing_tallies(run, len(able)),
+            {client: tally for client, tally in tallies.items() if tally is not None},
+            _explain_missing_tallies(run, len(round_receipts)),
             left_out,
             missing=missing,
         )
@@ -245,9 +264,9 @@ class Devices(Participants):
         if opened is None or self.run.input.privacy is not None:
             return ()
         clients = read_awaited_clients(stores.tickets, opened.round, opened.round.only_devices)
-        declined = [one for one in clients if self.run.run_id in one.declines]
+        declined = [client for client in clients if self.run.run_id in client.declines]
         return name_missing(
-            stores.devices, [one for one in declined if one.declines[self.run.run_id].cause == "upgrade"]
+            stores.devices, [client for client in declined if client.declines[self.run.run_id].cause == "upgrade"]
         )
 
 
@@ -272,9 +291,7 @@ def _explain_missing_tallies(run: RunRecord, able: int) -> str:
 
 
 def _estimate_available_devices(stores: RoundStores, run: RunRecord, number: int, group: Group) -> int:
-    """Estimate how many of the polling devices could join round `number`,
-    from the registry rows of a sample of them.
-    """
+    """Estimate how many of the polling devices could join round `number`, from the rows of a sample of them."""
     ready = sum(
         client.set_aside_at is None
         and invitations.find_reason_to_wait(client.availability) is None

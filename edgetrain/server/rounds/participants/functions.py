@@ -1,4 +1,8 @@
-"""The imported clients, which Lambda functions train."""
+"""The imported clients in a round. Their data are in the cloud, and Lambda functions train them.
+
+The state machine invokes these functions itself, so there is nothing to invite. What is left is to give every client of
+the cohort a verdict: its receipt, or a refusal with the reason why it has none.
+"""
 
 from typing import Final
 
@@ -62,9 +66,7 @@ class Functions(Participants):
         return self._judge_cohort(stores, cohort, request, checked)
 
     def compute_total_weight(self, weight: int) -> int | None:
-        """Return the number of all clients with uniform weighting, or else that of their examples,
-        which is None if it was not recorded.
-        """
+        """Return the number of all clients with uniform weighting, or else that of their examples, if known."""
         return self.run.clients if self.run.input.strategy.weighting == "uniform" else self.run.examples
 
     def _judge_cohort(

@@ -1,8 +1,10 @@
 """What a run asks of the sites and devices that evaluate its models, and which devices take part.
 
-It does not import NumPy.
+A client answers with a *tally*: counts that are summed over all clients, and then turned into metrics. It sends one
+during either kind of `work`: "train", where it first measures the model that it got, or "evaluate", the last evaluation
+of the final model.
 
-A client answers with a tally: counts that are summed over all clients, and then turned into metrics.
+This module does not import NumPy.
 """
 
 import hashlib
@@ -41,9 +43,7 @@ def wants_metrics(run: RunRecord, number: int, work: str) -> bool:
 def build_measuring_request(
     run: RunRecord, number: int, work: Literal["train", "evaluate"], *, is_last_round: bool = False
 ) -> Measuring:
-    """Return the request that tells devices whether and how to evaluate the model that they get for `work` in
-    round `number`.
-    """
+    """Return the request that says whether and how devices evaluate the model that they get in round `number`."""
     masks = derive_tally_masks(run, work)
     assert not isinstance(masks, PeerMasks), "only sites have peers"  # noqa: S101
     return Measuring(
@@ -51,6 +51,7 @@ def build_measuring_request(
         run_id=run.run_id,
         round=number,
         wants_metrics=wants_metrics(run, number, work),
+        # Each device's share, rounded up, of the test examples that a measurement needs in total.
         least_examples=-(-limits.MIN_MEASURED // (run.input.device_goal or run.input.devices)),
         masks=masks,
         is_last_round=is_last_round,

@@ -1,4 +1,8 @@
-"""What devices and sites share: a round is opened for them, and their receipts are in tickets."""
+"""What devices and sites share in a round: how it is described to them, and how their updates are collected.
+
+`build_open_round` gathers all that a remote client needs to train. A client that joins gets a *ticket*, a row in the
+state table that later holds its receipt or refusal. `collect_tickets` reads these rows.
+"""
 
 import secrets
 from collections.abc import Mapping
@@ -82,7 +86,7 @@ def build_open_round(
     model = cohort.base
     if request.is_last and not run.input.is_evaluation:
         model = read_record(stores.runs, keys.closed_round(run.run_id, request.round), ClosedRound).next
-    given = run.input
+    run_input = run.input
     seats = invitations.count_seats(run.input)
     code = None if run.client.strategy is None else run.client.strategy.code
     program = keys.PROGRAM_FILE if run.trainer is None else keys.TRAINER_FILE
@@ -97,11 +101,11 @@ def build_open_round(
         **make_round_terms(run, cohort).terms(),
         secret=secrets.token_hex(SECRET_BYTES),
         task_token=request.task_token,
-        goal=given.device_goal or given.devices,
+        goal=run_input.device_goal or run_input.devices,
         seats=seats,
         share=invitations.compute_invited_share(seats, available),
         opened_at=now,
-        deadline=now + given.device_wait_seconds,
+        deadline=now + run_input.device_wait_seconds,
         program=describe_cached(keys.program_file(run.task, run.program_id, program)),
         spec=describe_cached(keys.program_file(run.task, run.program_id, keys.SPEC_FILE)),
         files=tuple(
@@ -141,8 +145,8 @@ def describe_stored_file(store: ObjectStore, key: str, sha256: str = "") -> Stor
 
     The checksum is computed if it is neither given nor known to S3 (multipart uploads).
     """
-    found = store.find(key)
-    if found is None:
+    stored = store.find(key)
+    if stored is None:
         raise ObjectNotFound(f"{key} does not exist")
-    known = sha256 or found.sha256 or sha256_of(store.open(key, version_id=found.version_id, size=found.size))
-    return StoredFile(key=key, sha256=known, size=found.size)
+    checksum = sha256 or stored.sha256 or sha256_of(store.open(key, version_id=stored.version_id, size=stored.size))
+    return StoredFile(key=key, sha256=checksum, size=stored.size)

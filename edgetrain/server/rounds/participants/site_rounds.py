@@ -29,9 +29,7 @@ from edgetrain.server.validation.personal import choose_personal_settings
 
 
 def build_site_terms(run: RunRecord, number: int, work: SiteWork) -> SiteTerms:
-    """Return the terms that all sites get for `work` in round `number`:
-    training, or the evaluation of the round's model.
-    """
+    """Return the terms that all sites get in round `number`, for training or for the evaluation of its model."""
     return SiteTerms(
         work=work,
         task=run.task,
@@ -44,8 +42,9 @@ def build_site_terms(run: RunRecord, number: int, work: SiteWork) -> SiteTerms:
 
 
 def plan_local_work(stores: RoundStores, run: RunRecord, rounds: int) -> Alone | None:
-    """Return what each site does for itself after the run: train alone for a comparison,
-    and make its personal model.
+    """Return what each site does for itself after the run, if anything.
+
+    It may train alone, to show what federating was worth, and it may fine-tune a personal model.
     """
     alone = choose_local_baseline(stores, run, rounds)
     if not run.input.personal:
@@ -56,9 +55,7 @@ def plan_local_work(stores: RoundStores, run: RunRecord, rounds: int) -> Alone |
 
 
 def choose_local_baseline(stores: RoundStores, run: RunRecord, rounds: int) -> Alone | None:
-    """Return how each site trains alone after the run,
-    or None if no known settings would make that a fair comparison.
-    """
+    """Return how each site trains alone after the run, or None if no known settings make that a fair comparison."""
     if not run.input.strategy.has_server_optimizer and run.client.scaling is None:
         return Alone(rounds=rounds, settings=run.client)
     spec = read_spec(stores, run.task, run.program_id)

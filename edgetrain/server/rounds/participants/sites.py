@@ -1,4 +1,8 @@
-"""Sites, which are woken for every round, and measure its models."""
+"""Sites in a round: organisations, such as hospitals, that train on their own servers.
+
+Unlike devices, sites are named in the run's input, and each gets a job and is woken in every round. So a site that
+sends no update is refused by name. Sites also measure the run's models on their own test sets.
+"""
 
 from dataclasses import replace
 
@@ -41,17 +45,20 @@ class Sites(Participants):
         run = self.run
         number = request.round
         count = len(self.run.input.sites)
+        # If the record that follows this work exists, a resumed run need not ask the sites again.
         final_key = keys.reported_round if request.is_last else keys.sealed_round
         if stores.runs.find(final_key(run.run_id, number)) is not None:
             return InvitationResult(count, is_done=True)
         opened = build_open_round(stores, run, request, 0, now)  # each site's job has a copy, and devices do not see it
-        counted = last_updates(stores.runs, run, number if request.is_last else number - 1)
-        first = None
+        latest_updates = last_updates(stores.runs, run, number if request.is_last else number - 1)
+        initial_weights = None
         terms = build_site_terms(run, number, request.work)
         if request.is_last and not run.input.is_evaluation:
-            first = describe_stored_file(stores.runs, keys.global_model(run.run_id, 0), run.initial_sha256)
+            initial_weights = describe_stored_file(stores.runs, keys.global_model(run.run_id, 0), run.initial_sha256)
             terms = terms.model_copy(update={"alone": plan_local_work(stores, run, number)})
-        return InvitationResult(count, is_done=invite_sites(stores, wake, terms, opened, first, counted))
+        return InvitationResult(
+            count, is_done=invite_sites(stores, wake, terms, opened, initial_weights, latest_updates)
+        )
 
     def collect(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest) -> CollectedUpdates:
         """Judge the sites' updates, and refuse each site that has sent none.
@@ -72,7 +79,7 @@ class Sites(Participants):
         """Return the result of `collect` unchanged: the sites' deadline has already passed."""
         return first
 
-    def describe_absence(self, own: CollectedUpdates) -> str:
+    def describe_absence(self, collected: CollectedUpdates) -> str:
         """Explain that secure aggregation among peers needs every site, or return "" if the sites are not peers."""
         if not isinstance(self.run.masks, PeerMasks):
             return ""
@@ -86,16 +93,14 @@ class Sites(Participants):
 
         With weighting by examples, return the round's `weight` if the quorum is all sites, and None otherwise.
         """
-        given = self.run.input
-        if given.strategy.weighting == "uniform":
-            return len(given.sites)
-        return weight if given.quorum == len(given.sites) else None
+        run_input = self.run.input
+        if run_input.strategy.weighting == "uniform":
+            return len(run_input.sites)
+        return weight if run_input.quorum == len(run_input.sites) else None
 
     @property
     def silence_seconds(self) -> int:
-        """Return the whole wait, so that the state machine expects no heartbeat:
-        sites cannot send one while they train.
-        """
+        """Return the whole wait, because sites cannot send a heartbeat while they train."""
         return self.run.input.device_wait_seconds
 
     def plan_last_evaluation(self, rounds_done: int) -> LastEvaluation | None:
@@ -103,19 +108,25 @@ class Sites(Participants):
         return LastEvaluation(round=rounds_done, seconds=self.run.input.device_wait_seconds)
 
     def read_reports(self, stores: RoundStores, request: RoundRequest) -> MetricReports:
-        """Return the sites' tallies and own metrics from a sealed round,
-        or from the final evaluation if `request.is_last`.
-        """
+        """Return the sites' tallies and own metrics from a sealed round, or from the final evaluation."""
         terms = build_site_terms(self.run, request.round, request.work)
         if request.is_last:
             outcomes = outcomes_of(site_store(stores), terms)
         else:
             outcomes = read_record(stores.runs, keys.sealed_round(request.run_id, request.round), SealedRound).sites
-        own = {one.site: one.result.own for one in outcomes if one.result is not None and one.result.own is not None}
+        own_metrics = {
+            outcome.site: outcome.result.own
+            for outcome in outcomes
+            if outcome.result is not None and outcome.result.own is not None
+        }
         tallies = tallies_in(outcomes)
         left_out = {}
         if self.run.input.is_evaluation:  # otherwise the rounds' refusals name these sites
             silent = ("", "it shares no metrics: its policy does not allow them, or its test set is too small")
-            left_out = {one.site: (one.failure or silent)[1] for one in outcomes if one.site not in tallies}
-        left_out |= {one.site: TOO_OLD for one in outcomes if one.lacks_thresholds and one.site not in tallies}
-        return MetricReports(terms, tallies, "no site shares metrics", left_out, own)
+            left_out = {
+                outcome.site: (outcome.failure or silent)[1] for outcome in outcomes if outcome.site not in tallies
+            }
+        left_out |= {
+            outcome.site: TOO_OLD for outcome in outcomes if outcome.lacks_thresholds and outcome.site not in tallies
+        }
+        return MetricReports(terms, tallies, "no site shares metrics", left_out, own_metrics)

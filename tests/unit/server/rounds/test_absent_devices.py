@@ -117,7 +117,7 @@ def test_a_private_run_names_nobody(fleet: Mixed) -> None:
     fleet.begin(**ALONE)
     run = fleet.record(keys.run_record(RUN), RunRecord)
     private = run.input.model_validate({"task": "toy", **ALONE, "privacy": {"noise_multiplier": 2, "clip_norm": 1}})
-    record = partial(Devices.record_missing, stores=fleet.stores, own=CollectedUpdates(()), now=fleet.now)
+    record = partial(Devices.record_missing, stores=fleet.stores, collected=CollectedUpdates(()), now=fleet.now)
     assert record(Devices(run.model_copy(update={"input": private}))) == ()
     assert fleet.stores.tickets.checked_in("toy", "d-west").is_absent
     assert record(Devices(run)) == PLACES
