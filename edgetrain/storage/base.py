@@ -1,4 +1,9 @@
-"""The store interfaces that the steps of a round use."""
+"""The interface of a bucket, `ObjectStore`, and functions that read and write records in any bucket.
+
+`s3.py` implements it for S3 and `folder.py` for a local folder, so the same code runs in a cloud, in a simulation, and
+on a device. Most objects are written once: a step that runs twice then finds the first result, and cannot replace it. A
+*record* is a contract that is stored as JSON.
+"""
 
 import hashlib
 from collections.abc import Iterable, Iterator, Sequence
@@ -159,8 +164,9 @@ def read_record(store: ObjectStore, key: str, kind: type[Record]) -> Record:
 
 
 def _parse_stored(store: ObjectStore, body: bytes, key: str, kind: type[Record]) -> Record:
-    """Parse a record. All steps of a simulated round read the same ones,
-    so the latest of a `PrivateStore` are parsed only once.
+    """Parse a stored record.
+
+    All steps of a simulated round read the same records, so the latest ones of a `PrivateStore` are cached.
     """
     if isinstance(store, PrivateStore) and len(body) <= MAX_KEPT_RECORD_BYTES:
         return cast("Record", _parse_once(body, key, kind))
@@ -236,7 +242,10 @@ def read_digested(store: ObjectStore, key: str, kind: type[Record]) -> tuple[Rec
 
 
 def write_record(store: ObjectStore, key: str, record: Record) -> Record:
-    """Store `record` unless the key has a record, and return the stored one."""
+    """Store `record` unless the key already has one, and return the record that is stored.
+
+    Callers continue with the returned one, so that a repeated step agrees with its first attempt.
+    """
     written = store.put_once(key, record.model_dump_json().encode(), content_type="application/json")
     return record if written.created else read_record(store, key, type(record))
 

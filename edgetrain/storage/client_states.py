@@ -42,16 +42,19 @@ class ClientStates:
             ) from error
 
     def keep(self, round_number: int, update: Body, state: ClientState, last: CountedUpdate | None) -> None:
-        """Store the state that goes with an update, before that leaves.
+        """Store the state that goes with an update, before that update is sent.
 
-        Of earlier rounds, only the state after `last` stays.
+        Of the states of earlier rounds, only the one after `last` is kept: it is needed again if this update does not
+        count.
         """
         made = CountedUpdate(round=round_number, sha256=digest_of(update).hex())
         self.store.put_once(self._key(made), safetensors.numpy.save(state))
         prefix = keys.client_states(self.client, self.run_id)
         needed = None if last is None else self._key(last)
-        first = keys.client_state(self.client, self.run_id, round_number, "").removesuffix(".safetensors")
-        self.store.delete([one for one in self.store.versions(prefix) if one.key < first and one.key != needed])
+        round_prefix = keys.client_state(self.client, self.run_id, round_number, "").removesuffix(".safetensors")
+        self.store.delete(
+            [version for version in self.store.versions(prefix) if version.key < round_prefix and version.key != needed]
+        )
 
     def _key(self, update: CountedUpdate) -> str:
         return keys.client_state(self.client, self.run_id, update.round, update.sha256)

@@ -1,4 +1,9 @@
-"""Executions of the state machine, behind a small interface."""
+"""Start, describe and stop the executions of a Step Functions state machine.
+
+`Executions` is the interface that the rest of the code uses, and `StepFunctionsExecutions` implements it with boto3. It
+hides one effect of eventual consistency: an execution that it has just started counts as running, even if Step
+Functions does not show it yet.
+"""
 
 import math
 import secrets
@@ -106,8 +111,8 @@ class StepFunctionsExecutions:
                 reply: dict[str, Any] = dict(self._client.describe_execution(executionArn=arn))
         except ClientError as error:
             if code_of(error) == "ExecutionDoesNotExist":
-                at, started = self._unseen.get(arn, (-math.inf, None))
-                return started if self._clock() - at < UNSEEN_SECONDS else None
+                started_at, started = self._unseen.get(arn, (-math.inf, None))
+                return started if self._clock() - started_at < UNSEEN_SECONDS else None
             raise
         self._unseen.pop(arn, None)
         return Execution(

@@ -1,4 +1,8 @@
-"""Convert AWS's error codes into the project's errors. No other module does this."""
+"""Convert AWS's error codes into the project's errors. No other module does this.
+
+Calls to AWS are wrapped in `translated`. The main distinction is `TransientError`, after which a retry may succeed, so
+that callers need not know each service's codes.
+"""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -50,6 +54,7 @@ TRANSIENT_REASONS = frozenset({"TransactionConflict", "ThrottlingError", "Provis
 
 
 def code_of(error: ClientError) -> str:
+    """Return AWS's error code, such as `NoSuchKey`. The answer to a HEAD request has only its status, such as `404`."""
     return str(error.response.get("Error", {}).get("Code", ""))
 
 
@@ -72,9 +77,7 @@ def is_denied(error: ClientError) -> bool:
 
 
 def is_about_key(error: ClientError) -> bool:
-    """Return whether S3 has refused because the caller may not use an object's KMS key,
-    or because the key is unusable.
-    """
+    """Return whether S3 has refused because an object's KMS key is unusable, or forbidden to the caller."""
     message = message_of(error)
     is_refused = code_of(error) == "AccessDenied" and ("perform: kms:" in message or "master key" in message)
     return is_refused or (code_of(error).startswith("KMS.") and "Throttling" not in code_of(error))
@@ -87,9 +90,7 @@ def cancellation_codes(error: ClientError) -> list[str]:
 
 
 def is_contended(error: BaseException | None) -> bool:
-    """Return whether DynamoDB wrote nothing because a transaction held the item,
-    or because it throttled a transaction.
-    """
+    """Return whether DynamoDB wrote nothing because a transaction held the item, or was itself throttled."""
     return isinstance(error, ClientError) and (
         code_of(error) == "TransactionConflictException" or not TRANSIENT_REASONS.isdisjoint(cancellation_codes(error))
     )

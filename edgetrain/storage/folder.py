@@ -1,6 +1,10 @@
-"""A bucket as a folder, for simulated runs, sites on servers, and devices.
+"""A folder as an `ObjectStore`: each key is the path of a file.
 
-Objects are files; write-once objects are never replaced.
+A file is written under a hidden name, and gets its key only when it is complete. There are three variants:
+
+- `FolderStore` is the plain one.
+- `DurableFolder` survives a power failure. It is for devices, and for sites on servers.
+- `PrivateFolder` is the temporary folder of a simulation, which is trusted and can reuse its files.
 """
 
 import hashlib
@@ -137,9 +141,9 @@ class DurableFolder(FolderStore):
     """A folder whose write-once objects survive a power failure, and in which a full disk leaves no unfinished file."""
 
     def know(self, key: str, sha256: str) -> None:
-        """Record the SHA-256 of a large object.
+        """Remember the SHA-256 of a large object.
 
-        Records and small objects are left out, because years add ever more of them.
+        Records and small objects are left out, because they accumulate in a process that runs for years.
         """
         with suppress(FileNotFoundError):  # another process has deleted it
             if not key.endswith(RECORD) and (self._folder / key).stat().st_size >= MIN_REMEMBERED_BYTES:
@@ -172,6 +176,7 @@ class DurableFolder(FolderStore):
             writer.abort()
             raise
         written = writer.store()
+        # A new name is on the disk only once its folder is synced, and the folders above may be new too.
         for folder in Path(key).parents:
             handle = os.open(self._folder / folder, os.O_RDONLY)
             try:
@@ -188,8 +193,9 @@ class PrivateFolder(FolderStore, PrivateStore):
     """
 
     def recycle(self, prefix: str) -> None:
-        """Delete as `forget` does, but keep the files, except records,
-        for objects in later folders of the same name.
+        """Delete the objects below a prefix as `forget` does, but keep their files as spares, except those of records.
+
+        Later objects in a folder of the same name reuse them.
         """
         spares = self._spares_for(prefix)
         Path(spares).mkdir(parents=True, exist_ok=True)
@@ -281,6 +287,7 @@ class FileWriter:
         """Give the file its name, unless another file has it: then return that one."""
         size = self._close()
         try:
+            # Unlike a rename, a link fails if the name exists. That makes writing once atomic.
             os.link(self._fresh, self._path)
         except FileExistsError:
             winner = FolderStore(Path(self._path).parent).find(Path(self._path).name)

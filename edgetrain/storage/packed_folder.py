@@ -1,6 +1,7 @@
-"""A temporary folder for the data of very many clients.
+"""The temporary store of a simulation with very many clients.
 
-A file for each would take most of a simulation's start and end.
+Creating and deleting a file for each client's data would take most of the simulation's start and end. So small objects
+of data sets are packed into one SQLite file, and all others are files as in `PrivateFolder`.
 """
 
 import hashlib
@@ -77,6 +78,7 @@ class PackedFolder(PrivateFolder):
 
     def writer(self, key: str) -> FileWriter:
         """See `ObjectStore`."""
+        # Other processes may learn of the packed objects from this one, so those are written first.
         if self._waiting:
             self._execute("")
         return super().writer(key)

@@ -70,13 +70,14 @@ class StoredParts:
         return b"".join(found)
 
     def _read(self, number: int) -> bytes:
-        """Return a part, and begin to read the following ones."""
+        """Return a part, and begin to read the next few in the background, as many as the store's `ahead` says."""
         if number not in self._reads or number - 1 in self._reads:
             wanted = range(number, min(number + 1 + self._store.ahead, len(self._starts) - 1))
             pool = ThreadPoolExecutor(len(wanted))
             self._reads = {
-                one: self._reads.get(one) or pool.submit(self._store.get, part_key(self._prefix, self._starts[one]))
-                for one in wanted
+                index: self._reads.get(index)
+                or pool.submit(self._store.get, part_key(self._prefix, self._starts[index]))
+                for index in wanted
             }
             pool.shutdown(wait=False)
         return self._reads[number].result()

@@ -1,9 +1,10 @@
-"""Rows of the state table by partition and sort key.
+"""Read and write the rows of the state table in DynamoDB.
 
-Each is a contract, stored as JSON in one attribute, so that floats stay floats.
+A *row* is a contract under a partition key and a sort key, which `edgetrain.keys` builds. It is stored as JSON in one
+attribute, so that floats stay floats. An *item* is DynamoDB's own form of a row, with all its attributes.
 
-`TableRows` implements reading, conditional writes, and compare and swap for runs, receipts, tickets,
-devices and feedback. Keys are built in `edgetrain.keys`.
+`TableRows` has the conditional writes on which runs, receipts, tickets, devices and feedback rely: `add` and `claim`
+write once, and `change` is a compare-and-swap.
 """
 
 import time
@@ -66,8 +67,9 @@ class TableRows:
         return [_read(by_key[key], kind) for key in wanted if key in by_key]
 
     def all(self, partition: str, kind: type[Row], prefix: str = "", *, after: str = "") -> Iterator[Row]:
-        """Return the rows of a partition in order: those whose sort keys begin with `prefix`,
-        or else those that follow `after`.
+        """Return the rows of a partition, in the order of their sort keys.
+
+        With `prefix`, only those whose sort keys begin with it; or else with `after`, only those that follow it.
         """
         return (_read(item, kind) for item in self.items(partition, prefix, after=after))
 
@@ -85,13 +87,14 @@ class TableRows:
     def page(
         self, partition: str, kind: type[Row], *, limit: int, prefix: str = "", after: str | None = None
     ) -> tuple[list[Row], str | None]:
-        """Return at most `limit` rows whose sort keys begin with `prefix`, in one request,
-        and the `after` of the next page, if any.
+        """Read one page of the rows whose sort keys begin with `prefix`, in one request.
 
-        `after` is a sort key with the same prefix.
+        Returns:
+            At most `limit` rows; and the sort key to pass as `after` for the next page, or None on the last page.
         """
         start: Any = {} if after is None else {"ExclusiveStartKey": row_key(partition, after)}
         with translated(f"state table rows {partition}"):
+            # One row more shows whether there is another page.
             reply: Any = self._client.query(**self._query(partition, prefix), Limit=limit + 1, **start)
         items = reply["Items"][:limit]
         has_more = len(reply["Items"]) > limit or "LastEvaluatedKey" in reply
@@ -114,11 +117,10 @@ class TableRows:
             list(pool.map(lambda key: self.put_item(row_key(*key), ConditionExpression=ABSENT), wanted))
 
     def claim(self, partition: str, sort: str, row: Contract, *, expires_at: float | None = None) -> bool:
-        """Write a row unless there is another one; return whether the stored row is this one.
+        """Write a row unless there is another one, and return whether the stored row is this one.
 
-        The row's body must be unique.
-
-        If the answer to a write is lost, boto3 repeats it, and `add` would mistake its own row for another's.
+        If the answer to a write is lost, boto3 repeats it, and `add` would then mistake its own row for another's.
+        `claim` recognises it by its body, which must therefore be unique to the caller.
         """
         condition = {
             "ConditionExpression": f"{ABSENT} OR #body = :body",
@@ -147,11 +149,18 @@ class TableRows:
         known: Row | None = None,
         until: Callable[[Row], float | None] | None = None,
     ) -> Row:
-        """Replace a row by the result of `change`, without losing concurrent changes. Return the new row.
+        """Replace a row by the result of `change`, without losing concurrent changes, and return the new row.
 
-        `change` receives None if there is no row. It may be called more than once, and
-        may raise to leave the row unchanged. `known` is the row as the caller has just read it, which saves a request.
-        `until` returns a row's expiry, or None for never; without it the row keeps the stored one.
+        The write succeeds only if the row is still the one that was read. Otherwise it is read and changed again.
+
+        Args:
+            partition: the row's partition key.
+            sort: its sort key.
+            kind: its contract.
+            change: gets the row, or None if there is none, and returns the new one. It may be called more than once,
+                and may raise to leave the row unchanged.
+            known: the row as the caller has just read it, which saves a request.
+            until: returns a row's time of expiry, or None for never. By default the row keeps the stored time.
 
         Raises:
             TransientError: every attempt conflicted with another change.
@@ -170,7 +179,9 @@ class TableRows:
         """Delete a row if it exists; with `known`, only if it still is that row."""
         condition = {} if known is None else _unchanged(row_item(partition, sort, known))
         key = row_key(partition, sort)
-        _held(_name(partition, sort), self._client.delete_item, TableName=self._table, Key=key, **condition)
+        _write_if_condition(
+            _name(partition, sort), self._client.delete_item, TableName=self._table, Key=key, **condition
+        )
 
     # --- items in DynamoDB's format
 
@@ -200,14 +211,17 @@ class TableRows:
     def put_item(self, item: Mapping[str, Any], **condition: Any) -> bool:
         """Write an item; return whether the `condition` was met."""
         name = _name(item["PK"]["S"], item["SK"]["S"])
-        return _held(name, self._client.put_item, TableName=self._table, Item=item, **condition)
+        return _write_if_condition(name, self._client.put_item, TableName=self._table, Item=item, **condition)
 
     def update_item(self, partition: str, sort: str, **request: Any) -> bool:
-        """Change an item in place, which allows concurrent changes;
-        return whether the condition in `request` was met.
+        """Change an item in place, and return whether the condition in `request` was met.
+
+        Unlike `change`, this does not conflict with concurrent changes of other attributes.
         """
         key = row_key(partition, sort)
-        return _held(_name(partition, sort), self._client.update_item, TableName=self._table, Key=key, **request)
+        return _write_if_condition(
+            _name(partition, sort), self._client.update_item, TableName=self._table, Key=key, **request
+        )
 
     def _query(self, partition: str, prefix: str, after: str = "") -> dict[str, Any]:
         condition = "PK = :pk"
@@ -226,8 +240,9 @@ class TableRows:
         }
 
     def _get_page(self, wanted: Sequence[Mapping[str, Any]]) -> list[Any]:
-        """Send one BatchGetItem, and repeat it for keys that DynamoDB left unprocessed (throttling,
-        or more than 16 MB in total).
+        """Send one BatchGetItem, and repeat it for the keys that DynamoDB has left unprocessed.
+
+        It leaves keys if it is throttling, or if the answer would exceed 16 MB.
         """
         items: list[Any] = []
         for attempt in range(BATCH_TRIES):
@@ -261,7 +276,7 @@ def _name(partition: str, sort: str) -> str:
     return f"state table row {partition}/{sort}"
 
 
-def _held(name: str, call: Callable[..., Any], **request: Any) -> bool:
+def _write_if_condition(name: str, call: Callable[..., Any], **request: Any) -> bool:
     """Send a conditional write; return whether its condition was met."""
     try:
         with translated(name):

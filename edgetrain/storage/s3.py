@@ -1,4 +1,8 @@
-"""S3 behind the `ObjectStore` interface. Records and models are written once: `If-None-Match: *`."""
+"""An S3 bucket as an `ObjectStore`.
+
+Records and models are written once, with `If-None-Match: *`. If the key is taken, S3 answers 412, and the caller gets
+the object that is there. A large object is written in parts by `S3Writer`, and read in ranges by `RangedObject`.
+"""
 
 import base64
 import hashlib
@@ -132,7 +136,7 @@ class S3ObjectStore:
                 ) from error
             if not is_precondition(error):
                 raise
-        return Written(self._standing(key), created=False)
+        return Written(self._find_existing(key), created=False)
 
     def put(self, key: str, body: bytes, *, content_type: str = BINARY) -> StoredObject:
         """Store an object and replace an existing one."""
@@ -198,18 +202,17 @@ class S3ObjectStore:
         )
 
     def presigned_put(self, key: str, *, size: int, sha256: str | None, seconds: int) -> tuple[str, dict[str, str]]:
-        """Return a URL that accepts an object of this size and SHA-256 under `key`, unless there is one,
-        and the headers for the upload.
+        """Return a URL that accepts one object under `key`, and the headers that the upload must have.
 
-        The signature covers all of these, including the length, so S3 refuses other bytes.
-        Without `sha256` any content is accepted.
+        The signature covers the `size`, the `sha256` and the condition that the key is free, so S3 refuses other bytes.
+        Without `sha256`, any content of that size is accepted. The URL is valid for `seconds`.
         """
         headers = {"If-None-Match": "*"}
         params = {"Bucket": self.bucket, "Key": key, "ContentLength": size, "IfNoneMatch": "*"}
         if sha256 is not None:
-            params["ChecksumSHA256"] = headers["x-amz-checksum-sha256"] = base64.b64encode(
-                bytes.fromhex(sha256)
-            ).decode()
+            checksum = base64.b64encode(bytes.fromhex(sha256)).decode()
+            params["ChecksumSHA256"] = checksum
+            headers["x-amz-checksum-sha256"] = checksum
         return self.client.generate_presigned_url("put_object", Params=params, ExpiresIn=seconds), headers
 
     def _put(self, key: str, body: bytes | Parted, sha256: bytes, content_type: str, **condition: Any) -> StoredObject:
@@ -224,7 +227,7 @@ class S3ObjectStore:
             )
         return StoredObject(key, reply.get("VersionId", NO_VERSION), sha256.hex(), len(body))
 
-    def _standing(self, key: str) -> StoredObject:
+    def _find_existing(self, key: str) -> StoredObject:
         """Return the object that a write-once put found."""
         stored = self.find(key)
         if stored is None:  # deleted meanwhile: the retry will store it
@@ -277,7 +280,9 @@ class S3Writer:
         if self._upload is None:
             written = self._store.put_hashed_once(self._key, self._buffer.getvalue(), self._digest.digest())
             equal = written.stored.sha256 == self._digest.hexdigest()
-            return written.created, written.stored.version_id if equal else self._equal_version()
+            # An existing object may have no checksum, so only reading it shows whether it is equal.
+            version = written.stored.version_id if equal else self._equal_version()
+            return written.created, version
         if self._buffer.tell():
             self._send_part()
         try:
@@ -360,7 +365,8 @@ def _version(version_id: str | None) -> Any:
 
 
 def _hex(checksum: str | None) -> str:
-    """Convert S3's base64 SHA-256 into hex;
-    empty if there is none, or if it is a multipart object's checksum of checksums.
+    """Convert S3's base64 SHA-256 into hex.
+
+    The result is empty if there is none, or if it is the checksum of checksums of an object uploaded in parts.
     """
     return "" if checksum is None or "-" in checksum else base64.b64decode(checksum).hex()

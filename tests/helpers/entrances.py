@@ -32,5 +32,5 @@ def ask_device(predictor, source, *, is_last=True):
         say=messages.append,
         clock=lambda: 0.0,
     )
-    Runner(device, source, pauses=Pauses(), tell=lines.append, say=messages.append)._look(is_last=is_last)
+    Runner(device, source, pauses=Pauses(), tell=lines.append, say=messages.append)._answer_input(is_last=is_last)
     return lines, messages

@@ -1,4 +1,4 @@
-"""The Python files of an operator that a device's owner allows to run."""
+"""Identify the operator's Python files that a device's owner allows to run (`--allow-code`)."""
 
 import re
 from typing import NamedTuple
@@ -10,8 +10,9 @@ from edgetrain.models.runtime.trainers.definitions import may_read
 
 
 class AllowedCode(NamedTuple):
-    """A hash, which covers a file, what it imports from its folder, and its `files`.
-    It `may_read` if it may be a trainer with `read`.
+    """The hash of a file, of what it imports from its folder, and of the `files` that it names.
+
+    `may_read` says whether it may be a trainer that reads the data itself. A bare hash cannot rule that out.
     """
 
     sha256: str

@@ -32,7 +32,7 @@ class Answered:
     """
 
     def __init__(self, own: Path, watched: Path, disk: Disk, say: Callable[[str], None]) -> None:
-        """Nothing is read before `load`."""
+        """Keep the progress of the `watched` folder in the task's folder `own`. Nothing is read before `load`."""
         self._file = own / f"answered-{hashlib.sha256(os.fsencode(watched.resolve())).hexdigest()[:16]}.jsonl"
         self._watched = watched
         self._disk = disk
@@ -57,6 +57,7 @@ class Answered:
     def record(self, name: str, progress: Progress) -> None:
         """Store a file's progress. If the disk is full, that is reported once, and made up for later."""
         self._files[name] = progress
+        # After a failed write, lines may be missing or cut off, so the whole file is written again.
         is_tidy = not self._has_failed and self._lines < 2 * len(self._files) + SPARE_LINES
         self._write(name if is_tidy else None)
 

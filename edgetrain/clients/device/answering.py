@@ -1,6 +1,8 @@
-"""Answer what a source yields.
+"""Answer the input that a source yields, and report what cannot be answered.
 
-A version that refuses what its predecessor answers has failed, and the predecessor takes over.
+An *instance* is one row, image or window. Instances are answered in batches, and a failing batch is halved until the
+bad instances are found, so that they do not cost the others their answers. If a version refuses input that its
+predecessor can answer, the version is at fault, and the predecessor takes over.
 """
 
 import math
@@ -58,9 +60,10 @@ class Answerer:
         self.answered = self.unanswered = 0
 
     def answer(self, given: Input) -> bool:
-        """Answer each instance once, or say why not.
+        """Answer each instance once, or report why that is not possible.
 
-        Return False if that was cut short, by a stop or because no version runs.
+        Returns:
+            False if the work was cut short, by a stop or because no version runs.
         """
         models = self._device.models
         done = set[Place]()
@@ -68,7 +71,7 @@ class Answerer:
         while (running := models.running) is not None:
             parts = given.read_parts(running.predictor) if isinstance(given, Chunk) else [given]
             remarks = self._answer_parts(running, parts, done)
-            refusals = [one for one in remarks if isinstance(one, Refusal) and one.cause != "gaps"]
+            refusals = [remark for remark in remarks if isinstance(remark, Refusal) and remark.cause != "gaps"]
             if refusals and models.running is running:
                 self._compare_with_predecessor(running, given, done, refusals)
             # If the version has changed meanwhile, the one that runs now gets the rest.
@@ -80,8 +83,10 @@ class Answerer:
         return False
 
     def _answer_parts(self, running: Running, parts: Iterable[Part], done: set[Place]) -> list[Notice | Refusal]:
-        """Tell the answers of the instances whose places are not `done`, add these places,
-        and return what is left to say.
+        """Answer the instances whose places are not in `done`, and add their places to it.
+
+        Returns:
+            The notices and refusals. They are not reported yet, because the predecessor may still answer that input.
         """
         device = self._device
         remarks = list[Notice | Refusal]()
@@ -110,8 +115,9 @@ class Answerer:
         self, running: Running, given: Input, done: set[Place], refusals: list[Refusal]
     ) -> None:
         """Return to the previous version if it answers any of what is not `done`."""
-        # The model's own errors have their rule, and no version can read a damaged image.
+        # `Models.predict` counts the model's own errors, and no version can read a damaged image.
         refusals = [one for one in refusals if one.cause not in {"model_failed", "camera"}]
+        # Report the most specific refusal: preferably one of readable input that names columns.
         refusal = min(refusals, key=lambda one: (one.cause == "unreadable", not one.columns), default=None)
         if refusal is None or (refusal.cause == "unreadable" and not isinstance(given, Chunk)):
             return
@@ -157,11 +163,12 @@ class Answerer:
                     yield _make_refusal(running, part, error)
 
     def _tell_all(self, running: Running, part: InputImage | Instances, seen: Seen) -> None:
+        """Pass on each instance's answer with its origin, print new notes, and count the answers for the health."""
         now = self._device.clock()
-        for one in seen.answers.outliers:
-            if abs(now - self._noted_at.get(one.name, -math.inf)) >= OUTLIER_SECONDS:
-                remember_recent(self._noted_at, one.name, now, limits.MAX_REMEMBERED_NOTES)
-                self._say(one._replace(first=_locate_outlier(part, one.first)).note)
+        for outlier in seen.answers.outliers:
+            if abs(now - self._noted_at.get(outlier.name, -math.inf)) >= OUTLIER_SECONDS:
+                remember_recent(self._noted_at, outlier.name, now, limits.MAX_REMEMBERED_NOTES)
+                self._say(outlier._replace(first=_locate_outlier(part, outlier.first)).note)
         for note in seen.answers.reading_notes:
             if note not in self._notes and len(self._notes) < NOTES:
                 self._notes.add(note)
@@ -177,11 +184,11 @@ class Answerer:
         else:
             origins = [{"file": part.file, part.unit: number} for number in part.numbers]
             arrived = None
-        found = seen.answers.detections
+        detections = seen.answers.detections
         moment = datetime.fromtimestamp(arrived or time.time(), UTC).isoformat(timespec="milliseconds")
         answers, model = self._choose_answers(running, part, seen)
-        for at, (origin, document) in enumerate(zip(origins, answers.to_documents(), strict=True)):
-            rows = {} if found is None else {"detections": [detection.row() for detection in found[at]]}
+        for index, (origin, document) in enumerate(zip(origins, answers.to_documents(), strict=True)):
+            rows = {} if detections is None else {"detections": [detection.row() for detection in detections[index]]}
             self._tell({**origin, "time": moment, "version": seen.version, **model, **rows, **document})
             self.answered += 1
         follower = find_follower(running.predictor)
@@ -190,16 +197,23 @@ class Answerer:
     def _choose_answers(
         self, running: Running, part: InputImage | Instances, seen: Seen
     ) -> tuple[Answers, dict[str, str]]:
-        """Return the answers for the owner, and the field that names their model if the device may have
-        a personal one.
+        """Return the answers for the owner, and the fields to add to each.
+
+        On a device with personal models, the field `model` says whether the personal or the shared one has answered.
         """
         if (personal := self._device.personal) is None:
             return seen.answers, {}
-        own = None
+        personal_answers = None
         if seen.version == running.version:  # otherwise another version has just replaced it
             inputs = [part.image] if isinstance(part, InputImage) else part.inputs
-            own = personal.answer(running.release, lambda predictor: predictor.predict(inputs, words=as_flag))
-        return (seen.answers, {"model": "shared"}) if own is None else (own, {"model": "personal"})
+            personal_answers = personal.answer(
+                running.release, lambda predictor: predictor.predict(inputs, words=as_flag)
+            )
+        return (
+            (seen.answers, {"model": "shared"})
+            if personal_answers is None
+            else (personal_answers, {"model": "personal"})
+        )
 
     def _report(self, running: Running, remarks: list[Notice | Refusal]) -> None:
         """Count and name input that got no answer. A fault of all rows, such as a missing column, is named once."""
@@ -216,17 +230,18 @@ def _locate_outlier(part: InputImage | Instances, named: str) -> str:
     """Return the place in its file of an instance that a predictor has `named` by its position in a part."""
     if isinstance(part, InputImage):
         return _name_place(part)
-    found = re.fullmatch(r"the input, \w+ (\d+)", named)
-    return named if found is None else _name_place(part.part(int(found[1]), int(found[1]) + 1))
+    match = re.fullmatch(r"the input, \w+ (\d+)", named)
+    return named if match is None else _name_place(part.part(int(match[1]), int(match[1]) + 1))
 
 
 def _name_place(part: InputImage | Instances) -> str:
     """Return the file of a single instance, with its frame, window, line or row."""
     if isinstance(part, InputImage):
         return part.name if part.frame is None else f"{part.name}, frame {part.frame}"
-    places = [f"window at {describe_start(span)}" for span in part.spans] or [
-        f"{part.unit} {one}" for one in part.numbers
-    ]
+    if part.spans:
+        places = [f"window at {describe_start(span)}" for span in part.spans]
+    else:
+        places = [f"{part.unit} {number}" for number in part.numbers]
     return ", ".join([part.file, *places])
 
 

@@ -1,4 +1,9 @@
-"""Call the API's routes below `/device`."""
+"""Call the API's routes below `/device`, for a device or for a site's courier.
+
+Requests carry a short-lived token that the device signs with its private key. A device may be newer than the
+deployment, which refuses unknown fields in a body but ignores unknown headers. So new information travels in headers,
+or the request is repeated without the newer fields.
+"""
 
 import base64
 import json
@@ -94,8 +99,9 @@ class Stage:
 
 @dataclass(frozen=True)
 class Told:
-    """The version that the API assigns to a device; `model` is None if it is unchanged,
-    or there is none yet (then `etag` is empty).
+    """The API's answer to a poll: the version that the device should run, and when it should ask again.
+
+    `model` is None if the version is unchanged, or if there is none yet. In the second case `etag` is empty.
     """
 
     model: DeviceModel | None
@@ -111,8 +117,9 @@ class Told:
 
 @dataclass(frozen=True)
 class NextTask:
-    """A ticket, or the seconds until the next request and the condition that the device `waits_for` (power,
-    network, idle).
+    """The API's answer to a request for work: a ticket, or the `seconds` until the next request.
+
+    `waits_for` names the condition that the device does not meet, if there is one: power, network or idle.
     """
 
     ticket: Ticket | None
@@ -121,7 +128,7 @@ class NextTask:
 
 
 class _NamedWork(Contract):
-    """The part of a site's ticket that no version changes."""
+    """The fields of a site's ticket that every release has, so that a site can refuse a ticket it cannot read."""
 
     model_config = ConfigDict(extra="ignore")
 
@@ -153,10 +160,13 @@ class DeviceApi:
         self._kept: tuple[str, float] = ("", 0.0)  # the token for reading requests, and the time until which it is used
 
     def model(self, task: str, etag: str, every: float | None = None, *, may_sleep: bool = False) -> Told:
-        """Return the version to run for a task; `etag` is from the previous answer.
+        """Return the version that the device should run for a task.
 
-        `every` is the polling interval of a caller that waits for the answer's `seconds`.
-        With `may_sleep`, it is only a default.
+        Args:
+            task: the task's name.
+            etag: the ETag of the previous answer, or an empty string.
+            every: the caller's polling interval in seconds, if it also waits for the answer's `seconds`.
+            may_sleep: whether that interval is only a default, which the API may extend.
 
         Raises:
             ApiUnavailable: there is no answer now.
@@ -179,9 +189,9 @@ class DeviceApi:
         return told(self._read(DeviceModel, _require_success(reply)), reply.headers.get("etag", ""))
 
     def report(self, report: DeviceReport) -> None:
-        """Report the device's state; to an earlier deployment, without the fields that it refuses.
+        """Report the device's state. Raises as `model` does.
 
-        Raises as `model` does.
+        If an earlier deployment refuses the body, it is sent again with fewer and fewer of the newer fields.
         """
         post = partial(self._call, "POST", "/device/reports", headers=JSON | _describe_runtimes())
         reply = post(report.model_dump_json().encode())
@@ -220,9 +230,16 @@ class DeviceApi:
         data_changed_at: float | None = None,
         declined: Mapping[OfferedTicket, str] | None = None,
     ) -> NextTask:
-        """Ask for work. `codes` are the SHA-256 of the Python files that may run here. Raises as `model` does.
+        """Ask for training work. Raises as `model` does.
 
-        `declined` has the cause of each refused ticket. It is a header, which earlier deployments ignore.
+        Args:
+            task: the task's name.
+            availability: the device's current conditions, by which the API decides whether it gets work.
+            codes: the SHA-256 of each Python file that the owner allows to run here.
+            shares_metrics: whether the owner allows metrics to be sent.
+            every: the device's polling interval in seconds.
+            data_changed_at: when the device's files last changed, in seconds since the epoch.
+            declined: the cause of each ticket that the device has refused.
         """
         values = {name: json.dumps(value) for name, value in availability.model_dump(exclude_none=True).items()}
         features = {*FEATURES, *(CODE + code for code in codes), *([METRICS, OMISSIONS] if shares_metrics else [])}
@@ -231,7 +248,9 @@ class DeviceApi:
         if data_changed_at is not None:
             headers["X-Data-Changed"] = f"{data_changed_at:.3f}"
         if declined:
-            headers["X-Declined"] = ",".join(f"{one.ticket} {one.deadline} {cause}" for one, cause in declined.items())
+            headers["X-Declined"] = ",".join(
+                f"{offered.ticket} {offered.deadline} {cause}" for offered, cause in declined.items()
+            )
         reply = _require_success(self._call("GET", f"/device/tasks/next?{query}", None, headers))
         if reply.status != 204:
             return NextTask(self._read(Ticket, reply))
@@ -302,9 +321,10 @@ class DeviceApi:
             self.transfers.upload(offer, MemorySource(update) if isinstance(update, bytes) else update)
 
     def site_declare(self, declaration: SiteDeclaration) -> bool:
-        """Say what a run must bring.
+        """Tell the operator what the site's policy requires of a run. Raises as `model` does.
 
-        Returns False if the deployment is too old to understand it. Raises as `model` does.
+        Returns:
+            False if the deployment is too old to understand the declaration.
         """
         path = "/device/site/declaration"
         reply = self._call("POST", path, declaration.model_dump_json().encode(), JSON)
@@ -320,10 +340,13 @@ class DeviceApi:
         """Leave the federation. Raises as `model` does."""
         _require_success(self._call("POST", "/device/site/leave", b"", {}))
 
-    # --- all of it
+    # --- shared by all requests
 
     def _offer(self, path: str, message: Contract, part_bytes: int | None) -> UpdateReply:
-        """The size of parts is a header, because earlier deployments ignore that, but refuse an unknown field."""
+        """Post an offer or a site's answer, and return the API's reply.
+
+        The size of the upload's parts is a header, which earlier deployments ignore. They would refuse a new field.
+        """
         headers = JSON | ({} if part_bytes is None else {"X-Part-Bytes": str(part_bytes)})
         return self._read(
             UpdateReply, _require_success(self._call("POST", path, message.model_dump_json().encode(), headers))
@@ -336,8 +359,7 @@ class DeviceApi:
             raise ApiRefused(f"{self._identity.api} is not an Edgetrain API") from error
 
     def _call(self, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> Answer:
-        """Send one request; repeat it once if it was refused because of this device's clock,
-        or if its token was used already.
+        """Send a request, and repeat it once if this device's clock was wrong or its token had been used.
 
         A request may arrive twice, by accident or as a replay. That must not stop the device:
         with a new token it learns the outcome of the first.
@@ -353,12 +375,14 @@ class DeviceApi:
         return reply
 
     def _send(self, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> Answer:
-        own = {"Authorization": f"Bearer {self._token(fresh=method != 'GET')}", "User-Agent": USER_AGENT}
-        return self._http.request(method, self._identity.api + path, {**headers, **own}, body)
+        identifying = {"Authorization": f"Bearer {self._token(fresh=method != 'GET')}", "User-Agent": USER_AGENT}
+        return self._http.request(method, self._identity.api + path, {**headers, **identifying}, body)
 
     def _token(self, *, fresh: bool) -> str:
-        """Return a token. Each changing request needs a new one (`fresh`);
-        reading requests share one until shortly before it expires.
+        """Return a signed token.
+
+        The API accepts a token for only one change, so each changing request needs a `fresh` one. Reading requests
+        share a token until shortly before it expires.
         """
         now = self._clock() + self._ahead
         if not fresh and now < self._kept[1]:

@@ -1,6 +1,6 @@
 """Train in a thread of the process that runs the model.
 
-It has a lower priority, and failed training does not end the process.
+Answering comes first: the thread has a lower priority, and a failed training is retried without ending the process.
 """
 
 import ctypes
@@ -59,9 +59,9 @@ class Background:
     def __exit__(
         self, _kind: type[BaseException] | None, error: BaseException | None, _at: TracebackType | None
     ) -> None:
-        """Interrupt the thread as Ctrl-C interrupts `device train`.
+        """Raise `KeyboardInterrupt` in the thread, as Ctrl-C does in `device train`, and wait for it to end.
 
-        Python may abort at its exit if a thread is still in LiteRT.
+        The thread cannot just be left running, because Python may abort at its exit if a thread is still in LiteRT.
         """
         self._is_ending = True
         if self._thread.is_alive():  # another thread may have got a dead one's number
@@ -84,7 +84,8 @@ class Background:
                 raise
 
     def _train_to_the_end(self) -> None:
-        said = ""
+        """Call `train` until it returns. A failure is reported only if it differs from the one before."""
+        last_reason = ""
         while True:
             try:
                 return self._train(self._sleep)
@@ -92,9 +93,9 @@ class Background:
                 raise
             except (Exception, SystemExit) as error:  # the operator's code may call `sys.exit`
                 reason = describe_error(error)
-            if reason != said:
+            if reason != last_reason:
                 self._say(f"{self._name} is paused, and tried again every {self._pause:g} seconds: {reason}")
-                said = reason
+                last_reason = reason
             self._sleep(self._pause)
 
     def _sleep(self, seconds: float) -> None:

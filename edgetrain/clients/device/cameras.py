@@ -1,6 +1,10 @@
-"""Live cameras, of which a device answers the newest frame.
+"""Read live cameras. A device answers only the newest frame, so that its answers never lag behind the scene.
 
-One thread receives frames, so that none waits in a buffer. Another decodes the newest one, just in time for the model.
+Three threads share a `Camera`, and its condition `_changed` guards their state:
+
+- The receiving thread reads all the time, so that no frame waits in a buffer. Each frame replaces `_newest`.
+- The decoding thread moves `_newest` to `_decoded`, just before the model will be ready for it.
+- The model's thread takes `_decoded` in `read`.
 """
 
 import io
@@ -145,9 +149,9 @@ class Camera(Source):
         return self._frames > before
 
     def _wait_until(self, moment: Callable[[], float]) -> bool:
-        """Wait, holding `_changed`, until a moment that other threads may change.
+        """Wait for a moment that other threads may change, and return False if the source was closed meanwhile.
 
-        Return False if the source was closed.
+        The caller holds `_changed`.
         """
         while not self._closed.is_set() and (left := moment() - self._clock()) > 0:
             self._changed.wait(min(left, threading.TIMEOUT_MAX) if left < math.inf else None)
@@ -185,6 +189,7 @@ class Camera(Source):
             return frame
 
     def _compute_due_time(self) -> float:
+        """Return when `_take_newest` should go on: infinity to wait for another thread, minus infinity to end."""
         if self._decoded is not None:
             return math.inf
         if self._newest is None:
@@ -201,7 +206,8 @@ class HttpCamera(Camera):
         self._feed = feed
 
     def _receive(self) -> None:
-        pause = RECONNECT_SECONDS[0]
+        first_pause, longest_pause = RECONNECT_SECONDS
+        pause = first_pause
         is_slow = self._is_once
         while self._is_wanted():
             began = self._clock()
@@ -212,10 +218,10 @@ class HttpCamera(Camera):
                 self._report(str(error) if self._is_once else f"{error}; reconnecting")
                 # A snapshot may take long, such as one with a long exposure.
                 is_slow = self._frames == before and self._clock() - began >= STALL_SECONDS
-                pause = RECONNECT_SECONDS[0] if self._frames > before else min(2 * pause, RECONNECT_SECONDS[1])
+                pause = first_pause if self._frames > before else min(2 * pause, longest_pause)
                 self._closed.wait(0 if self._is_once else pause)
             else:
-                pause = RECONNECT_SECONDS[0]
+                pause = first_pause
             if self._is_once:
                 return
 
@@ -259,9 +265,7 @@ class PipedCamera(Camera):
         self._stream = stream
 
     def close(self) -> None:
-        """See `Source`.
-        It waits for its threads, because Python aborts at its exit if one is reading standard input.
-        """
+        """Close the source and wait for its threads: Python aborts at its exit if one is reading standard input."""
         super().close()
         for thread in self._threads:
             thread.join()

@@ -40,6 +40,6 @@ class Choice:
         return cls(every=int(text), given=text)
 
     def takes(self, number: int, doubtful: tuple[Detection, ...]) -> bool:
-        """Return whether to send the image with this number (from 1) and these doubtful detections."""
+        """Return whether to send an image, given its `number` (from 1) and its `doubtful` detections."""
         by_number = self.every > 0 and number % self.every == 0
         return by_number or (self.doubtful and bool(doubtful))

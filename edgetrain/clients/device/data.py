@@ -1,4 +1,9 @@
-"""Keep a device's training data current: all that is below a folder, as one client's. They never leave the device."""
+"""Read a device's training data, and keep them current while the owner adds or removes files.
+
+All files below one folder are the data of one client, and they never leave the device. `Trainer` asks for the examples
+in each round. Whether a test set is held out depends on the run, so the files are read undivided, and are split for
+each ticket.
+"""
 
 from collections.abc import Callable, Iterable
 from contextlib import suppress
@@ -54,13 +59,15 @@ def _has_class_folders(folder: Folder, spec: TaskSpec) -> bool:
 
 
 def _find_last_change(place: Path, files: Iterable[Path]) -> float:
-    """Return when a file below `place` was last added, changed, moved or deleted,
-    also one that was copied with its old date.
+    """Return when a file below `place` was last added, changed, moved or deleted.
+
+    It uses `st_ctime`, because a copied file may keep its old modification time. Moves and deletions show in the times
+    of the folders.
     """
     paths = set(files)
     latest = 0.0
     for folder in {file.parent for file in paths}:
-        paths.update(one for one in (folder, *folder.parents) if one.is_relative_to(place))
+        paths.update(parent for parent in (folder, *folder.parents) if parent.is_relative_to(place))
     for path in paths:
         with suppress(FileNotFoundError):  # deleted meanwhile, which the next refresh sees
             latest = max(latest, path.stat().st_ctime)
@@ -68,12 +75,10 @@ def _find_last_change(place: Path, files: Iterable[Path]) -> float:
 
 
 class DataFolder:
-    """The examples in a folder. `refresh` reads the files again if one has changed,
-    and decodes only the images that are new.
+    """The examples in a folder.
 
-    The task is known only when there is work.
-    Until then the files are checked and counted as far as that is possible without it.
-    If it `may_be_own`, a trainer whose `read` takes any files, they are not opened before.
+    `refresh` reads the files again if one has changed, and decodes only the new images. The task's description arrives
+    with the first ticket. Until then, the files are checked and counted as far as that is possible without it.
     """
 
     def __init__(
@@ -85,7 +90,15 @@ class DataFolder:
         may_be_own: bool = False,
         cores: int | None = None,
     ) -> None:
-        """Read the files, with the `settings` of a policy if there is one, on at most `cores`.
+        """Open and check the files.
+
+        Args:
+            folder: the folder or file with the examples.
+            say: receives notes about the data, for the owner.
+            settings: how to read the files, if the device has a policy.
+            may_be_own: whether an allowed trainer may read the files with its own code. They can then have any format,
+                so they are only counted until there is a ticket.
+            cores: the most cores that reading may use.
 
         Raises:
             DataFileInvalid: there is none, or one is invalid.
@@ -101,12 +114,13 @@ class DataFolder:
         self._may_be_own = may_be_own
         self._is_own = False
         self._cores = cores
-        self._marks = list_versions(self._path)
+        #: The files as they were last listed. `_versions` has those that were last read without an error.
+        self._listed = list_versions(self._path)
         try:
             with limited_to(cores):
                 self._open(None)
         except DataFileInvalid as error:
-            if not self._marks or any(file.suffix.lower() in USUAL for file in self._marks):
+            if not self._listed or any(file.suffix.lower() in USUAL for file in self._listed):
                 raise
             raise DataFileInvalid(f"{error}. For a trainer that reads its own data, allow its code") from error
 
@@ -119,17 +133,19 @@ class DataFolder:
         return hash_versions(self._versions)
 
     def check_current(self) -> None:
-        """Raise `WorkRefused` if one of those files has been deleted or shortened since."""
+        """Raise `WorkRefused` if a file that the examples come from has since been deleted or shortened."""
         check_nothing_removed(self._versions, list_versions(self._path))
 
     def refresh(self) -> None:
-        """Read changed files. If one is invalid, report it once and keep the previous data,
-        as long as their files last.
+        """Read the files again if one has changed.
+
+        An invalid file is reported once. Training then continues with the previous data, as long as none of their files
+        is deleted or shortened (`check_current`).
         """
         try:
-            marks = list_versions(self._path)
-            if marks != self._marks:
-                self._marks = marks
+            listed = list_versions(self._path)
+            if listed != self._listed:
+                self._listed = listed
                 with limited_to(self._cores):
                     self._open(None if self._read is None else self._read[0])
         except (DataFileInvalid, OSError) as error:  # a file may be deleted meanwhile
@@ -195,9 +211,10 @@ class DataFolder:
     def _for_run(
         self, read: ClientExamples, least_tests: int | None, columns: Columns | None = None, *, as_floats: bool = False
     ) -> ClientExamples:
-        """Hold out a test set if the run needs one.
+        """Hold out a test set if the run needs one, and if it would have at least `least_tests` examples or people.
 
-        With `as_floats`, images in bytes are chosen as the same ones in float32 are.
+        Otherwise all examples are trained on. An example's content decides whether it is held out. With `as_floats`,
+        images in bytes are converted first, so that the choice is the same as for those images in float32.
         """
         if least_tests is None or len(read.test_x):
             unused = least_tests is None and len(read.test_x)
@@ -223,17 +240,19 @@ class DataFolder:
         return read
 
     def _open(self, spec: TaskSpec | None) -> None:
+        """Open the folder. With a task's `spec` the examples are read; without one they are only counted."""
         folder = open_undivided(self._path, self._settings, self._decoded)
         if spec is not None:
             self._keep(folder, spec)
         elif not self._is_own:
             with for_the_owner(self._words):
-                self._count = len(self._marks) if self._may_be_own and self._marks else self._count_examples(folder)
+                self._count = len(self._listed) if self._may_be_own and self._listed else self._count_examples(folder)
         self._folder = folder
-        self._versions = self._marks
-        self.changed_at = _find_last_change(self._path, self._marks)
+        self._versions = self._listed
+        self.changed_at = _find_last_change(self._path, self._listed)
 
     def _keep(self, folder: Folder, spec: TaskSpec) -> ClientExamples:
+        """Read the examples for a task, check them, and keep them for later rounds."""
         self._check_room(folder, spec)
         self._divided = None
         self._decoded.begin_reading()
@@ -262,8 +281,9 @@ class DataFolder:
             )
 
     def _count_examples(self, folder: Folder) -> int:
-        """Return the number of examples in the most likely format;
-        or that of its files, if the task decides how many each gives.
+        """Return the number of examples in the folder's most likely format.
+
+        If only the task can decide how many examples a file gives, return the number of files.
         """
         found = folder.formats()
         if not found:

@@ -1,4 +1,14 @@
-"""Run one task on a device: answer its input, and synchronise with the API. Neither waits for the other."""
+"""Run one task on a device: answer its input, and synchronise with the API.
+
+`Runner` (in `running.py`) calls a `Device` from two threads, so that a slow network never delays an answer:
+
+- The input's thread calls `predict`, `look` and `answer_windows`. They answer with the running version, count the
+  answers to detect drift, and keep or queue the input that is useful for training.
+- The API's thread calls `sync`. It asks which version should run, installs that, reports the device's state, and sends
+  the queued images.
+
+Training is separate from both: see `joining.py` and `training.py`.
+"""
 
 import math
 import uuid
@@ -69,10 +79,21 @@ class Device:
         keeper: Keeper | None = None,
         personal: PersonalStore | None = None,
     ) -> None:
-        """`say` receives messages for people, and `keeper` doubtful images.
+        """Connect the parts of a device, which `open_device` has created.
 
-        No method here uses the `personal` models, so all that the device counts,
-        keeps and sends comes from the shared version.
+        Args:
+            task: the task's name.
+            api: the device's client of the API.
+            models: the versions that follow the roll-out, or one model that the owner has chosen.
+            queue: holds images on the disk until they are sent.
+            health: counts refused input, and checks the disk.
+            watcher: counts input and answers, to detect drift.
+            choice: selects the images that are sent (`--send`).
+            say: receives messages for people.
+            clock: returns the seconds since the epoch.
+            keeper: stores doubtful input for the owner to label (`--keep`).
+            personal: the device's personal models. No method here answers with them, so everything that the device
+                counts, keeps and sends comes from the shared version.
         """
         self.personal = personal
         self._has_checked_personal = False
@@ -89,6 +110,7 @@ class Device:
         self._say = say
         self.clock = clock
         self._image_count = self._errors = 0
+        #: The state that the API knows from the last report. None makes the next report due at once.
         self._reported: tuple[object, ...] | None = None
         #: Why the last poll's version was not installed.
         self._obstacle: DeviceProblem | None = None
@@ -100,14 +122,13 @@ class Device:
     # --- predictions
 
     def predictor(self, *, has_camera: bool = False) -> Predictor | None:
-        """Return the predictor of the running version, if there is one.
+        """Return the predictor of the running version, or None if no version runs.
 
-        It fails if only its predecessor fits the options.
+        If that version does not fit the owner's options but the previous one does, it counts as failed, and the
+        previous version takes over.
 
         Raises:
-            UsageError: images should be sent, but it is not a detector; or be kept or come from a camera,
-                but it does not take them.
-                See also `check_personal`.
+            UsageError: neither version fits `--send`, `--keep` or `--camera`. See also `check_personal`.
         """
         self.check_personal()
         while (running := self.models.running) is not None:
@@ -135,6 +156,7 @@ class Device:
         self._has_checked_personal = True
 
     def _explain_misfit(self, predictor: Predictor, *, has_camera: bool) -> str | None:
+        """Return why a model does not fit `--send`, `--keep` or `--camera`, or None if it does."""
         if predictor.detector is None and self._choice.given not in {None, "none"}:
             return (
                 f"--send is {self._choice.given!r}, but task {self.task} is not a detector: its input is never sent, "
@@ -171,8 +193,9 @@ class Device:
         return seen
 
     def _add_previous_answers(self, counts: Counts, inputs: Inputs) -> Counts:
-        """Return counts with the previous version's answers for the same inputs,
-        if a stage asks for them and they may be shared.
+        """Return the counts, with those of the previous version's answers for the same inputs.
+
+        These are added only if a roll-out's stage asks for that version, and the owner shares counts.
         """
         wanted = self._stage.compared_version if self._stage else None
         if wanted is None or self._watcher.sharing is None or isinstance(self.models, OwnModel):
@@ -183,7 +206,11 @@ class Device:
         return self._shadow.add_answers(counts, previous, inputs)
 
     def end_input(self) -> None:
-        """Judge a large input that has ended as a day. A roll-out's stage gets a last report."""
+        """Handle the end of the input.
+
+        A large input counts as a whole day, and is checked for drift at once. During a staged roll-out, one last report
+        becomes due.
+        """
         running = self.models.running
         self._watcher.end_days(running.version if running else None, has_input_ended=True)
         if self._stage:
@@ -195,16 +222,17 @@ class Device:
         seen = self.predict(windows.inputs, running)
         follower = find_follower(predictor)
         if seen is not None and self._keeper is not None and follower is not None and _can_keep_windows(predictor):
-            for at, label in list_doubtful_windows(seen.answers):
+            for index, label in list_doubtful_windows(seen.answers):
                 self._keeper.offer_window(
-                    follower, windows.part(at, at + 1), label, seen.answers.labels, predictor.label_column
+                    follower, windows.part(index, index + 1), label, seen.answers.labels, predictor.label_column
                 )
         return seen
 
     def look(self, file: bytes | TrustedImage) -> Seen | None:
-        """Answer an image of any size as `predict` does.
+        """Answer an image of any size, as `predict` does.
 
-        Images that are useful for training are kept, and a detector's queued.
+        If it is useful for training, the keeper stores it for the owner. A detector's image may also be queued
+        for the API.
 
         Raises:
             PictureInvalid: it is not a valid image.
@@ -213,29 +241,29 @@ class Device:
         running = self.models.running
         body = image.body
         if running is not None and running.predictor.interface.takes == "pictures":
-            image.example(running.predictor.interface)  # so that its faults are not called those of a row
+            image.example(running.predictor.interface)  # so that an error is about the image, not about a row
         seen = self.predict([image])
         if seen is None:
             return None
         interface = seen.answers.interface
-        found = seen.answers.detections
+        detections = seen.answers.detections
         if self._keeper is not None and _can_keep(interface):
             self._keeper.offer(
                 body,
                 as_rgb(image.example(interface)),
-                detections=None if found is None else seen.detections,
-                doubtful=find_doubtful_class(seen.answers) if found is None else seen.doubtful,
+                detections=None if detections is None else seen.detections,
+                doubtful=find_doubtful_class(seen.answers) if detections is None else seen.doubtful,
                 labels=seen.answers.labels,
             )
-        if found is None:
+        if detections is None:
             return seen
         now = self.clock()
         if abs(now - self._kept_at) >= self._choice.pause and self._choice.takes(self._image_count, seen.doubtful):
             self._kept_at = now
-            self._keep(body, seen)
+            self._queue_image(body, seen)
         return seen
 
-    def _keep(self, body: bytes, seen: Seen) -> None:
+    def _queue_image(self, body: bytes, seen: Seen) -> None:
         sighting = Sighting(
             id=uuid.uuid4().hex,
             task=self.task,
@@ -248,9 +276,13 @@ class Device:
     # --- synchronisation with the API
 
     def sync(self, every: float | None = None, *, may_sleep: bool = False) -> None:
-        """Follow the roll-out, report the state, and send queued images, even if a version's file cannot be downloaded.
+        """Follow the roll-out, report the state, and send the queued images.
 
-        `every` is the polling interval of a caller that follows `requested_pause`.
+        A failed download is raised only at the end, so that the report and the images still reach the API.
+
+        Args:
+            every: the caller's polling interval in seconds, if it also waits for `requested_pause`.
+            may_sleep: whether that interval is only a default, which the API may extend.
 
         Raises:
             ApiUnavailable: the API does not answer now, or a download failed.
@@ -258,32 +290,32 @@ class Device:
         """
         self.requested_pause = 0
         assigned = self._api.model(self.task, self.models.state.etag, every, may_sleep=may_sleep)
-        missing = None
+        download_error = None
         self.requested_pause = assigned.seconds
         self._stage = assigned.stage
         try:
-            done = self.models.update(assigned, self._api.transfers.download)
+            message = self.models.update(assigned, self._api.transfers.download)
             self._obstacle = "own_model" if isinstance(self.models, OwnModel) and self.models.is_overriding else None
         except ReleaseRefused as error:
-            done = f"rejected a new version: {error}"
+            message = f"rejected a new version: {error}"
             self._obstacle = "rollout_outdated" if isinstance(error, RolloutOutdated) else "rollout_invalid"
         except OSError as error:
-            done = f"cannot store a new version: {error.strerror or error}"
+            message = f"cannot store a new version: {error.strerror or error}"
             self._obstacle = classify_disk_error(error)
         except ApiUnavailable as error:
-            done = None
-            missing = error
+            message = None
+            download_error = error
             self._obstacle = "download_failed"
-        if done is not None:
-            self._say(done)
+        if message is not None:
+            self._say(message)
         # The answer to a report says why a device is refused its version, and tells the operator.
         self._report(
             assigned.report_seconds or limits.DEVICE_REPORT_SECONDS, is_urgent=assigned.refusal != self._refusal
         )
         self._refusal = assigned.refusal
         self._send()
-        if missing is not None:
-            raise missing
+        if download_error is not None:
+            raise download_error
 
     def send_news(self) -> None:
         """Report a changed state and send queued images, without a poll. Raises as `sync` does."""
@@ -296,27 +328,30 @@ class Device:
         return self.health.sum_up(running.version if running else None)
 
     def _report(self, seconds: float, *, is_urgent: bool = False) -> None:
-        """Report news and shared counts at once, and an unchanged state if the last report is this old,
-        or if it `is_urgent`.
+        """Send a report if one is due.
+
+        That is the case if the state has changed, if counts are ready to be shared, if it `is_urgent`, or if the last
+        report is at least `seconds` old.
         """
         running = self.models.running
         failure = self.models.state.failure
-        found: list[DeviceProblem | None] = [self._obstacle, self.health.probe_disk()]
-        problems = tuple(one for one in dict.fromkeys(found) if one is not None)
+        checked: list[DeviceProblem | None] = [self._obstacle, self.health.probe_disk()]
+        problems = tuple(problem for problem in dict.fromkeys(checked) if problem is not None)
         refused = self.sum_up_refusals()
         # Occasional bad input is news only once, so that it does not multiply a fleet's requests.
         serious = (refused.cause, refused.columns) if refused is not None and is_serious(refused) else None
-        news = (running.version if running else None, failure, problems, serious, self.health.has_refused)
+        version = running.version if running else None
+        news = (version, failure, problems, serious, self.health.has_refused)
         watcher = self._watcher
         is_due = news != self._reported or is_urgent or abs(self.clock() - self._reported_at) >= seconds
-        watcher.end_days(news[0])
+        watcher.end_days(version)
         if is_due and self._stage:
             watcher.share_early(self._stage.share_seconds)
         if (part := watcher.release_part()) is None and not is_due:
             return
         report = DeviceReport(
             task=self.task,
-            version=news[0],
+            version=version,
             failure=failure,
             pictures=self._image_count,
             errors=self._errors,
@@ -329,6 +364,7 @@ class Device:
         )
         if part is None:
             self._send_report(report)
+        # A report carries one part of the counts, so it is repeated for each part that is waiting.
         while part is not None:
             try:
                 self._send_report(report.model_copy(update={"counts": part}))
@@ -350,6 +386,7 @@ class Device:
             self._say(str(error))
 
     def _send(self) -> None:
+        """Send the queued images, oldest first. If the API is unavailable, the rest stay in the queue."""
         for path, sighting, image in self.queue.read_images():
             try:
                 self._api.feedback(sighting, image)

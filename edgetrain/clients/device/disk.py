@@ -1,5 +1,7 @@
-"""The operations that write to a device's disk, in one place,
-so that a test can replace them and end the process at each step.
+"""The operations that write to a device's disk, and the atomic replacement of a file.
+
+A device may lose power at any moment. The operations are methods of one class, so that a test can replace it, and end
+the process or fill the disk at each step.
 """
 
 import os

@@ -1,5 +1,7 @@
-"""Find the doubtful answers of a version: detections with a score near its threshold,
-or a class that is barely ahead of the next.
+"""Find the answers of which a model is unsure, because their input is the most useful to label and train on.
+
+A detection is doubtful if its score is near the threshold for reporting it. A class is doubtful if it is barely ahead
+of the next one.
 """
 
 from dataclasses import dataclass, replace
@@ -25,7 +27,7 @@ CLEAR_RATIO: Final = 3.0
 
 @dataclass(frozen=True)
 class Doubts:
-    """A version's doubt `score`, if its validation has given one."""
+    """The `score` below which a version's detections are doubtful, if its validation has given one."""
 
     score: float | None
 
@@ -36,20 +38,23 @@ class Doubts:
         return cls(score if isinstance(score, int | float) else None)
 
     def answer(self, predictor: Predictor, inputs: Inputs) -> tuple[Answers, tuple[Detection, ...]]:
-        """Return the counted answers, and the doubtful detections in the first image,
-        which may be too weak to be among them.
+        """Return the answers with their counts, and the doubtful detections in the first image.
 
-        Raises as `Predictor.predict` does.
+        The doubtful ones may include detections that are too weak to be in the answers. Raises as `Predictor.predict`
+        does.
         """
         if self.score is None or predictor.detector is None:
             answers = predictor.predict(inputs, words=as_flag, count=True)
             return answers, _below(DOUBTFUL_SCORE, answers)
-        least = predictor.detector.min_score
-        wider = predictor.predict(inputs, min_score=lowest_doubtful(least, self.score), count=True)
+        min_score = predictor.detector.min_score
+        wider = predictor.predict(inputs, min_score=lowest_doubtful(min_score, self.score), count=True)
         # A box never suppresses one with a higher score, so these are the detections that `least` gives.
-        found = tuple(tuple(one for one in own if one.score >= least) for own in wider.detections or ())
-        values = compute_best_scores(found, len(wider.labels))
-        return replace(wider, detections=found, values=values), _below(self.score, wider)
+        reported = tuple(
+            tuple(detection for detection in in_image if detection.score >= min_score)
+            for in_image in wider.detections or ()
+        )
+        values = compute_best_scores(reported, len(wider.labels))
+        return replace(wider, detections=reported, values=values), _below(self.score, wider)
 
 
 def find_doubtful_class(answers: Answers) -> tuple[Detection, ...]:
@@ -69,8 +74,8 @@ def list_doubtful_windows(answers: Answers) -> list[tuple[int, int]]:
     Equal probabilities for all classes mean silence, which is no doubt.
     """
     return [
-        (at, int(label))
-        for at, (row, label) in enumerate(zip(answers.values, answers.decide(), strict=True))
+        (index, int(label))
+        for index, (row, label) in enumerate(zip(answers.values, answers.decide(), strict=True))
         if row.min() < row.max() and not _is_clear(row, answers.interface.thresholds)
     ]
 
@@ -81,4 +86,6 @@ def _is_clear(probabilities: Float64, thresholds: Thresholds | None) -> bool:
 
 
 def _below(score: float, answers: Answers) -> tuple[Detection, ...]:
-    return tuple(one for one in answers.detections[0] if one.score < score) if answers.detections else ()
+    return (
+        tuple(detection for detection in answers.detections[0] if detection.score < score) if answers.detections else ()
+    )

@@ -1,4 +1,8 @@
-"""Enrol a device in a deployment."""
+"""Enrol a device in a deployment, with a code from its operator.
+
+The code has a secret, which shows the API that the device may join. It also identifies the publisher's key, so that the
+device can check the key that the API returns: from then on it runs only models signed with that key.
+"""
 
 from pathlib import Path
 

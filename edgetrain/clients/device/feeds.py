@@ -1,4 +1,7 @@
-"""The bytes of a live camera: from its URL, or from standard input."""
+"""Receive the bytes of a live camera, from its URL or from standard input.
+
+`cameras.py` turns them into frames. Most of this file deals with the many ways in which cameras ask for a password.
+"""
 
 import io
 import re
@@ -27,7 +30,8 @@ REMEDIES: Final = {
     UNAUTHORIZED: "check user and password, and write the URL as http://USER:PASSWORD@HOST/...",
     404: "check the path of its stream or snapshot in the camera's manual",
 }
-#: A URL's scheme, its account, and the rest. A password may have any character, but a port before a path is none.
+#: A URL's scheme, its account (USER:PASSWORD), and the rest. A password may have any character, even a slash, so a
+#: URL parser cannot split it off. HOST:PORT followed by a path is not taken for an account.
 ACCOUNT: Final = re.compile(r"(\w+://)(?:([^/?#]*|(?![^/?#]*:\d+[/?])[^/?#:\[]*:.*)@(?![^/?#]*@))?(.*)", re.DOTALL)
 
 
@@ -86,12 +90,13 @@ class CameraUrl:
             ) from error
 
     def _follow(self, seconds: float) -> "requests.Response":
-        """Return the answer after all redirects.
+        """Request the URL, follow its redirects, and return the last answer.
 
-        Each step has its own proxy, and only the camera's host gets the password.
+        They are followed by hand, because each step has its own proxy, and only the camera's host gets the password.
         """
         url = self._url
         for _ in range(MAX_REDIRECTS + 1):
+            # "https" sorts after "http", so a redirect from https to http gets no password.
             is_own = (
                 urlsplit(url).hostname == urlsplit(self._url).hostname
                 and urlsplit(url).scheme >= urlsplit(self._url).scheme

@@ -1,5 +1,6 @@
-"""Download files to the disk, and cache those that tickets name under their SHA-256,
-so that a program is downloaded once.
+"""Download files to the disk, and cache the files that tickets name.
+
+The cache is by SHA-256, so a program that stays the same over many rounds is downloaded once.
 """
 
 import hashlib
@@ -17,9 +18,9 @@ Download = Callable[[str, int, int], Iterable[bytes]]
 
 
 def download_file(disk: Disk, path: Path, file: TaskFile, download: Download, name: str) -> None:
-    """Make `path` this file.
+    """Download a file to `path`, unless it is there already.
 
-    What an earlier call has received is kept, also by another process; wrong content is removed.
+    An interrupted download is continued, also by another process. Content with the wrong hash is removed.
 
     Raises:
         ApiUnavailable: the download has failed, or has other content. The error names the file by `name`.

@@ -1,4 +1,9 @@
-"""A file, or a watched folder, as a source. Each file is answered, or named in a message."""
+"""Read a device's input from one file, or from a folder that is watched for new and changed files.
+
+Images, arrays and workbooks are read whole, and again if they change. Texts and recordings are followed while they grow
+(`growing.py`), so that only their new part is answered. No file is skipped silently: it is answered, or a message names
+it or its kind.
+"""
 
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping
@@ -43,11 +48,7 @@ MAX_NOTICES: Final = 100
 
 
 class Files(Source):
-    """A file, or the files below a folder with one of the `endings`, by name.
-    A file that is written again counts as new.
-
-    With `answered`, it continues where an earlier start has stopped. It does not look into the `excluded` folders.
-    """
+    """A file, or the files below a folder in the order of their names. A file that is written again counts as new."""
 
     def __init__(
         self,
@@ -62,12 +63,25 @@ class Files(Source):
         excluded: Collection[Path] = (),
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
+        """Create the source. Nothing is read yet.
+
+        Args:
+            path: the file or folder.
+            endings: the endings of the files to read in a folder.
+            is_watched: whether to keep looking for changes, or to end after one pass.
+            answered: stores the progress, so that a later start continues where this one has stopped.
+            pause: the seconds between two looks.
+            reading: how tables are written.
+            options: the options for the version's kind of input, such as a log's `rate`.
+            excluded: folders that are not looked into.
+            clock: returns seconds, and must be monotonic.
+        """
         self._path = path
         self._endings = endings
         self._is_watched = is_watched
         self._answered = answered
         self._reading = reading or Reading()
-        self._excluded = {one.resolve() for one in excluded}
+        self._excluded = {folder.resolve() for folder in excluded}
         self._clock = clock
         self._options = options or {}
         self._seen: dict[str, Progress] = {}
@@ -95,7 +109,7 @@ class Files(Source):
             self._answered.keep_only(files)
         for name, path in sorted(files.items()):
             try:
-                yield from self._news(predictor, name, path, is_last=is_last)
+                yield from self._read_changes(predictor, name, path, is_last=is_last)
             except OSError as error:
                 if not (self._is_watched and isinstance(error, FileNotFoundError)):  # else it was deleted meanwhile
                     yield InputInvalid(f"{name} cannot be read: {error.strerror or error}")
@@ -126,11 +140,11 @@ class Files(Source):
         self._named.update(new)
         return files, [problems[key] for key in new]
 
-    def _news(self, predictor: Predictor, name: str, path: Path, *, is_last: bool) -> Iterator[Input]:
+    def _read_changes(self, predictor: Predictor, name: str, path: Path, *, is_last: bool) -> Iterator[Input]:
         """Yield what a file has, if it has changed, or if its last line has waited long enough."""
-        about = path.stat()
+        status = path.stat()
         before = self._seen.get(name)
-        now = Progress(about.st_mtime_ns, about.st_size)
+        now = Progress(status.st_mtime_ns, status.st_size)
         is_new = before is None or before[:2] != now[:2]
         if is_new:
             self._seen[name] = now
@@ -146,11 +160,15 @@ class Files(Source):
             return
         growing, changed_at = self._growing[name]
         was_waiting = growing.is_waiting
-        is_quiet = (time.time() - about.st_mtime if is_last else self._clock() - changed_at) >= QUIET_SECONDS
+        # A single pass cannot watch the file for a while, so it relies on the file's own time.
+        unchanged_seconds = time.time() - status.st_mtime if is_last else self._clock() - changed_at
+        is_quiet = unchanged_seconds >= QUIET_SECONDS
         if was_waiting and (is_quiet or is_last):
             yield from growing.settle(predictor, is_quiet=is_quiet)
         if not growing.is_waiting and (is_new or was_waiting):
             self._record(name, growing.progress._replace(changed_ns=now.changed_ns, size=now.size))
+        # Each followed file takes memory. Above the limit, one at rest is reduced to its progress, from which it is
+        # reopened if it changes.
         is_at_rest = not growing.has_grown or self._clock() - changed_at >= GROWING_SECONDS
         if len(self._growing) > limits.MAX_FOLLOWED_FILES and is_at_rest and growing.can_be_reopened:
             self._seen[name] = growing.progress._replace(changed_ns=now.changed_ns, size=now.size)
@@ -163,6 +181,7 @@ class Files(Source):
     def _read(
         self, predictor: Predictor, name: str, path: Path, before: Progress | None, *, is_last: bool
     ) -> Iterator[Input]:
+        """Yield the input in a new or changed file, in the way that its ending and the version require."""
         ending = path.suffix.lower()
         origin = InputOrigin(name, self._reading, self._options)
         if ending in IMAGE_ENDINGS:
@@ -197,7 +216,7 @@ class Files(Source):
             yield Chunk(partial(CompleteInput, name, read), predictor)
 
     def _skip_binary(self, name: str) -> Iterator[Notice]:
-        """Name a folder's file that is no text once, however often it changes. Refuse one that is the whole input."""
+        """Skip a binary file in a folder, with one notice however often it changes. As the only input it is refused."""
         self._growing.pop(name, None)
         if not self._path.is_dir():
             raise InputInvalid(f"{name} is a binary file: expected text")

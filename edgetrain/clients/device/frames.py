@@ -1,7 +1,8 @@
-"""Split a stream of bytes into its JPEG and PNG files.
+"""Split a stream of bytes, such as a camera's MJPEG, into its JPEG and PNG files.
 
-The files' own structure shows where they end, so whatever is between them is skipped,
-such as the headers of a multipart answer.
+The parser follows each file's segments or chunks to find its end, so it needs no container: whatever is between two
+files is skipped, such as the headers of a multipart answer. A file that breaks off is *torn*. The search for the next
+image then resumes after the last part that was whole.
 """
 
 import re
@@ -62,10 +63,10 @@ class Frames:
     def _drop(self, count: int) -> None:
         """Forget the first bytes, and look for a new image."""
         del self._bytes[:count]
-        #: Where the image's next part is expected (0:
-        #: none has begun), and where the next image may begin if it is not there.
+        #: Where the image's next part is expected; 0 if no image has begun.
         self._at = 0
-        self._sure = 1
+        #: Where the search for the next image resumes if this one is torn.
+        self._resume_at = 1
         self._has_size = self._in_scan = False
         #: The bytes that were skipped since the last segment, and whether a segment was one that only an image has.
         self._strays = 0
@@ -74,9 +75,7 @@ class Frames:
         self._parts = 0
 
     def read(self, piece: bytes, *, is_last: bool = False) -> Iterator[Frame]:
-        """Yield the files that `piece` completes, and an error for each one that is torn,
-        and for a long gap without any.
-        """
+        """Yield the files that `piece` completes, and an error for a torn file or a long gap without any."""
         self._bytes += piece
         while True:
             if not self._at:
@@ -118,6 +117,7 @@ class Frames:
             yield PictureInvalid(f"there is no JPEG or PNG in {MAX_GAP_BYTES:,} bytes: expected MJPEG")
 
     def _complete(self) -> Iterator[bytes]:
+        """Yield the finished file, unless it is a preview or another image that belongs to the file before it."""
         body = bytes(self._bytes[: self._at])
         is_attached = self._attached > 0
         self._attached = self._attached - 1 if is_attached else self._image_count - 1
@@ -130,7 +130,7 @@ class Frames:
     def _give_up(self, error: PictureInvalid) -> Iterator[PictureInvalid]:
         """Yield the error, unless the bytes only began like an image."""
         was_image = self._has_size or self._has_header
-        skipped = self._sure
+        skipped = self._resume_at
         self._drop(skipped)
         if was_image:
             self._gap_bytes = 0
@@ -145,9 +145,9 @@ class Frames:
             raise TornError
 
     def _jpeg(self) -> bool:
-        """Follow the segments, and return whether the last one has arrived.
+        """Follow a JPEG's segments, and return whether its end has arrived.
 
-        Their lengths lead past the thumbnail in EXIF.
+        A search for the end marker would not do, because a thumbnail in the EXIF segment has its own.
         """
         data = self._bytes
         while True:
@@ -158,7 +158,7 @@ class Frames:
                     return False
                 self._at = found.start()
                 self._in_scan = False
-                self._sure = self._at
+                self._resume_at = self._at
             at = self._at
             if len(data) < at + 2:
                 return False
@@ -172,7 +172,7 @@ class Frames:
             if marker == 0xFF and (padding := PADDING.match(data, at)):
                 self._at = padding.end() - 1
                 continue
-            self._sure = at
+            self._resume_at = at
             self._strays = 0
             if marker == END_OF_IMAGE and self._has_size:
                 self._at += 2
@@ -195,11 +195,12 @@ class Frames:
         data = self._bytes
         while len(data) >= (at := self._at) + 8:
             name = data[at + 4 : at + 8]
+            # A chunk has 4 bytes each for its length, its name and its checksum, in addition to its data.
             end = at + 12 + int.from_bytes(data[at : at + 4])
             if not name.isalpha() or end > self._largest:
                 raise TornError
             self._has_size = True
-            self._sure = at  # the chunks before this one were whole, so no other image begins in them
+            self._resume_at = at  # the chunks before this one were whole, so no other image begins in them
             if len(data) < end:
                 break
             self._count_part()

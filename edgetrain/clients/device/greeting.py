@@ -1,6 +1,7 @@
 """Keep LiteRT's line about XNNPACK out of a device's log.
 
-It has no switch, but is printed only for a process's first model.
+LiteRT has no switch for that line, but prints it only for the first model that a process loads. So a tiny model is
+loaded first, with the output suppressed.
 """
 
 from functools import cache

@@ -1,4 +1,8 @@
-"""A file to which lines or samples are appended."""
+"""Follow a file to which lines or samples are appended, as `tail -f` does, so that only the new part is answered.
+
+A file may also be replaced by another of the same name. To notice that, the first and the last bytes of what was read
+are compared with the file before each further read.
+"""
 
 import hashlib
 from collections.abc import Callable, Iterator
@@ -14,14 +18,14 @@ from edgetrain.inputs.examples import InputOrigin
 from edgetrain.models.inference.predictor import Predictor
 
 JSON_LINES_ENDINGS: Final = frozenset({".jsonl", ".ndjson"})
-#: Bytes at the beginning and at the end of what was read,
-#: by which a file that has grown is told from one that was written again.
+#: How many bytes are compared at each end of what was read.
 KNOWN_BYTES: Final = 4096
+#: The first bytes of a binary recording are not compared: see `_drop_header`.
 HEADER_BYTES: Final = 1024
 
 
 class GrowingFile:
-    """One such file. If it is written again, it is read from its beginning."""
+    """One growing file. If it is replaced, it is read from its beginning."""
 
     def __init__(
         self,
@@ -86,9 +90,10 @@ class GrowingFile:
             yield from self._reader.read(predictor, b"", is_last=True)
 
     def settle(self, predictor: Predictor, *, is_quiet: bool) -> Iterator[Input]:
-        """Answer the waiting row of a file that came whole and `is_quiet`; otherwise say once that it waits.
+        """Decide about a last row or window that is still waiting for more bytes.
 
-        A file that was seen growing may have a writer that has paused in the middle of a number.
+        It is answered if the file `is_quiet`. A row of a file that was seen growing waits nevertheless, with one
+        notice, because its writer may have paused in the middle of a number.
         """
         if self._reader.waiting is None:  # only the last windows wait
             if is_quiet:

@@ -1,4 +1,7 @@
-"""Watch what keeps a device from its job: input that gets no answer, and a disk that takes no files."""
+"""Watch what keeps a device from its job: input that gets no answer, and a disk that cannot be written.
+
+`Device` puts both into its reports, so that the operator learns of a device that is online but does not work.
+"""
 
 import errno
 import threading
@@ -26,8 +29,9 @@ def classify_disk_error(error: OSError) -> DeviceProblem:
 
 
 class HealthMonitor:
-    """The health of one task, whose `folder` keeps serious refusals over a restart.
-    One thread may count while another asks.
+    """The health of one task. One thread may count while another reads.
+
+    A serious refusal is stored in `folder`, so that it is still reported after a restart.
     """
 
     def __init__(self, folder: Path, disk: Disk) -> None:

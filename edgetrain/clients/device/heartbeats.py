@@ -1,4 +1,4 @@
-"""Send heartbeats during long work."""
+"""Send heartbeats during long work, so that the API does not give this device's place in a round to another."""
 
 import threading
 from collections.abc import Callable
@@ -27,7 +27,7 @@ class Heartbeats:
         return self.refused is not None or self._threads.has_failed
 
     def __enter__(self) -> Self:
-        self._threads.start("heartbeats", self._go_on)
+        self._threads.start("heartbeats", self._beat_until_ended)
         return self
 
     def __exit__(
@@ -37,7 +37,7 @@ class Heartbeats:
         self._ended.set()
         self._threads.check()
 
-    def _go_on(self) -> None:
+    def _beat_until_ended(self) -> None:
         while not self._ended.wait(self._seconds):
             try:
                 self._beat()

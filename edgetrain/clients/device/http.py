@@ -115,8 +115,9 @@ def verify_pieces(pieces: Iterable[bytes], name: str, size: int, sha256: str) ->
 
 
 def may_be_message(start: int, end: int, size: int) -> bool:
-    """Return whether an answer ended before the file's end,
-    and is so short that it may be a proxy's message instead of the file.
+    """Return whether a download from byte `start` to `end` may be a proxy's message, and not a part of the file.
+
+    That is so if it ended before the file's `size`, and is shorter than one piece.
     """
     return end < min(size, start + PIECE_BYTES)
 

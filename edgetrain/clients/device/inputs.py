@@ -1,4 +1,9 @@
-"""What a source of a device's input is, and what it yields."""
+"""The interface of a device's sources of input, and the things that they yield.
+
+A `Source` is a folder, a file, standard input or a camera. `Runner` calls its `read` again and again, and passes each
+`Input` to `Answerer`. An input is an image, a `Chunk` of a file, a notice for the owner, or an error. Errors are
+yielded and not raised, so that bad input does not end the source.
+"""
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
@@ -47,7 +52,7 @@ class Instances:
         return self.spans or self.numbers
 
     def part(self, begin: int, end: int) -> Self:
-        """Return some of them."""
+        """Return the instances from position `begin` up to `end`."""
         inputs = self.inputs
         rows = slice(begin, end)
         return replace(
@@ -69,8 +74,10 @@ Part = InputImage | Instances | Notice | InputInvalid
 
 
 class Chunk:
-    """A piece of one file that each version reads in its own way.
-    Its source continues as it was read last, which gave its `parts`.
+    """A piece of a file, which can be read again by another version.
+
+    Versions may differ in their columns or windows, so if the running version changes, the same bytes give other
+    `parts`. Reading also advances the source: it continues from the state that the last reading has left.
     """
 
     def __init__(self, read: Callable[[Predictor], Iterable[Part]], predictor: Predictor) -> None:

@@ -22,7 +22,7 @@ def find_task_folder(path: Path) -> Path:
     """
     if not (path / IDENTITY_FILE).is_file():
         return path
-    tasks = [own for own in folders_in(path / "tasks") if read_running_release(own)]
+    tasks = [folder for folder in folders_in(path / "tasks") if read_running_release(folder)]
     if not tasks:
         raise make_no_version_error(path)
     if len(tasks) > 1:
@@ -36,8 +36,9 @@ def read_running_release(own: Path) -> str | None:
 
 
 def find_installed(own: Path) -> tuple[Path, Manifest] | None:
-    """Return the folder and the manifest of a task's running version,
-    or those of its fallback if its files are damaged.
+    """Return the folder and manifest of the version that runs in the task's folder `own`, or None.
+
+    If that version's files are damaged, return those of its fallback.
     """
     state = StateFile(own, Disk()).state
     for release in filter(None, (state.running, state.fallback)):

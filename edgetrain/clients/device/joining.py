@@ -1,4 +1,7 @@
-"""Take part in a federation as a device: ask for work, do it, and ask again after the pause that the API requests."""
+"""The training loop of a device: ask the API for work, do it, and ask again after the pause that the API requests.
+
+`Participant` decides when to ask and when to stop. `Trainer` (in `training.py`) does the work of each ticket.
+"""
 
 import math
 import time
@@ -53,9 +56,20 @@ class Participant:
         clock: Callable[[], float] = time.monotonic,
         sleep: Callable[[float], None] = time.sleep,
     ) -> None:
-        """`tell` receives the outcome of each round, `say` other messages for people.
+        """Connect the parts of the loop.
 
-        `every` is the owner's interval between runs.
+        Args:
+            api: the device's client of the API.
+            data: the examples, which are refreshed before each request.
+            trainer: does the work of a ticket, and has the owner's terms.
+            machine: reports the battery and the load.
+            only_when: the conditions that must hold for the device to ask for work.
+            tell: receives the outcome of each round.
+            say: receives other messages for people.
+            pauses: computes the waits between requests.
+            every: the owner's interval in seconds for asking between runs.
+            clock: returns seconds, and must be monotonic.
+            sleep: waits. It may raise to end the loop.
         """
         self._terms = trainer.terms
         self._api = api
@@ -73,9 +87,9 @@ class Participant:
         #: The last tickets whose work was refused or has failed, and would again, with their causes.
         self._declined: dict[OfferedTicket, str] = {}
         self._is_spent = False
-        #: The rounds so far, and the time until which the ticket for the last run's evaluation may come.
         self._rounds = 0
-        self._awaited = -math.inf
+        #: The time until which the ticket for the last run's evaluation may come.
+        self._awaited_until = -math.inf
 
     def once(self) -> None:
         """Ask for work once, and do it if there is some.
@@ -86,14 +100,13 @@ class Participant:
         self._work(trains=True)
 
     def run(self, rounds: int | None = None) -> None:
-        """Take part in `rounds` rounds, or without end, but not beyond the privacy limit.
+        """Take part in `rounds` rounds, or without end if that is None. It also ends at the privacy limit.
 
-        After a run's last round, measure its model.
-
-        While the API does not answer or refuses this device, the pauses grow.
+        If the last of them was a run's last round, the device stays to measure that run's final model. While the API
+        does not answer or refuses this device, the pauses grow.
         """
         last = math.inf if rounds is None else self._rounds + rounds
-        while not self._is_spent and (self._rounds < last or self._clock() < self._awaited):
+        while not self._is_spent and (self._rounds < last or self._clock() < self._awaited_until):
             try:
                 pause = self._work(trains=self._rounds < last)
             except (ApiUnavailable, ApiRefused, DeviceRefused) as error:
@@ -103,25 +116,30 @@ class Participant:
                 self._sleep(pause)
 
     def _work(self, *, trains: bool) -> float | None:
-        """Do the available work. Return the seconds to wait if there was none."""
+        """Ask for work once, and do it. Unless it `trains`, the device accepts only an evaluation.
+
+        Returns:
+            The seconds to wait if there was no work; otherwise None.
+        """
         self._data.refresh()
         terms = self._terms
         examples = min(terms.rules.declared_examples or len(self._data), limits.DEFAULT_MAX_EXAMPLES)
-        examples = HIDDEN_EXAMPLES if terms.policy.max_epsilon else examples
+        if terms.policy.max_epsilon:  # the limit would not cover the true number
+            examples = HIDDEN_EXAMPLES
         availability = self._machine.availability(examples)
         lacking = self._machine.lacks(self._only_when, availability)
         if lacking is not None:
             self._say_once(f"training is paused: this machine is not {lacking}")
             return self._pauses.follow_request(limits.DEVICE_POLL_SECONDS)
         # Neither a policy nor a limit on epsilon allows for telling when the examples have changed.
-        is_open = terms.home is None and terms.policy.max_epsilon is None
+        shares_change_time = terms.home is None and terms.policy.max_epsilon is None
         answer = self._api.next_task(
             terms.task,
             availability,
             terms.codes,
             shares_metrics=terms.shares_metrics,
             every=self._every,
-            data_changed_at=self._data.changed_at if is_open else None,
+            data_changed_at=self._data.changed_at if shares_change_time else None,
             declined=self._declined,
         )
         if answer.ticket is None:
@@ -135,14 +153,14 @@ class Participant:
         if offered in self._declined:
             return self._pauses.follow_request(answer.ticket.heartbeat_seconds)
         began = self._clock()
-        self._awaited = -math.inf
+        self._awaited_until = -math.inf
         if not trains and not answer.ticket.is_evaluation:
             self._trainer.hand_back(answer.ticket)
             return None
         done = self._trainer.take_part(answer.ticket)
         self._rounds += not done.is_evaluation
         if done.awaits_evaluation and done.state == "counted":
-            self._awaited = began + answer.ticket.seconds + EVALUATION_SECONDS
+            self._awaited_until = began + answer.ticket.seconds + EVALUATION_SECONDS
         if done.state == "refused":
             self._declined[offered] = done.cause
             if len(self._declined) > MAX_DECLINED_TICKETS:

@@ -1,8 +1,12 @@
-"""Keep doubtful images and windows on the device for their owner to correct.
+"""Keep doubtful images and windows on the device, for their owner to correct and then train on (`--keep`).
 
-A detector's have YOLO's layout: `NAME.jpg`, the proposed boxes in `NAME.txt`, and `classes.txt`.
-A classifier's are `CLASS/NAME.jpg`, in the folder of the proposed class, and so are its clips of sound.
-A window of a log is `NAME.csv`, with the proposed class in a column.
+An answer is *doubtful* if the model was unsure of it (see `doubts.py`). The input is stored with that answer as its
+proposed label, in a layout that the readers of training data understand:
+
+- A detector's images have YOLO's layout: `NAME.jpg`, the boxes in `NAME.txt`, and `classes.txt`.
+- A classifier's images are `CLASS/NAME.jpg`. Clips of sound are also in the folder of their class.
+- A window of a log is `NAME.csv`, with the class in a column.
+
 The folder belongs to the owner: no visible file in it is ever changed or deleted.
 """
 
@@ -107,6 +111,7 @@ class Keeper:
         self._obstacle = ""
         for draft in self._folder.glob(f"{DRAFT}*{UNFINISHED}"):
             path = draft.with_name(draft.name.removeprefix(DRAFT).removesuffix(UNFINISHED))
+            # If the labels are in place, only the image's last rename was missing: see `_store`.
             if path.suffix == ".jpg" and path.with_suffix(".txt").exists() and not path.exists():
                 disk.replace(draft, path)
             else:
@@ -121,12 +126,17 @@ class Keeper:
         doubtful: Sequence[Detection],
         labels: Sequence[str],
     ) -> None:
-        """Keep an image's file, whose upright pixels are `rgb`, if one of its `doubtful` detections is new.
+        """Keep an image if it has a doubtful detection that no recently kept image had.
 
-        Both these and the reported `detections` are proposed: a wrong box is deleted faster than a missing one is
-        drawn. A classifier has no `detections`, and `doubtful` is its class.
+        An obstacle, such as a full disk, is reported once and is not an error.
 
-        What prevents this, such as a full disk, is said once and is not an error.
+        Args:
+            body: the image's file.
+            rgb: its upright pixels.
+            detections: the reported detections; None for a classifier.
+            doubtful: the doubtful detections, or a classifier's doubtful class. They are proposed in addition to the
+                reported ones, because deleting a wrong box is faster than drawing a missing one.
+            labels: the names of the model's classes.
         """
         if not doubtful or self._clock() < self._next_at:
             return
@@ -206,9 +216,8 @@ class Keeper:
     def _store_in_class(self, body: bytes, label: int, labels: Sequence[str]) -> None:
         """Write an image into the folder of its class."""
         image = self._make_class_folders(labels)[label] / _new_name()
-        if (
-            media_type(body) != JPEG and read_pixels(OwnImage(body)).dtype == np.float32
-        ):  # a JPEG would lose its lower bits
+        # An image with more than 8 bits a channel is kept as it is, because a JPEG would lose its lower bits.
+        if media_type(body) != JPEG and read_pixels(OwnImage(body)).dtype == np.float32:
             self._store(image.with_suffix(".png" if media_type(body) else ".tif"), body, {})
         else:
             self._store(image, scale(body), {})
@@ -219,8 +228,9 @@ class Keeper:
         self._store(image, body, {**classes, image.with_suffix(".txt"): boxes})
 
     def _store(self, image: Path, body: bytes, labels: Mapping[Path, bytes]) -> None:
-        """Write an image after the files with its labels, because a detector's image without them would count as one
-        without objects.
+        """Write an image and the files with its labels, first as hidden drafts and then under their names.
+
+        The image is renamed last, because a detector's image without labels would count as one without objects.
         """
         files = {**labels, image: body}
         self._require_room(sum(map(len, files.values())))
@@ -254,6 +264,7 @@ class Keeper:
         return {}
 
     def _require_room(self, size: int) -> None:
+        """Raise `UsageError` if `size` more bytes exceed `--keep-mb`, or if the disk is nearly full."""
         for folder, _, names in os.walk(self._folder):
             for name in names:
                 with suppress(FileNotFoundError):  # the owner has moved it meanwhile
@@ -271,8 +282,9 @@ class Keeper:
 
 
 def name_class_folders(labels: Sequence[str]) -> list[str]:
-    """Return a folder's name for each class that the reader of images maps back to it: the class's name if possible,
-    or else its number.
+    """Return a folder name for each class: its name if possible, and otherwise its number.
+
+    The reader of images must map each folder name back to the same class.
 
     Raises:
         UsageError: neither is possible.

@@ -1,8 +1,7 @@
-"""Keep the folder of `--keep` out of the training data:
-a model that learns from its own guesses only confirms its errors.
+"""Keep the folder of `--keep` out of the training data.
 
-Running and training may be separate processes that never run at the same time,
-so each leaves a note that the other reads.
+Its labels are the model's own guesses, and a model that learns from those only confirms its errors. Running and
+training may be separate processes that never run at the same time, so each leaves a note that the other reads.
 """
 
 import os
@@ -16,8 +15,8 @@ from edgetrain.clients.device.disk import Disk, replace_file
 from edgetrain.contracts import SiteData
 from edgetrain.errors import UsageError
 
-#: A file in a folder of `--keep` with the folder's own path.
-#: So it says nothing about a copy, or a folder that was moved.
+#: A file that marks a folder of `--keep`. It holds the folder's own path, so the mark ends when the owner copies or
+#: moves the corrected folder.
 MARK: Final = ".edgetrain-keep"
 #: A file in a task's training folder on the device, with the path of its data.
 DATA_NOTE: Final = "data_folder"
@@ -36,8 +35,9 @@ def mark(kept: Path, disk: Disk) -> None:
 
 
 def require_outside_training(kept: Path, trainings: Path) -> None:
-    """Check a folder of `--keep` against the data on which the tasks in a device's folder `trainings`
-    were last trained.
+    """Check that a folder of `--keep` is outside the data on which this device last trained any task.
+
+    `trainings` is the device's folder with a training folder for each task.
 
     Raises:
         UsageError: it is inside such data.

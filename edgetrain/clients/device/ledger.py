@@ -1,8 +1,11 @@
-"""Let a device's spent privacy follow it from one audit log to the next,
-and begin with the `privacy.json` of earlier versions.
+"""Keep account of a device's spent privacy, even if it changes from one audit log to another.
 
-Each update is charged in one log: that of the policy's file, or else that in the device's folder. `ledger.json` names
-the last one, and has a copy of the device's totals, so that no move or deletion of a policy's folder renews a budget.
+Each update is charged in one log: that next to the policy's file, or else that in the device's folder. An owner may
+move, replace or delete a policy, and none of this may renew the budget. So `ledger.json`, in the device's folder, names
+the log that was charged last, and has a copy of the device's totals. A new log takes these over before its first
+charge.
+
+Earlier versions recorded updates in `privacy.json`. That file is still read, and counts towards the totals.
 """
 
 import hashlib
@@ -57,16 +60,18 @@ class _Release(Contract):
 
 
 class _Releases(Contract):
+    """`privacy.json`: the updates, and a checksum over them."""
+
     releases: tuple[_Release, ...]
     sha256: Sha256
 
 
 class _Place(Contract):
-    """The name of this device's part in `Spent.parts`, and the folder of the log that has all of it;
-    None is the device's own.
+    """`ledger.json`: where this device was charged last, and how much it has spent.
 
-    `spent` has the part as of that log's last record, or of the one before after a crash.
-    Earlier versions did not write it.
+    `name` is the key of the device's part in `Spent.parts`. `home` is the folder of the log that has all of that part;
+    None means the device's own folder. `spent` is the part as of that log's last record, or of the one before it after
+    a crash. Earlier versions did not write `spent`.
     """
 
     name: str
@@ -123,10 +128,13 @@ class DeviceLedger(Ledger):
         self._save_place()
 
     def _save_place(self) -> None:
+        """Write `ledger.json`, with this log as the last one and a copy of the device's totals."""
         spent = self.log.spent()
         name = self._name
-        own = Spent().including(name, spent.parts[name], spent.sums.items())
-        place = _Place(name=name, home=self._home, spent=own.including_steps(name, spent.example_parts.get(name, ())))
+        totals = Spent().including(name, spent.parts[name], spent.sums.items())
+        place = _Place(
+            name=name, home=self._home, spent=totals.including_steps(name, spent.example_parts.get(name, ()))
+        )
         if place != self._place():
             replace_file(Disk(), self._folder / PLACE_FILE, place.model_dump_json().encode())
 
@@ -147,7 +155,10 @@ class DeviceLedger(Ledger):
         return f"this device has spent {', and '.join(amounts)}"
 
     def is_spent_for(self, terms: RoundTerms, spec: TaskSpec) -> bool:
-        """Return whether only the earlier updates leave no room in `max_epsilon` for one with these terms."""
+        """Return whether `max_epsilon` has no room left for another update with these terms.
+
+        An update that would exceed the limit on its own does not count: a run with more noise may still fit.
+        """
         if self._terms.policy.max_epsilon is None:
             return False
         cost = compute_update_cost(terms, self._terms.rules.mask_keeper, spec.parameters)
@@ -172,9 +183,14 @@ class DeviceLedger(Ledger):
         if place is None:
             return spent.including(self._name, (0.0, 0), ()).assigning_steps(self._name)
         home = self._folder if place.home is None else Path(place.home)
-        last = spent if place.home == self._home or not home.is_dir() else AuditLog(DurableFolder(home)).spent()
-        copies = [last] if home.is_dir() and place.name in last.parts else []
-        copies += [] if place.spent is None else [place.spent]
+        # Both copies of the totals count: the last log may be gone, and `ledger.json` may lack its last record.
+        copies = []
+        if home.is_dir():
+            last = spent if place.home == self._home else AuditLog(DurableFolder(home)).spent()
+            if place.name in last.parts:
+                copies.append(last)
+        if place.spent is not None:
+            copies.append(place.spent)
         if not copies:
             raise DeviceLedgerUnusable(
                 f"the audit log in {home}, in which this device was charged last, is missing: "
@@ -187,12 +203,14 @@ class DeviceLedger(Ledger):
         return spent.assigning_steps(place.name)
 
     def _place(self) -> _Place | None:
+        """Read `ledger.json` if it exists, and adopt the name that it has for this device."""
         place = self._read(PLACE_FILE, _Place)
         self._name = self._name if place is None else place.name
         return place
 
     @cached_property
     def _earlier(self) -> tuple[_Release, ...]:
+        """Return the updates in `privacy.json`, after checking its checksum."""
         stored = self._read(EARLIER_FILE, _Releases)
         if stored is None:
             return ()
@@ -207,7 +225,7 @@ class DeviceLedger(Ledger):
     def _only_earlier(self) -> tuple[float, int]:
         """Return the cost and the number of the updates in `privacy.json` that this log lacks.
 
-        Earlier versions charged both.
+        Earlier versions recorded an update in both places, and it must count only once.
         """
         logged = {one.output.update.sha256 for one in self.log.records() if one.output and one.output.update}
         costs = [one.cost for one in self._earlier if one.update_sha256 not in logged]

@@ -1,6 +1,9 @@
 """Read text while it is being written: lines of JSON, or a table.
 
-Cells and rows are those that `edgetrain predict` finds.
+Standard input and growing files give their bytes to `Lines`, in pieces that may end anywhere, even within a character.
+It decodes them, completes the lines, and yields instances with the same cells and rows as `edgetrain predict` would
+find. A last line without a line end waits, because its writer may not have finished it. `flush` answers it early, and
+it is answered again if it grows after all.
 """
 
 import codecs
@@ -57,7 +60,7 @@ def parse_instance(
         return Refusal(f"{file}, {unit} {number} has a file in base64: expected the file itself", "wrong_kind")
     if isinstance(inputs, Table):
         return Instances(file, unit, (number,), reading.apply(replace(inputs, unit=unit)))
-    images = [one for one in inputs if isinstance(one, bytes)]
+    images = [item for item in inputs if isinstance(item, bytes)]
     return Instances(file, unit, (number,), inputs if isinstance(inputs, np.ndarray) else images)
 
 
@@ -85,8 +88,8 @@ class Lines:
         self._is_within_long_line = False
         #: The last line, if it was answered before its line end.
         self._early: str | None = None
-        #: The state before that line.
-        #: A forecast returns to it if the line grows, or it would keep the incomplete reading.
+        #: The state before that line. A forecast returns to it if the line grows, so that the incomplete value does
+        #: not stay in its history.
         self._cutting_before_early = self.cutting
         #: The unfinished line that was last taken as complete. It waits no longer, even if it was refused as a header.
         self._flushed: Line | None = None
@@ -127,9 +130,8 @@ class Lines:
 
     def _remember_rest(self) -> None:
         """Do not answer the unfinished last line when it gets its line end, unless it has grown."""
-        self._early = (
-            self._rest if self._rest.strip() and (self._is_json is not False or self._records.has_begun) else None
-        )
+        lacks_header = self._is_json is False and not self._records.has_begun
+        self._early = self._rest if self._rest.strip() and not lacks_header else None
 
     def skip(self, predictor: Predictor, piece: bytes) -> None:
         """Pass over lines that were answered before.
@@ -154,6 +156,7 @@ class Lines:
             piece = self._beginning[mark:]
             self._beginning = b""
         decoded = self._decoder.decode(piece, is_last)
+        # A piece may end between the two characters of one CRLF.
         text = decoded.removeprefix("\n") if self._after_return else decoded
         self._after_return = decoded.endswith("\r") if decoded else self._after_return
         *lines, rest = LINE_END.split(text + "\n" if is_last else text)
@@ -175,6 +178,7 @@ class Lines:
         return [*enumerate(lines, self._number - len(lines) + 1)]
 
     def _make_chunk(self, predictor: Predictor, lines: list[Line], *, is_last: bool) -> Chunk:
+        """Return the lines as a chunk, which another version can read again from the state before these lines."""
         records = self._records
         cutting = self.cutting
         is_json = self._is_json
@@ -198,6 +202,7 @@ class Lines:
             yield from self.cutting.flush(predictor)
 
     def _parse(self, predictor: Predictor, lines: list[Line], *, is_last: bool) -> Iterator[Part]:
+        """Yield the instances in complete lines, as JSON or as a table, and an error for each bad line."""
         for number, line in lines:
             if len(line) > limits.MAX_LINE_CHARACTERS:
                 yield InputInvalid(describe_long_line(self._file, number))
@@ -221,9 +226,9 @@ class Lines:
             yield Refusal(f"{self._file}: {make_wrong_input_error(predictor.interface, 'a table')}", "wrong_kind")
 
     def _read_json_log(self, predictor: Predictor, lines: list[Line]) -> Iterator[Part]:
-        """Yield consecutive objects as one table.
+        """Yield consecutive JSON objects as one table.
 
-        A key that other lines have had is a missing value, because sensors may take turns.
+        A key that only other lines have had counts as a missing value, because sensors may take turns.
         """
         rows = dict[int, dict[str, object]]()
         for number, line in lines:

@@ -22,7 +22,7 @@ POWER_REPORT: Final = ("/usr/bin/pmset", "-g", "batt")
 
 
 class Machine:
-    """This machine."""
+    """The battery and the load of this machine. Tests replace the sources from which they are read."""
 
     def __init__(
         self,
@@ -30,14 +30,18 @@ class Machine:
         load: Callable[[], tuple[float, ...]] = os.getloadavg,
         times: Callable[[], os.times_result] = os.times,
     ) -> None:
-        """`load` returns the average number of runnable threads, beginning with that of the last minute;
-        `times` this process's times.
+        """Choose where the state is read from.
+
+        Args:
+            supplies: Linux's folder of power supplies.
+            load: returns the load averages, beginning with that of the last minute.
+            times: returns this process's processor times.
         """
         self._supplies = supplies
         self._load = load
         self._times = times
         #: This process's part of the last minute's load, and the times at which it was computed.
-        self._own = 0.0
+        self._own_load = 0.0
         self._seen = times()
 
     def availability(self, examples: int) -> Availability:
@@ -67,16 +71,18 @@ class Machine:
         return None
 
     def _load_of_others(self) -> float:
-        """Return the last minute's load without this process and its children,
-        whose processor time is averaged in the same way.
+        """Return the last minute's load without this process and its children.
+
+        Otherwise the device's own training would make the machine look busy. Their processor time is averaged with the
+        same exponential decay as the system's load.
         """
         now = self._times()
         if (seconds := now.elapsed - self._seen.elapsed) > 0:
             busy = (sum(now[:4]) - sum(self._seen[:4])) / seconds
             kept = math.exp(-seconds / LOAD_SECONDS)
-            self._own = kept * self._own + (1 - kept) * busy
+            self._own_load = kept * self._own_load + (1 - kept) * busy
             self._seen = now
-        return self._load()[0] - self._own
+        return self._load()[0] - self._own_load
 
     def _batteries(self) -> Iterator[Path]:
         """Yield the machine's own batteries, and not those of a mouse."""

@@ -1,11 +1,15 @@
 """Manage the versions of a task on this device: update them, test them before use, and fall back if one fails.
 
-The state on the disk (`edgetrain.clients.device.state`) decides what runs. It changes in one write,
-after the release that it names is complete and before the one that it no longer names is removed.
-So a version can run after an interruption at any moment.
+A *release* is a version's folder on the disk. The device keeps the running release, and a *fallback* to return to. A
+new release first has to pass its self-test. It is then *on trial* until it has answered enough input: repeated crashes
+of the program during that time count against it.
 
-A return to a release that the state already names needs no write.
-On a full disk, removing the withdrawn release makes it last.
+The state on the disk (`edgetrain.clients.device.state`) decides what runs. It changes in one write, after the release
+that it names is complete and before the one that it no longer names is removed. So a version can run after an
+interruption at any moment.
+
+A rollback must also work on a full disk, so a return to a release that the state already names needs no write. The
+withdrawn release is removed, which keeps a restart from running it again.
 """
 
 import threading
@@ -84,7 +88,8 @@ class Models:
         self._lock = threading.RLock()
         self.releases = Releases(folder / "versions", disk)
         self._file = StateFile(folder, disk)
-        self._errors = self._proofs = 0
+        self._errors = self._successes = 0
+        #: The version that answers. Only `_run` and `_fall_back` replace it.
         self.running: Running | None = None
         #: The fallback by its release, once it was needed for a comparison; None if it cannot be loaded.
         self._compared: dict[str, Running | None] = {}
@@ -129,6 +134,10 @@ class Models:
             return f"rejected version {version}: {error}"
 
     def _install(self, order: RolloutOrder, followed: dict[str, Any], offer: Offer, download: Download) -> str | None:
+        """Make the offered version the running one, and return a message; None if it runs already.
+
+        `followed` has the fields of the state which record that this order was handled.
+        """
         version = offer.manifest.version
         running = self.running
         if running is not None and running.release == offer.release and self.releases.lacks_reference(offer.release):
@@ -142,6 +151,7 @@ class Models:
                 self._sweep()
                 return None
         self._refuse_lost_version(order, offer)
+        # A return to the fallback must work on a full disk. Any other version runs only after the state is stored.
         change = self._remember if offer.release == self.state.fallback else self._change
         self.releases.fetch(offer, download)
         self._compared = {}  # at most two models are in memory
@@ -162,19 +172,22 @@ class Models:
         return f"version {version} runs"
 
     def _refuse_lost_version(self, order: RolloutOrder, offer: Offer) -> None:
-        """After a restore, two signed manifests may have one number.
+        """Raise `RolloutOutdated` if an older version with the running one's number is offered under the same order.
 
-        Without a new order, the older never replaces the newer.
+        After a deployment is restored from a backup, two signed manifests may have the same number.
         """
         running = self.running
         if running is not None and (running.version, self.state.sequence) == (offer.manifest.version, order.sequence):
-            own = self.releases.manifest(running.release)
-            if own is not None and offer.manifest.created_at < own.created_at:
-                raise RolloutOutdated(f"this device runs a newer version {own.version}: the offer may be a replay")
+            installed = self.releases.manifest(running.release)
+            if installed is not None and offer.manifest.created_at < installed.created_at:
+                raise RolloutOutdated(
+                    f"this device runs a newer version {installed.version}: the offer may be a replay"
+                )
 
     def _choose_fallback(self, order: RolloutOrder, offer: Offer) -> str | None:
-        """Return the release to keep besides the offered one: what a rollback would need,
-        but never what one has withdrawn.
+        """Return the release to keep in addition to the offered one, or None.
+
+        That is the one which a rollback would need, but never one which a rollback has withdrawn.
         """
         before = self.running
         kept = self.state.fallback
@@ -184,10 +197,15 @@ class Models:
         if version == order.version and order.previous is not None:
             is_needed = kept is not None and _parse_version(kept) == order.previous != before.version
             return kept if is_needed else before.release
-        return before.release if before.version <= version and offer.release != kept else None
+        is_rollback = before.version > version or offer.release == kept
+        return None if is_rollback else before.release
 
     def _load_and_test(self, release: str, golden: GoldenTest | None, change: Callable[..., None]) -> Predictor:
-        """Load and test the model. If the program ends during the test, the test is repeated a few times."""
+        """Load a release and run its self-test.
+
+        A model may crash the whole program, so each start of the test is counted on the disk first. After
+        `limits.DEVICE_TRIAL_STARTS` of them the version is refused.
+        """
         testing = self.state.testing
         starts = testing.starts + 1 if testing is not None and testing.release == release else 1
         if starts > limits.DEVICE_TRIAL_STARTS:
@@ -206,10 +224,14 @@ class Models:
     def predict(
         self, inputs: Inputs, cut_for: Running | None = None
     ) -> tuple[int, Answers, tuple[Detection, ...]] | None:
-        """Return the running version, its answers, and the doubtful detections in the first image;
-        None if no version runs.
+        """Answer with the running version, and count the success or failure for it.
 
-        Windows are answered by the version that they were `cut_for`, even if another one has just replaced it.
+        Args:
+            inputs: rows, arrays or images.
+            cut_for: the version for which windows were cut. It answers them, even if another has just replaced it.
+
+        Returns:
+            The version's number, its answers, and the doubtful detections in the first image; None if no version runs.
 
         Raises:
             InputInvalid: an instance is invalid. Only `fall_back_if` counts that against the version.
@@ -242,8 +264,8 @@ class Models:
             if self.running is not running:  # another version replaced it meanwhile
                 return
             self._errors = 0
-            self._proofs += instances
-            if self.state.trial is not None and self._proofs >= limits.DEVICE_TRIAL_IMAGES:
+            self._successes += instances
+            if self.state.trial is not None and self._successes >= limits.DEVICE_TRIAL_IMAGES:
                 self._remember(trial=None)
 
     def _record_error(self, running: Running, reason: str) -> None:
@@ -259,9 +281,15 @@ class Models:
     # --- falling back
 
     def fall_back_if(self, answers: Callable[[Running], bool], running: Running, cause: str) -> str | None:
-        """Fail a version that has refused input if its predecessor `answers` that input, and then return a message.
+        """Return to the previous version if it can answer input that the running one has refused.
 
-        `cause` is reported to the API, so it must hold nothing of the input.
+        Args:
+            answers: tries the input with the previous version, and returns whether that worked.
+            running: the version that has refused it. Nothing happens if it has been replaced meanwhile.
+            cause: the reason for the API, which must contain nothing of the input.
+
+        Returns:
+            A message for the owner, or None if nothing has changed.
         """
         if (previous := self.open_fallback()) is None or not answers(previous):
             return None
@@ -355,11 +383,12 @@ class Models:
         return _failure(version, sequence, reason.replace(f"{self.releases.path('')}/", ""))
 
     def _run(self, running: Running) -> None:
-        self._errors = self._proofs = 0
+        self._errors = self._successes = 0
         self.running = running
         self._compared = {}
 
     def _change(self, **changes: Any) -> None:
+        """Change the state on the disk. If that raises `OSError`, the old state stays in force."""
         with self._lock:
             self._file.write(self.state.model_copy(update=changes))
 

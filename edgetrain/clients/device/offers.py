@@ -1,4 +1,9 @@
-"""Verify what the API offers a device: only orders and manifests with the publisher's signature count."""
+"""Verify the version that the API offers a device.
+
+A device trusts the publisher's key, which it got at enrolment, and not the API. Two documents must be signed with it:
+the roll-out's *order*, which says which versions may run, and the version's *manifest*, which has the SHA-256 of each
+file. Orders are numbered, so that an old one cannot be replayed to bring back a withdrawn version.
+"""
 
 import base64
 import hashlib
@@ -54,10 +59,11 @@ def verify_offered_order(offered: DeviceModel, task: str, publisher: PublicKey, 
     digest = hashlib.sha256(offered.order.body.encode()).hexdigest()
     if order.task != task:
         raise ReleaseRefused(f"the order is for task {order.task}: expected {task}")
-    if order.sequence < seen[0] or (order.sequence == seen[0] and digest != seen[1]):
+    seen_sequence, seen_digest = seen
+    if order.sequence < seen_sequence or (order.sequence == seen_sequence and digest != seen_digest):
         raise RolloutOutdated(
             f"version {offered.version} comes from order {order.sequence} of {order.ordered_at}, "
-            f"but this device has already seen order {seen[0]}: the offer is out of date and may be a replay"
+            f"but this device has already seen order {seen_sequence}: the offer is out of date and may be a replay"
         )
     if offered.version not in {order.version, order.previous}:
         raise ReleaseRefused(f"order {order.sequence} does not allow version {offered.version}")
@@ -116,6 +122,7 @@ def _files(manifest: Manifest, addresses: dict[str, str]) -> tuple[tuple[FileEnt
 
 
 def _read(signed: Signed, kind: type[Document], publisher: PublicKey, what: str) -> Document:
+    """Return a signed document after checking its signature. `what` names it in an error."""
     body = signed.body.encode()
     try:
         signature = base64.b64decode(signed.signature)

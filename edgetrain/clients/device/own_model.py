@@ -1,5 +1,7 @@
-"""Run a model of the device's owner: a downloaded version in place of the one that is rolled out,
-or a version with personal weights.
+"""Run a model that differs from the version that is rolled out.
+
+`OwnModel` runs a downloaded version that the owner has chosen with `--model`. `OwnPredictor` runs a rolled-out version
+with personal weights.
 """
 
 from pathlib import Path
@@ -110,10 +112,10 @@ class OwnPredictor(Predictor):
 
 
 def can_take_weights(folder: Path, spec: TaskSpec, shared: Tensors) -> bool:
-    """Return whether a `model.tflite` can be made from other weights for the version in `folder`,
-    whose own are `shared`.
+    """Return whether other weights can be put into the `model.tflite` of the version in `folder`.
 
-    That of a central training has no places for them.
+    As a test, putting in the version's own weights (`shared`) must give the same bytes. The model of a central training
+    has no places for weights.
     """
     if spec.is_standalone:
         return True

@@ -1,4 +1,8 @@
-"""Collect what a device's local step needs: the files and the task of a version, and the examples that may judge it."""
+"""Collect what `Personaliser` needs to make a personal model: a version's files and task, and the examples.
+
+The choice between the shared and a personal model is fair only on examples that neither has trained on. So
+`divide_examples` keeps those that the device has used in rounds out of the test set.
+"""
 
 from collections.abc import Mapping
 from typing import NamedTuple
@@ -57,9 +61,9 @@ def identify_labelled(data: DataFolder, spec: TaskSpec) -> Keys:
 
 
 def count_changes(before: Keys, now: Keys) -> int:
-    """Return the number of examples that were added or the number that were removed, whichever is larger.
+    """Return the number of added examples or the number of removed ones, whichever is larger.
 
-    Copies count.
+    A corrected example is both, and so counts once. Copies of an example count separately.
     """
     kinds, places = np.unique(np.concatenate([before, now]), return_inverse=True)
     counts_before, counts_now = (np.bincount(part, minlength=len(kinds)) for part in np.split(places, [len(before)]))
@@ -67,7 +71,7 @@ def count_changes(before: Keys, now: Keys) -> int:
 
 
 def divide_examples(data: DataFolder, spec: TaskSpec, trained: TrainedExamples, manifest: Manifest) -> DividedExamples:
-    """Return the folder's examples, with only such ones held out as the version has not trained on.
+    """Divide the folder's examples so that the version has not trained on any held-out one.
 
     If it has trained on none of them, only the folder's own test set is held out.
     Otherwise the test set is that of a round.

@@ -66,7 +66,7 @@ class PersonalStore:
         return (self.folder / IN_USE_FILE).exists()
 
     def mark_use(self, *, is_in_use: bool) -> None:
-        """Set `is_in_use`, unless the disk takes nothing. `save` makes up for that."""
+        """Set `is_in_use`. If the disk cannot be written now, `save` sets it later."""
         with suppress(OSError):
             if is_in_use:
                 self.folder.mkdir(exist_ok=True)
@@ -122,8 +122,11 @@ class PersonalStore:
             return None
 
     def read_file(self, release: str, sha256: str) -> bytes:
-        """Return the content of a release's file, or raise `OSError` if it is missing,
-        and `DataInvalid` if it is damaged.
+        """Return the content of a release's file.
+
+        Raises:
+            OSError: it is missing.
+            DataInvalid: it is damaged.
         """
         body = (file := self.folder / release / sha256).read_bytes()
         if hashlib.sha256(body).hexdigest() != sha256:
@@ -131,9 +134,7 @@ class PersonalStore:
         return body
 
     def read_examples(self, release: str, record: PersonalRecord) -> Keys | None:
-        """Return the keys of the examples that a record was made from;
-        None if any of its files is missing or damaged.
-        """
+        """Return the keys of the examples that a record was made from; None if they or its weights cannot be read."""
         try:
             if record.weights is not None:
                 self.read_file(release, record.weights)

@@ -1,4 +1,10 @@
-"""Make a device's personal model after each roll-out, and again when its examples have clearly changed (ADR 18)."""
+"""Make a device's personal model after each roll-out, and again when its examples have clearly changed (ADR 18).
+
+The *local step* (`make_personal_model`) trains on the owner's labelled examples, and chooses between the shared model,
+the shared model trained further, and a model trained on those examples only. This module decides when to take the step,
+downloads what it needs, and pauses it while the machine has other work. It runs in a `Background` thread.
+`PersonalStore` keeps the result, which never leaves the device.
+"""
 
 import math
 import shutil
@@ -102,7 +108,7 @@ class Personaliser:
         self._notes: tuple[str, ...] = ()
 
     def run(self, sleep: Sleep) -> None:
-        """Look when another version runs, and otherwise at intervals, until `sleep` raises."""
+        """Call `look` whenever another version runs, and otherwise at intervals, until `sleep` raises."""
         looked_for = None
         due = -math.inf
         while True:
@@ -117,8 +123,8 @@ class Personaliser:
     def look(self, sleep: Sleep | None = None) -> None:
         """Make the running version's personal model if one is due.
 
-        Without `sleep`, it gives up instead of pausing.
-        It reports a failure to the owner, and the answers stay the same.
+        A failure is reported to the owner, and the device answers as before. Without `sleep`, the work is given up
+        whenever it would have to pause.
         """
         self._store.sweep()
         if (running := self._models.running) is None:
@@ -130,6 +136,7 @@ class Personaliser:
                 self._say_once(f"version {running.version}: no personal model is made now: {describe_error(error)}")
 
     def _look(self, running: Running, sleep: Sleep | None) -> None:
+        """Do the work of `look`, unless the version, the files and the stored record are the same as last time."""
         release = running.release
         versions = list_versions(self._options.data)
         state = release, hash_versions(versions)
@@ -190,7 +197,7 @@ class Personaliser:
         examples: Keys,
         pacer: "_Pacer",
     ) -> None:
-        """Take the local step, and store and tell its choice."""
+        """Take the local step, store the model that it chooses, and tell the owner."""
         release = running.release
         about = f"version {running.version}, {counted(len(examples), 'labelled example')}"
         if data is None:
@@ -207,7 +214,7 @@ class Personaliser:
         loaded = load_built(body, spec)
         loaded.use_threads(usable_cores())
         with loaded.guard_features(pacer.pause_if_needed):  # a backbone takes most of the time
-            made = make_personal_model(
+            personal = make_personal_model(
                 loaded,
                 shared,
                 divided.training,
@@ -218,22 +225,22 @@ class Personaliser:
             )
             if pacer.has_given_up:
                 return
-            if made.copies:
-                about += f", of which {made.copies:,} {'is a copy' if made.copies == 1 else 'are copies'}"
-            summary = f"{about}: {_describe_choice(made, shared)}"
-        own = None if made.choice == "shared" else weights.encode(made.weights)
-        if own is None or can_take_weights(self._models.releases.path(release), spec, shared):
+            if personal.copies:
+                about += f", of which {personal.copies:,} {'is a copy' if personal.copies == 1 else 'are copies'}"
+            summary = f"{about}: {_describe_choice(personal, shared)}"
+        own_weights = None if personal.choice == "shared" else weights.encode(personal.weights)
+        # The record names the training program only if that has to answer in place of `model.tflite`.
+        if own_weights is None or can_take_weights(self._models.releases.path(release), spec, shared):
             program = None
-        self._require_room(len(own or b"") + examples.nbytes, release)
-        self._store.save(release, made.choice, summary, examples, own, program)
+        self._require_room(len(own_weights or b"") + examples.nbytes, release)
+        self._store.save(release, personal.choice, summary, examples, own_weights, program)
         self._say_once(summary)
 
     def _fetch_files(self, release: str, spec: TaskSpec, manifest: Manifest) -> dict[str, FileEntry]:
-        """Download a version's weights and program unless they are here,
-        and return their entries of its signed manifest.
+        """Download the version's weights and program if they are missing, and return their entries in the manifest.
 
-        This does not wait for examples, so that it reveals nothing about them,
-        and so that the step needs no network later.
+        This happens even if the folder has no examples yet. So the download reveals nothing about them, and the step
+        needs no network later.
         """
         files: dict[str, FileEntry] = {}
         folder = self._store.folder / release
@@ -264,12 +271,16 @@ class Personaliser:
 
     @contextmanager
     def _count_attempt(self, release: str) -> Iterator[None]:
-        """Keep work that ends the whole program from doing so at each start, and from failing a version on trial."""
+        """Count a block of work on the disk until it ends, and refuse to begin one after repeated crashes.
+
+        The work may get the whole program killed, for example for lack of memory. Without the count that would happen
+        at each start, and the crashes would also fail a version that is on trial.
+        """
         file = self._store.folder / release / ATTEMPTS_FILE
-        about = file.stat() if file.exists() else None
-        if about is not None and about.st_size >= MAX_CRASHES and abs(time.time() - about.st_mtime) < REST_SECONDS:
+        status = file.stat() if file.exists() else None
+        if status is not None and status.st_size >= MAX_CRASHES and abs(time.time() - status.st_mtime) < REST_SECONDS:
             raise UsageError(
-                f"the program has ended {about.st_size} times while it made one, perhaps for lack of memory. "
+                f"the program has ended {status.st_size} times while it made one, perhaps for lack of memory. "
                 f"It tries again after a day, or when you delete {file}"
             )
         try:
@@ -356,9 +367,9 @@ def _describe_choice(made: PersonalModel, shared: Tensors) -> str:
     origin = "the shared model, continued on them"
     if made.choice == "alone":
         origin = "one that was trained only on them"
-    own = made.measure()
+    of_personal = made.measure()
     of_shared = made.measure(instead=shared)
     sentence = f"this device answers with a personal model: {origin}"
-    if (metric := main_metric(own)) not in own.keys() & of_shared.keys():
+    if (metric := main_metric(of_personal)) not in of_personal.keys() & of_shared.keys():
         return sentence
-    return f"{sentence}. Its {metric} is {own[metric]:.4g}, and the shared model's {of_shared[metric]:.4g}"
+    return f"{sentence}. Its {metric} is {of_personal[metric]:.4g}, and the shared model's {of_shared[metric]:.4g}"

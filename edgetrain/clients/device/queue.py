@@ -1,6 +1,7 @@
-"""Queue images on the device's disk until they can be sent: one file each.
+"""Queue images on the device's disk until they can be sent to the API.
 
-If there are too many, the oldest are dropped.
+Each is one file: a line of JSON with the detections, and then the image. The names begin with the time, so they sort by
+age. If there are too many, the oldest are dropped.
 """
 
 import json
@@ -68,9 +69,7 @@ class Queue:
         return len(self._list_files())
 
     def add(self, sighting: Sighting, image: bytes) -> None:
-        """Queue an image. The oldest ones are dropped to make room; if the disk is still full,
-        the new one is dropped.
-        """
+        """Queue an image, and drop the oldest ones to make room. If the disk is still full, drop the new one."""
         body = sighting.model_dump_json().encode() + b"\n" + image
         name = f"{self._clock():020d}-{sighting.id}{ENDING}"
         self._make_room(len(body))

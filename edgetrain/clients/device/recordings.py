@@ -1,4 +1,9 @@
-"""Read the input of a version whose kind cuts its own examples, such as the windows of a log or of sound."""
+"""Cut a recording, such as a sensor's log or sound, into the windows that a version answers.
+
+A kind of input that supports this provides a `Follower`. Its *cutter* is fed a recording piece by piece, and returns
+each window once it is complete. `Cutting` keeps the cutter of one recording, also when another version takes over in
+the middle of it.
+"""
 
 from collections.abc import Callable, Iterable, Iterator
 from copy import deepcopy
@@ -96,7 +101,8 @@ class Cutting:
     def flush(self, predictor: Predictor) -> list[Part]:
         """Return the last windows, as if the recording had ended.
 
-        If it goes on nevertheless, they are not returned again.
+        A copy of the cutter is finished, because the recording may continue after all. These windows are then not
+        returned again.
         """
         was_waiting = self.is_waiting
         self.is_waiting = False

@@ -1,4 +1,9 @@
-"""Divide the lines of a growing table among the reader's rows, so that a damaged one costs no other its answer."""
+"""Group the lines of a growing table into rows, so that a damaged line does not cost other rows their answers.
+
+`Lines` passes complete lines to `Records`. It first waits for the header, which gives the table's layout. After that a
+line is usually a row, but a quoted cell may span several lines. A quote that is never closed must not swallow the rows
+after it, so only its first line is refused.
+"""
 
 import csv
 from collections.abc import Iterator, Sequence
@@ -51,9 +56,7 @@ class Records:
         return self._pending[0][0] if self._layout is not None and self._pending else None
 
     def read(self, form: Form, lines: Sequence[Line], *, is_last: bool) -> Iterator[Part]:
-        """Yield the rows that these further lines complete, an error for each that is damaged,
-        and notices about the others.
-        """
+        """Yield the rows that these new lines complete, an error for each damaged row, and the reader's notices."""
         reading = form.request(self._reading)
         if self._layout is None and self._passed and form is not self._passed_by:
             again = Records(self._file, self._reading)
@@ -67,13 +70,13 @@ class Records:
         if (layout := self._layout) is None:
             return
         for is_error, run in groupby(
-            self._take_rows(reading, layout, is_last=is_last), lambda one: isinstance(one, InputInvalid)
+            self._take_rows(reading, layout, is_last=is_last), lambda row: isinstance(row, InputInvalid)
         ):
             parts = [*run]
             if is_error:
-                yield from (one for one in parts if isinstance(one, InputInvalid))
+                yield from (row for row in parts if isinstance(row, InputInvalid))
                 continue
-            rows = [one for one in parts if isinstance(one, tuple)]
+            rows = [row for row in parts if isinstance(row, tuple)]
             table = form.align_new_rows(build_table(Path(self._file), reading, layout, rows))
             yield from (Notice(f"{remark}: {what}") for remark, what in table.notes)
             if len(table):
@@ -90,8 +93,8 @@ class Records:
         layout = self._try_layout(reading, names, 0)
         if layout is None:
             # Between spaces, only the row below shows that a line has columns.
-            kept = not is_last and all(plain(name) in plain(self._pending[-1][1]) for name in names)
-            passed = self._pending[: -1 if kept else None]
+            keeps_last_line = not is_last and all(plain(name) in plain(self._pending[-1][1]) for name in names)
+            passed = self._pending[: -1 if keeps_last_line else None]
             self._passed = [*self._passed, *passed][:MAX_HEAD_LINES]
             self._passed_by = form
             for number, line in passed:
@@ -101,7 +104,7 @@ class Records:
                         "missing_columns",
                         names,
                     )
-            self._pending = self._pending[-1:] * kept
+            self._pending = self._pending[-1:] if keeps_last_line else []
         elif any(line.strip() for _, line in self._pending[layout.begin :]):
             layout = (layout if first == 1 else self._try_layout(reading, names, first - 1)) or layout
             yield from (Notice(f"{remark}: {what}") for remark, what in layout.notes)
@@ -123,25 +126,23 @@ class Records:
         """Yield the pending rows, except a last one whose quote may still be closed."""
         lines = self._pending
         self._pending = []
-        at = 0
+        start = 0
         width = len(layout.header.names)
         separator = layout.sheet.separator
-        while at < len(lines):
-            ahead = lines[at : at + (MAX_ROW_LINES if '"' in lines[at][1] else 1)]
+        while start < len(lines):
+            ahead = lines[start : start + (MAX_ROW_LINES if '"' in lines[start][1] else 1)]
             try:
                 cells, count = _split_row(ahead, separator)
-                if (
-                    count > len(ahead)
-                    and not is_last
-                    and len(ahead) < MAX_ROW_LINES
-                    and not _has_row(ahead[1:], separator, width)
-                ):
+                is_quote_open = count > len(ahead)
+                may_continue = not is_last and len(ahead) < MAX_ROW_LINES
+                if is_quote_open and may_continue and not _has_row(ahead[1:], separator, width):
                     self._pending = ahead
                     return
-                if count > len(ahead) or (count > 1 and len(cells) != width):
+                if is_quote_open or (count > 1 and len(cells) != width):
                     raise DataFileInvalid(f"{self._file}, line {ahead[0][0]} has a quote that is not closed")
                 row = ahead[count - 1][0], self._put_in_order(layout, cells)
                 if len(cells) != width or count > 1:
+                    # Called for its error: the reader decides whether such a row is acceptable.
                     list(select_rows(Path(self._file), reading, layout, [row], {}))
             except csv.Error as error:
                 count = 1
@@ -151,12 +152,12 @@ class Records:
                 yield InputInvalid(str(error))
             else:
                 yield row
-            at += count
+            start += count
 
     def _put_in_order(self, layout: Layout, cells: list[str]) -> list[str]:
         """Return a row's cells in the order of the first header.
 
-        A logger that restarts may write its columns in another.
+        A logger that restarts may write its header again, with the columns in another order.
         """
         names = layout.header.names
         if len(cells) != len(names):

@@ -14,8 +14,10 @@ from edgetrain.inputs.refusals import WRONG_INPUT_TYPE
 
 
 class Refusal(InputInvalid):
-    """Input without an answer. `columns` are those of the version that it lacks,
-    and must never be taken from the input.
+    """Input that got no answer: a message for the owner, and a `cause` that may be reported.
+
+    `columns` are those of the version's columns that the input lacks. They are reported too, so their names must never
+    be taken from the input.
     """
 
     #: Its line or row, if it is one instance that a source could not read.

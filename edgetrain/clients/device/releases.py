@@ -1,4 +1,8 @@
-"""Store the versions of a task on the device's disk. Each is a folder that appears only when it is complete."""
+"""Store the versions of a task on the device's disk.
+
+A *release* is the folder of one version. It is downloaded under a temporary name and then renamed, so an interruption
+never leaves an incomplete release.
+"""
 
 from collections.abc import Iterable
 from contextlib import suppress
@@ -46,9 +50,9 @@ class Releases:
         return manifest if intact else None
 
     def lacks_reference(self, release: str) -> bool:
-        """Return whether a release's manifest lists a reference that is not here.
+        """Return whether a release's manifest lists a reference for drift detection that is not on the disk.
 
-        Earlier devices did not download it.
+        Earlier versions of Edgetrain did not download that file.
         """
         if (self.path(release) / keys.REFERENCE_FILE).exists() or (manifest := self.manifest(release)) is None:
             return False

@@ -1,4 +1,7 @@
-"""Run a device's two loops: its input in one thread, the API in another."""
+"""Run a device's two loops: the caller's thread answers the input, and a second thread talks to the API.
+
+The second thread polls for versions, reports, and sends images. A slow or absent network therefore delays no answer.
+"""
 
 import math
 import random
@@ -22,14 +25,16 @@ from edgetrain.errors import (
     UsageError,
 )
 
-#: No pause doubles more often. That takes a millisecond beyond a month.
+#: Bounds the exponent of the backoff. So many doublings turn even a millisecond into more than a month.
 MAX_DOUBLINGS: Final = 32
 
 
 @dataclass
 class Pauses:
-    """Computes the pauses between requests to the API: about `seconds`, growing while it does not answer,
-    with random variation.
+    """Computes the pauses between requests to the API.
+
+    A pause is about `seconds`, and doubles up to `longest` while the API does not answer. Random jitter keeps the
+    devices of a fleet from all asking at the same moment.
     """
 
     seconds: float = limits.DEVICE_POLL_SECONDS
@@ -89,17 +94,17 @@ class Runner:
         return self._answerer.unanswered
 
     def once(self, prepare: Callable[[], None] | None = None) -> None:
-        """Synchronise with the API, `prepare`, answer the available input, synchronise again, and end."""
-        self._answers(self._device.sync)
+        """Synchronise with the API, call `prepare`, answer the available input, and synchronise again."""
+        self._try_requests(self._device.sync)
         try:
             if prepare is not None:
                 self._device.check_personal()
                 prepare()
-            self._look(is_last=True)
+            self._answer_input(is_last=True)
             self._device.end_input()
         finally:
             self._close()
-        self._answers(self._device.sync)
+        self._try_requests(self._device.sync)
 
     def run(self) -> None:
         """Run until `stop`, or until the input ends. Nothing is read before a version runs.
@@ -109,31 +114,32 @@ class Runner:
         """
         if self._source is not None and self._device.models.running is None:
             self._say(f"the input waits until a version of task {self._device.task} is rolled out to this device")
-        speaking = self.threads.start("api", self._speak)
+        api_thread = self.threads.start("api", self._sync_until_stopped)
         source = self._source
         try:
             while not self._stopped.is_set():
-                self._look(is_last=False)
+                self._answer_input(is_last=False)
                 if source is not None and source.has_ended:
                     self.stop()
-                    speaking.join()
+                    api_thread.join()
                     self.threads.check()
                     self._device.end_input()
-                    self._answers(self._device.send_news)
-                self._stopped.wait(
-                    LOOK_SECONDS if source is None or self._device.models.running is None else source.pause
-                )
+                    self._try_requests(self._device.send_news)
+                if source is None or self._device.models.running is None:
+                    self._stopped.wait(LOOK_SECONDS)
+                else:
+                    self._stopped.wait(source.pause)
         finally:
             self.stop()
             self._close()
         self.threads.check()
 
     def check_answered(self, *, once: bool) -> None:
-        """After `once` or `run`, raise if no input could be answered, or if a part of an input that has an end was not.
+        """Raise an error after `once` or `run` if input was left unanswered.
 
         Raises:
             UsageError: no version runs, so that nothing was read.
-            InputInvalid: see above.
+            InputInvalid: nothing was answered, or a part of a finite input was not.
         """
         source = self._source
         if source is None:
@@ -163,20 +169,22 @@ class Runner:
         During a requested pause, only news and images are sent.
         """
         if self._clock() < self._poll_at:
-            answered = self._answers(self._device.send_news)
+            answered = self._try_requests(self._device.send_news)
         else:
-            answered = self._answers(partial(self._device.sync, self._pauses.seconds, may_sleep=self._pauses.may_sleep))
+            answered = self._try_requests(
+                partial(self._device.sync, self._pauses.seconds, may_sleep=self._pauses.may_sleep)
+            )
             if self._device.requested_pause:
                 self._poll_at = self._clock() + self._pauses.follow_request(self._device.requested_pause)
         pause = self._pauses.after(answered=answered)
         left = self._poll_at - self._clock()
         return min(pause, left) if left > 0 else pause
 
-    def _speak(self) -> None:
+    def _sync_until_stopped(self) -> None:
         while not self._stopped.is_set():
             self._stopped.wait(min(self.turn(), threading.TIMEOUT_MAX))
 
-    def _answers(self, requests: Callable[[], None]) -> bool:
+    def _try_requests(self, requests: Callable[[], None]) -> bool:
         """Make the requests, and return whether the API answered."""
         try:
             requests()
@@ -185,7 +193,7 @@ class Runner:
             return False
         return True
 
-    def _look(self, *, is_last: bool) -> None:
+    def _answer_input(self, *, is_last: bool) -> None:
         predictor = self._device.predictor(has_camera=self._source is not None and self._source.is_live)
         if self._source is None or predictor is None:
             return

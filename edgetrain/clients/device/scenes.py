@@ -1,8 +1,7 @@
-"""Remember what kept images were doubtful about, so that a camera with a fixed view does not keep one scene
-again and again.
+"""Remember what the kept images showed, so that a camera with a fixed view does not keep one scene again and again.
 
-A sight is a box with a tiny copy of what is in it.
-Only the boxes count, so a clock or a passing car elsewhere makes no new scene.
+A *sight* is a doubtful detection's box, with a tiny copy of the pixels in it. `Keeper` stores an image only if one of
+its sights is new. Only the boxes count, so a clock or a passing car elsewhere does not make a new scene.
 """
 
 import time
@@ -49,9 +48,14 @@ def compute_sights(rgb: Rgb, detections: Sequence[Detection]) -> Sights:
     """Return the sights of detections in an upright image."""
     image = Image.fromarray(rgb)
     sights = np.zeros(len(detections), SIGHT)
-    for sight, one in zip(sights, detections, strict=True):
-        place = (one.xmin * image.width, one.ymin * image.height, one.xmax * image.width, one.ymax * image.height)
-        sight["box"] = one.xmin, one.ymin, one.xmax, one.ymax
+    for sight, detection in zip(sights, detections, strict=True):
+        place = (
+            detection.xmin * image.width,
+            detection.ymin * image.height,
+            detection.xmax * image.width,
+            detection.ymax * image.height,
+        )
+        sight["box"] = detection.xmin, detection.ymin, detection.xmax, detection.ymax
         sight["pixels"] = np.asarray(image.resize((SIDE, SIDE), Image.Resampling.BILINEAR, place)).ravel()
     return sights
 
@@ -77,6 +81,7 @@ class Scenes:
     def has_all(self, sights: Sights) -> bool:
         """Return whether each of the sights is the same as one in a kept image."""
         near = overlaps(sights["box"], self._known["box"]) >= SAME_PLACE
+        # For patterns with variance 1, half the mean squared difference is 1 minus their correlation.
         return all(
             (((_patterns(self._known["pixels"][places]) - pattern) ** 2).mean(1) / 2 < SAME_LOOK).any()
             for pattern, places in zip(_patterns(sights["pixels"]), near, strict=True)

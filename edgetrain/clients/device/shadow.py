@@ -1,5 +1,7 @@
-"""Let the previous version answer the same input as the new one,
-so that a roll-out's stage compares like with like (ADR 18).
+"""Let the previous version answer the same input as the new one, during a staged roll-out (ADR 18).
+
+A difference between their answers then comes from the models, and not from a change of the input. The previous
+version's answers are only counted. Its time is limited by a token bucket, so that it cannot slow the device much.
 """
 
 import time
@@ -26,8 +28,9 @@ class Shadow:
         self._saved_at = clock()
 
     def add_answers(self, counts: Counts, previous: Running, inputs: Inputs) -> Counts:
-        """Return the new version's counts with the `previous` version's answers for the same inputs,
-        if there is time for them.
+        """Return the new version's counts together with those of the `previous` version for the same inputs.
+
+        If the previous version has used up its time, or cannot answer, the counts are returned unchanged.
         """
         now = self._clock()
         self._saved_seconds = min(self._saved_seconds + TIME_SHARE * (now - self._saved_at), MAX_SAVED_SECONDS)

@@ -11,8 +11,9 @@ from edgetrain.storage.folder import DurableFolder
 
 
 class Sharing:
-    """The owner's choice to share counts.
-    A part has at least `min_answers`, and no number in it is below `min_group`.
+    """The owner's permission to send the histograms that `Watcher` counts (`--share-counts`).
+
+    They are sent in parts. A part covers at least `min_answers` answers, and no count in it is below `min_group`.
     """
 
     def __init__(self, terms: Terms) -> None:
@@ -49,6 +50,7 @@ class Sharing:
         store = DurableFolder(terms.home)
         if store.find(layout.PAUSED) is not None:
             return False
+        # A part is offered again until the API has answered, and needs only one record.
         if part.id != self._logged:
             self._log = self._log or AuditLog(store)
             self._log.append(AuditRecord(event="sent", policy=terms.policy.sha256, counts={terms.task: part}))

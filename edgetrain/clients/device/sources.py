@@ -67,6 +67,7 @@ class StandardInput(Source):
                     return
 
     def _parts(self, predictor: Predictor, piece: bytes) -> Iterator[Input]:
+        """Yield the input in one piece of bytes. The first bytes decide between images, a recording and text."""
         if self._has_images is None:
             piece = self._start = self._start + piece
             video.refuse_piped(piece, "--input")
@@ -111,12 +112,20 @@ def choose_source(
     options: Mapping[str, str] | None = None,
     excluded: Collection[Path] = (),
 ) -> Source | None:
-    """Return the source that the options of `device run` name, if any.
+    """Return the source that the options of `device run` name, or None if they name none.
 
-    `own` is the task's folder, `stream` gives standard input.
-
-    `reading` says how tables are written, and `options` are for the version's kind of input, such as a log's `rate`.
-    Folders to which the device itself writes are `excluded` from a watched one.
+    Args:
+        camera: the value of `--camera`.
+        input_: the value of `--input`.
+        fps: the most images a second of a live camera.
+        resume: whether a folder continues where an earlier start has stopped.
+        once: whether the input is read only once.
+        own: the task's folder, which stores the progress for `resume`.
+        stream: returns standard input.
+        say: receives messages for people.
+        reading: how tables are written.
+        options: the options for the version's kind of input, such as a log's `rate`.
+        excluded: the folders to which the device itself writes, which are not watched.
 
     Raises:
         UsageError: there is no such source, or an option does not apply to it.
@@ -129,6 +138,7 @@ def choose_source(
     if options and input_ is None:
         raise UsageError("--rate and --time-column are for the logs of --input: leave them out")
     if reading is not None and reading.encoding is not None:
+        # Called for its error, so that an unknown encoding is refused before any input is read.
         decode(b"", "--encoding", reading.encoding)
     text = camera if input_ is None else input_
     path = from_home(text) if text and text != STANDARD_INPUT and "://" not in text else None

@@ -1,4 +1,9 @@
-"""Create a running device from its folder."""
+"""Assemble a device's parts from its folder, for the commands and for the Python API.
+
+The folder has the device's identity, and two folders for each task: `tasks/TASK` for answering (`open_device`), and
+`training/TASK` for training (`open_participant`, `open_training`). Each has its own lock, so one process can answer
+while another trains, but no two can do the same job.
+"""
 
 import errno
 import fcntl
@@ -65,12 +70,20 @@ def open_device(
     day_seconds: float = limits.COUNTED_DAY_SECONDS,
     is_personal: bool = False,
 ) -> Iterator[Device]:
-    """Open the device in `folder` for one task.
+    """Open a device to answer the input of one task, and lock that task's folder meanwhile.
 
-    `send` selects the images to send (`Choice.parse`), `api` overrides the API's URL.
-
-    With a `model`, the device runs that one, and follows no roll-out. For `sharing` and `day_seconds` see `Watcher`.
-    If it `is_personal`, it answers with the models that `create_personaliser` makes.
+    Args:
+        folder: the device's folder.
+        task: the task's name.
+        send: which images are sent to the API; see `Choice.parse`.
+        api: a URL that replaces the one stored at enrolment.
+        http: makes the requests.
+        say: receives messages for people.
+        keep: where doubtful input is stored for the owner, and how much of it.
+        model: a model to run in place of the version that is rolled out.
+        sharing: the owner's permission to send counts of input and answers.
+        day_seconds: the length of the period whose counts are checked for drift together.
+        is_personal: whether to answer with the personal models that `create_personaliser` makes.
 
     Raises:
         UsageError: a setting is invalid, or the task already runs from this folder.
@@ -79,21 +92,21 @@ def open_device(
     choice = Choice.parse(send, keeps=keep is not None)
     identity, key = load_enrolment(folder, task, api)
     disk = Disk()
-    own = folder / "tasks" / task
-    own.mkdir(parents=True, exist_ok=True)
+    task_folder = folder / "tasks" / task
+    task_folder.mkdir(parents=True, exist_ok=True)
     remedy = ": stop the other process. If it is a Python program, let it open the device with updates=False"
-    with alone(own / "lock", f"task {task} runs", remedy), ExitStack() as locks:
+    with alone(task_folder / "lock", f"task {task} runs", remedy), ExitStack() as locks:
         keeper = None
         if keep is not None:
             require_outside_training(keep.folder, folder / "training")
-            keeper = _keeper(keep, own, locks, say)
+            keeper = _keeper(keep, task_folder, locks, say)
         if sharing is not None and has_spent(folder):
             say("this device has trained within a privacy limit, which does not cover what --share-counts sends")
-        watcher = Watcher(own, disk, say, sharing=sharing, day_seconds=day_seconds)
+        watcher = Watcher(task_folder, disk, say, sharing=sharing, day_seconds=day_seconds)
         locks.callback(watcher.store)
         skip_greeting()
-        models = model or Models(own, task, identity.publisher, load_tested, disk)
-        personal = PersonalStore(own, disk, say)
+        models = model or Models(task_folder, task, identity.publisher, load_tested, disk)
+        personal = PersonalStore(task_folder, disk, say)
         if model is None:
             personal.sweep()
             personal.mark_use(is_in_use=is_personal)
@@ -102,8 +115,8 @@ def open_device(
                 task=task,
                 api=DeviceApi(identity, key, http, transfers=Transfers(http, say), say=say),
                 models=models,
-                queue=Queue(own / "queue", disk),
-                health=HealthMonitor(own, disk),
+                queue=Queue(task_folder / "queue", disk),
+                health=HealthMonitor(task_folder, disk),
                 watcher=watcher,
                 choice=choice,
                 say=say,
@@ -127,8 +140,10 @@ def choose_personal_options(
     cores: int | None = None,
     every: float | None = None,
 ) -> PersonalOptions:
-    """Return the options for personal models from the folder of this process's `training`, of `examples`,
-    or of the last training.
+    """Return the options for making personal models, above all the folder with their examples.
+
+    That is the folder of this process's `training`, or else `examples`, or else the folder that the device last trained
+    on.
 
     Raises:
         UsageError: there is no such folder, or both are given.
@@ -148,9 +163,10 @@ def choose_personal_options(
             "--personal needs labelled examples: give their folder with --examples, "
             "or with --train to take part in runs, too"
         )
-    if not found[0].exists():
-        raise UsageError(f"{found[0]} does not exist: expected the folder for your examples, which may still be empty")
-    return PersonalOptions(found[0].absolute(), found[1], only_when, cores, every or limits.DEVICE_POLL_SECONDS)
+    path, settings = found
+    if not path.exists():
+        raise UsageError(f"{path} does not exist: expected the folder for your examples, which may still be empty")
+    return PersonalOptions(path.absolute(), settings, only_when, cores, every or limits.DEVICE_POLL_SECONDS)
 
 
 def create_personaliser(
@@ -177,7 +193,7 @@ def create_personaliser(
     )
 
 
-def _keeper(keep: KeepOptions, own: Path, locks: ExitStack, say: Callable[[str], None]) -> Keeper:
+def _keeper(keep: KeepOptions, task_folder: Path, locks: ExitStack, say: Callable[[str], None]) -> Keeper:
     """Create the folder for doubtful images, and lock it until `locks` ends. `own` is the task's folder."""
     disk = Disk()
     try:
@@ -195,7 +211,7 @@ def _keeper(keep: KeepOptions, own: Path, locks: ExitStack, say: Callable[[str],
             raise UsageError(
                 f"--keep {keep.folder} is not a writable folder ({error.strerror or error}): choose another"
             ) from error
-    return Keeper(keep, own, disk, say)
+    return Keeper(keep, task_folder, disk, say)
 
 
 @contextmanager
@@ -213,9 +229,20 @@ def open_participant(
     tell: Callable[[Contribution], None],
     say: Callable[[str], None],
 ) -> Iterator[Participant]:
-    """Open the device in `folder` as a client that trains a task on the examples in `data`, within the owner's `terms`.
+    """Open a device as a client that trains a task, and lock that task's training meanwhile.
 
-    It uses all cores, but no more than `cores` and the terms allow.
+    Args:
+        folder: the device's folder.
+        task: the task's name.
+        data: the folder with the examples.
+        api: a URL that replaces the one stored at enrolment.
+        only_when: the conditions that must hold for the device to train.
+        every: the seconds between requests for work.
+        terms: what the owner allows; by default the terms of a command without options.
+        cores: the most cores to use. The terms may allow fewer, and the default is all.
+        http: makes the requests.
+        tell: receives the outcome of each round.
+        say: receives messages for people.
 
     Raises:
         UsageError: a setting is invalid, or the task is already being trained from this folder.
@@ -249,8 +276,11 @@ def open_training(
     tell: Callable[[Contribution], None],
     say: Callable[[str], None],
 ) -> Iterator[Callable[..., None]]:
-    """Reserve a task's training for this process, and yield the function that reads the examples and takes part,
-    as for `Background`.
+    """Lock a task's training, and yield a function that reads the examples and takes part in rounds.
+
+    Unlike `open_participant`, this reads no examples yet. `Background` calls the function again after a failure, so the
+    folder may be empty or invalid at first. The function ends after `rounds` rounds over all its calls, or with `once`
+    after one request for work. The other arguments are those of `open_participant`.
 
     Raises:
         UsageError: `data` does not exist, or see `open_participant`.
@@ -304,15 +334,15 @@ def _examples(data: Path, terms: Terms, cores: int | None, say: Callable[[str], 
 def _claim_task(
     folder: Path, task: str, data: Path, settings: SiteData, api: str | None, http: Http, say: Callable[[str], None]
 ) -> Iterator[DeviceApi]:
-    """Keep other processes from training the task, and `--keep` out of its data.
+    """Lock the task's training, and yield the device's client of the API.
 
-    Yield the device's client of the API.
+    It also records the folder of the data, so that `--keep` cannot store uncorrected examples there.
     """
     client = DeviceApi(*load_enrolment(folder, task, api), http, transfers=Transfers(http, say))
-    own = folder / "training" / task
-    own.mkdir(parents=True, exist_ok=True)
-    with alone(own / "lock", f"task {task} is being trained"):
-        claim_for_training(data, own, Disk(), settings)
+    training_folder = folder / "training" / task
+    training_folder.mkdir(parents=True, exist_ok=True)
+    with alone(training_folder / "lock", f"task {task} is being trained"):
+        claim_for_training(data, training_folder, Disk(), settings)
         yield client
 
 

@@ -1,5 +1,7 @@
-"""Store a device's state of a task: one small file that is written atomically,
-and a copy in case the disk damages it.
+"""Store which version of a task runs on a device, and which roll-out order it has followed last.
+
+The state is one small file that is written atomically, with a copy in case the disk damages it. `Models` decides what
+it contains.
 """
 
 import re
@@ -14,7 +16,8 @@ from edgetrain.contracts import Contract, VersionFailure
 
 #: The second file is written after the first, and is read if the first is invalid.
 STATE_FILES: Final = ("state.json", "state.copy.json")
-#: A full disk still takes an empty file. Its name keeps the newest order, so that a restart allows no replay.
+#: A full disk still accepts an empty file. If the state cannot be written, the name of such a file records the newest
+#: order, so that an older one cannot be replayed after a restart.
 ORDER_MARK: Final = re.compile(r"order-([0-9]+)-([0-9a-f]{64})")
 
 

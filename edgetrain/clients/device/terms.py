@@ -1,4 +1,8 @@
-"""What a device's owner allows: a site's policy, from a file or made of the command's options."""
+"""Describe what a device's owner allows, in the form of a site's policy.
+
+The policy comes from a file (`--policy`), or is made from the command's options. Either way, devices and sites are then
+checked by the same rules (`clients/shared/rules.py`).
+"""
 
 import math
 import re
@@ -27,8 +31,10 @@ OPTIONS: Final = {
 
 @dataclass(frozen=True)
 class Terms:
-    """The policy for one task. `home` is the folder with the audit log of a policy's file;
-    options have none, and allow every program.
+    """The owner's policy for one task.
+
+    `home` is the folder with the audit log of a policy's file. It is None if the terms come from options: every program
+    is then allowed.
     """
 
     task: str
@@ -59,9 +65,10 @@ class Terms:
         return "metrics" in self.rules.shares and not self.no_metrics and self.policy.max_epsilon is None
 
     def make_rules(self, *, is_masked: bool) -> TaskPolicy:
-        """Return the rules for work whose tally and sums have masks, or not.
+        """Return the task's rules for one piece of work.
 
-        Beside updates, a device shares only metrics and its loss.
+        A device shares only metrics and its loss in addition to updates. If the work `is_masked`, the operator sees
+        only a sum over many devices, so there is no minimum of examples unless a policy's file sets one.
         """
         shares = tuple(share for share in self.rules.shares if share in ("metrics", "loss"))
         least = 1 if is_masked and self.home is None else self.rules.min_group

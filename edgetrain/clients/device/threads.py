@@ -1,6 +1,7 @@
-"""Start all threads of a device, so that none dies unnoticed.
+"""Start a device's threads so that none can die unnoticed.
 
-The process then ends, and its service starts it again.
+A device whose API thread had died would go on answering, but never update again. So a thread's error is raised in the
+thread that started it. The process then ends, and its service starts it again.
 """
 
 import threading

@@ -1,6 +1,9 @@
 """Remember which examples a device has trained on in rounds, and since when.
 
-A personal model is judged on the others.
+A shared model looks too good on examples that it was trained on, so a personal model is compared with it only on the
+others. Examples are stored as hashes.
+
+`mark_round` and `is_in_round` let the making of a personal model pause while a round needs the cores.
 """
 
 import fcntl
@@ -28,8 +31,9 @@ MAX_ABSENT: Final = 100_000
 
 
 class TrainedExamples:
-    """The record in a task's training `folder`, which every device keeps,
-    because its owner may want a personal model later.
+    """The record in a task's training `folder`.
+
+    Every device keeps it, because its owner may want a personal model later.
     """
 
     def __init__(self, folder: Path, disk: Disk) -> None:
@@ -48,6 +52,7 @@ class TrainedExamples:
             return
         known = self._read()
         present = hash_rows(x)
+        # Forget the oldest entries of examples that have left the folder, beyond the last `MAX_ABSENT`.
         known = np.delete(known, np.flatnonzero(~np.isin(known["key"], present))[:-MAX_ABSENT])
         keys = np.setdiff1d(present, known["key"])
         new = np.empty(len(keys), ENTRY)

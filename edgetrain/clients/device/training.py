@@ -1,4 +1,14 @@
-"""Take part in one round as a device: download the model, take the turn that a site takes, and send the result."""
+"""Take part in one round as a device.
+
+`Participant` (in `joining.py`) gets a ticket from the API, and gives it to `Trainer.take_part`, which does this:
+
+1. It checks the ticket against what the device can do and what its owner allows.
+2. It downloads the program and the global model, and reads the examples.
+3. It measures and trains the model, with the same code as a site (`clients/shared/turn.py`).
+4. It stores the result, charges it to the privacy ledger if there is one, and only then sends it.
+
+Meanwhile, heartbeats tell the API that the device is still working.
+"""
 
 import hashlib
 import math
@@ -91,7 +101,7 @@ class Contribution:
     round: int
     state: Literal["counted", "late", "refused"] = "counted"
     reason: str = ""
-    #: The examples that it has trained on, and those whose tally it has sent.
+    #: The numbers of examples that it has trained on, and of test examples whose metrics it has sent.
     num_examples: int = 0
     tested: int = 0
     loss: float | None = None
@@ -109,12 +119,11 @@ class Contribution:
 
 
 class Trainer:
-    """Works on tickets within the owner's `terms`, in the device's `folder`. It uses at most `cores`.
-    `clock` must be monotonic.
+    """Does the work of tickets, within the owner's terms.
 
-    With a policy's file or a privacy limit, nothing leaves before the audit log has it.
-    A result stays on the disk until the API has answered, so that a restarted device sends the same bytes,
-    unless its policy or its data have changed.
+    With a policy's file or a privacy limit, nothing is sent before the audit log has it. A result stays on the disk
+    until the API has answered, so that a restarted device sends the same bytes, unless its policy or its data have
+    changed.
     """
 
     def __init__(
@@ -129,6 +138,18 @@ class Trainer:
         clock: Callable[[], float] = time.monotonic,
         sleep: Callable[[float], None] = time.sleep,
     ) -> None:
+        """Open the task's training folder, and the ledger if the terms need one.
+
+        Args:
+            api: the device's client of the API.
+            data: the examples.
+            terms: what the owner allows.
+            load: loads a training program from its bytes.
+            folder: the device's folder.
+            cores: the most cores that training may use.
+            clock: returns seconds, and must be monotonic.
+            sleep: waits between retries.
+        """
         self._api = api
         self._data = data
         self.terms = terms
@@ -158,6 +179,7 @@ class Trainer:
         )
         has_budget = terms.policy.max_epsilon is not None or terms.policy.max_example_epsilon is not None
         self._budgets = DeviceLedger(folder, terms) if has_budget else None
+        # With a policy's file, all work is recorded even if there is no budget.
         self._ledger = self._budgets or (None if terms.home is None else Ledger(DurableFolder(terms.home)))
         if self._budgets is not None and terms.policy.max_example_epsilon is not None:
             with usable(self._home):
@@ -192,11 +214,15 @@ class Trainer:
         return done
 
     def hand_back(self, ticket: Ticket) -> None:
-        """Let another device have the ticket's seat. If that cannot be said, the missing heartbeats say it soon."""
+        """Tell the API that another device may have this ticket's place in the round.
+
+        If the request fails, the API soon concludes the same from the missing heartbeats.
+        """
         with suppress(ApiUnavailable, ApiRefused, DeviceRefused):
             self._api.heartbeat(ticket, has_stopped=True)
 
     def _take_part(self, ticket: Ticket) -> Contribution:
+        """Do a ticket's work, and turn the expected errors into the state and reason of its outcome."""
         done = Contribution(ticket.run_id, ticket.round, is_evaluation=ticket.is_evaluation)
         terms = self._convert_ticket(ticket)
         about = describe_work(secrets.token_hex(16), terms, ticket, None)
@@ -234,9 +260,11 @@ class Trainer:
         if done.is_evaluation and done.state == "refused":
             with suppress(ApiUnavailable, ApiRefused):  # the run then waits for this device until its deadline
                 self._api.send_evaluation(ticket, None)
+        # A late result is kept: the network may have failed, and the same ticket may come again.
         if done.state != "late":
             self._store.forget(layout.OUTBOX)
-        done.notes += filter(None, [self.describe_spending()])
+        if spending := self.describe_spending():
+            done.notes.append(spending)
         return done
 
     def _convert_ticket(self, ticket: Ticket) -> SiteTerms:
@@ -249,8 +277,11 @@ class Trainer:
         )
 
     def _check(self, ticket: Ticket, terms: SiteTerms) -> None:
-        """Raise `TicketDeclined` if the ticket requires what this device lacks,
-        and `WorkRefused` if it lacks what its owner requires.
+        """Check a ticket before anything is downloaded.
+
+        Raises:
+            TicketDeclined: it requires something that this device lacks.
+            WorkRefused: it lacks something that the owner requires.
         """
         if (lack := find_reason_to_decline(ticket.requires)) is not None:
             raise TicketDeclined(lack)
@@ -267,6 +298,8 @@ class Trainer:
         """Make the ticket's result unless it is stored, charge it, and send it."""
         began = self._clock()
         model = make_model_order(ticket, _by_hash)
+        # A learner's update consists of sums over the examples. It counts as masked only if those sums are, and also
+        # the metrics, if any are wanted.
         is_masked = terms.masks is not None
         if ticket.learner is not None and not ticket.is_evaluation:
             is_masked = ticket.masks is not None and (is_masked or not terms.wants_metrics)
@@ -299,9 +332,11 @@ class Trainer:
         order = bind_to_data(bind_to_policy(order, self.terms.policy), self._data.sha256)
 
         def take_turn() -> tuple[SiteOutput, bytes]:
-            done.num_examples = (
-                0 if ticket.is_evaluation or spec.counts_own_data else min(len(examples.x), ticket.max_examples)
-            )  # if it fails
+            # The owner sees this number if the turn fails. Otherwise the turn's own count replaces it.
+            if ticket.is_evaluation or spec.counts_own_data:
+                done.num_examples = 0
+            else:
+                done.num_examples = min(len(examples.x), ticket.max_examples)
             if not ticket.is_evaluation and find_personal_obstacle(spec) is None:
                 self._trained.add(as_array(examples.x), ticket, self._data.sha256)
             output, update, state, done.num_examples, done.tested = self._turns.take(
@@ -312,14 +347,16 @@ class Trainer:
                 allowed,
                 hides_failures=self.terms.policy.max_epsilon is not None,
                 deadline=until,
+                # Once the heartbeats have stopped, the deadline counts as passed, which ends the training.
                 clock=lambda: math.inf if beats.have_stopped else self._clock(),
                 note=done.notes.append,
                 has_budget=self._budgets is not None,
             )
-            own = self._turns.state_of(order, model)
-            if (personal := own.own_model(spec, base, state)) is not None:
-                file = self._folder / own.save(personal)
-                done.notes += [f"this device's own model is {file}"] if ticket.last_update is None else []
+            state_files = self._turns.state_of(order, model)
+            if (personal := state_files.own_model(spec, base, state)) is not None:
+                file = self._folder / state_files.save(personal)
+                if ticket.last_update is None:  # the path is the same in later rounds
+                    done.notes.append(f"this device's own model is {file}")
             return output, update
 
         try:
@@ -395,10 +432,10 @@ class Trainer:
     def _recover_result(self, order: SiteOrder) -> tuple[SiteOutput, bytes] | None:
         """Return an order's result if it is intact. Otherwise remove all earlier results."""
         with suppress(DataInvalid):
-            found = find_output(self._store, order.result)
-            sent = None if found is None else found[0].update
-            if found is not None and (sent is None or sent.sha256 == hashlib.sha256(found[1]).hexdigest()):
-                return found
+            stored = find_output(self._store, order.result)
+            sent = None if stored is None else stored[0].update
+            if stored is not None and (sent is None or sent.sha256 == hashlib.sha256(stored[1]).hexdigest()):
+                return stored
         self._store.forget(layout.OUTBOX)
         return None
 
@@ -407,6 +444,7 @@ class Trainer:
         if output.update is None:
             self._api.send_evaluation(ticket, output.result.tally)
             return
+        # The duration depends on the data and has no noise, so it is not sent in a private run.
         is_timed = self.terms.home is None and not ticket.privacy and not ticket.settings.example_privacy
         done.loss = output.update.loss
         offer = UpdateOffer(
@@ -440,4 +478,5 @@ class Trainer:
 
 
 def _by_hash(file: TaskFile) -> StoredFile:
+    """Refer to a file by its SHA-256, which is how `Trainer` finds it among the ticket's files."""
     return StoredFile(key=file.sha256, sha256=file.sha256, size=file.size)

@@ -1,4 +1,8 @@
-"""Download and upload files over links that break. Devices, roll-outs and sites all use this."""
+"""Download and upload files over links that break. Devices, roll-outs and sites all use this.
+
+A broken download continues at the byte where it stopped. An upload is divided into parts, whose size adapts to the
+link: it shrinks when parts fail, and grows when they get through.
+"""
 
 import math
 import time
@@ -19,11 +23,10 @@ SHRINK: Final = 4
 
 
 class Transfers:
-    """One client's transfers. Each continues by itself while it makes progress,
-    and raises `ApiUnavailable` when it makes none.
+    """One client's transfers.
 
-    `say` gets a line about a long transfer from time to time.
-    After the time `until`, a transfer raises `TransferUnfinished`.
+    A transfer continues by itself as long as it makes progress, and raises `ApiUnavailable` when it makes none. After
+    the time `until` it raises `TransferUnfinished`. `say` gets a line about a long transfer from time to time.
     """
 
     def __init__(
@@ -66,6 +69,7 @@ class Transfers:
         setbacks = 0
         while (upload := reply.upload) is not None:
             offset = upload.parts[0].offset if upload.parts else 0
+            # The API asks again for bytes that were sent. Such setbacks are counted, so that the loop ends.
             if offset <= last_sent:
                 setbacks = setbacks + 1
                 last_sent = -1

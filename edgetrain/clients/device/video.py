@@ -21,12 +21,14 @@ TO_MJPEG: Final = "-an -f mjpeg -q:v 3 -"
 
 
 def refuse_video(option: str, text: str) -> None:
-    """Raise `UsageError` if the value of an option is a video file, the address of a video stream,
-    or a camera's device file.
-    """
+    """Raise `UsageError` if an option's value is a video file, a video stream's URL, or a camera's device file."""
     scheme = text.partition("://")[0].lower() if "://" in text else ""
     if scheme in SCHEMES or text.startswith("/dev/video"):
-        before = "-rtsp_transport tcp " if scheme.startswith("rtsp") else "" if scheme else "-f v4l2 "
+        before = ""
+        if scheme.startswith("rtsp"):
+            before = "-rtsp_transport tcp "
+        elif not scheme:
+            before = "-f v4l2 "
         raise not_mjpeg(f"{option} is a video source", text, before=before)
     if not scheme and PurePath(text).suffix.lower() in ENDINGS:
         raise not_mjpeg(f"{option} is a video file", text, then="--input")

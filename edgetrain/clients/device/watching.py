@@ -1,5 +1,8 @@
-"""Count a device's input and answers by day, tell its owner of a change,
-and prepare the parts that it may share (ADR 84).
+"""Detect drift on a device: count its input and answers by day, and tell its owner of a change (ADR 84).
+
+The counts are histograms. When a day ends, they are compared with the version's *reference*, which describes its
+training data, and with the device's own earlier days. If the owner shares counts, they are also cut into *parts* with
+small groups hidden. A part waits here until a report has carried it to the API.
 """
 
 import secrets
@@ -86,68 +89,73 @@ class Watcher:
         if (min_group := sharing.min_group if sharing else None) != self._state.min_group:
             self._state.min_group = min_group
             self._state.waiting = []
-            for own in self._state.versions.values():
-                self._add_latest(own)
-                own.unsent = None
-                own.has_open_day = False
+            for tracked in self._state.versions.values():
+                self._add_latest(tracked)
+                tracked.unsent = None
+                tracked.has_open_day = False
             self.store()
 
     def count(self, running: Running, counts: Counts) -> None:
-        """Add some answers. If the latest ones are far outside the training data, they are judged at once,
-        apart from earlier ones.
+        """Add the counts of some answers.
+
+        If the latest answers are far outside the training data, they are judged at once as a day of their own, so that
+        the earlier answers do not dilute them.
         """
         with self._lock:
-            own = self._open_version(running)
+            tracked = self._open_version(running)
             now = self._clock()
-            if self._is_day_over(own):
-                self._end_day(own)
-            if own.day_began_at is None:
-                own.day_began_at = now
-            own.answered += counts.answers
-            own.latest = latest = add_counts(own.latest, counts)
+            if self._is_day_over(tracked):
+                self._end_day(tracked)
+            if tracked.day_began_at is None:
+                tracked.day_began_at = now
+            tracked.answered += counts.answers
+            tracked.latest = latest = add_counts(tracked.latest, counts)
             if latest.answers >= limits.MIN_COUNTED_ANSWERS:
                 is_told = "outside" in self._told.get(running.version, ())
-                if not is_told and find_outside(latest, own.reference, own.watch.baseline or own.watch.last_day):
-                    own.latest = None
-                    self._end_day(own)
-                    own.latest = latest
-                    self._end_day(own)
-                self._add_latest(own)
+                if not is_told and find_outside(
+                    latest, tracked.reference, tracked.watch.baseline or tracked.watch.last_day
+                ):
+                    tracked.latest = None
+                    self._end_day(tracked)
+                    tracked.latest = latest
+                    self._end_day(tracked)
+                self._add_latest(tracked)
             self._store_if_due()
 
     def end_days(self, version: int | None, *, has_input_ended: bool = False) -> None:
-        """Judge the days that are over: by the clock, because another `version` runs,
-        or because a large input has ended.
+        """Judge the days that are over.
+
+        A day ends when its time has passed, when another `version` runs, or when a large input has ended.
         """
         with self._lock:
-            for number, own in self._state.versions.items():
-                is_batch = has_input_ended and _count_today(own) >= limits.MIN_BATCH_ANSWERS
-                if number != version or is_batch or self._is_day_over(own):
-                    self._end_day(own)
+            for number, tracked in self._state.versions.items():
+                is_batch = has_input_ended and _count_today(tracked) >= limits.MIN_BATCH_ANSWERS
+                if number != version or is_batch or self._is_day_over(tracked):
+                    self._end_day(tracked)
             self._store_if_due()
 
     def get_answered(self, version: int) -> int:
         """Return the number of a version's answers, also those before a restart."""
-        own = self._state.versions.get(version)
-        return 0 if own is None else own.answered
+        tracked = self._state.versions.get(version)
+        return 0 if tracked is None else tracked.answered
 
     def share_early(self, seconds: float) -> None:
-        """Make a part of what is unsent before its day ends, if that is enough, at most once in `seconds`.
+        """Make a part of the unsent counts before their day ends, because a roll-out's stage is waiting for them.
 
-        A stage waits for it.
+        This happens at most once in `seconds`, and only if there are enough answers.
         """
         with self._lock:
             now = self._clock()
-            for own in self._state.versions.values():
-                if own.unsent is not None and abs(now - own.shared_early_at) >= seconds:
-                    self._make_part(own, ends_day=False)
-                    if own.unsent is None:
-                        own.shared_early_at = now
+            for tracked in self._state.versions.values():
+                if tracked.unsent is not None and abs(now - tracked.shared_early_at) >= seconds:
+                    self._make_part(tracked, ends_day=False)
+                    if tracked.unsent is None:
+                        tracked.shared_early_at = now
 
     def release_part(self) -> CountsPart | None:
-        """Return the oldest part that may leave.
+        """Return the oldest part that may be sent, or None.
 
-        It is stored first, or a restart could put its answers into a second part.
+        The counts are stored first. Otherwise a restart could put the same answers into a second part.
         """
         with self._lock:
             if self.sharing is None or not self._state.waiting or not self.store():
@@ -194,51 +202,54 @@ class Watcher:
             return StoredCounts()
 
     def _open_version(self, running: Running) -> VersionCounts:
-        """Return a version's counts, and make them the newest. Those with other bins are dropped."""
+        """Return a version's counts, and mark them as the most recently used.
+
+        Counts of another release with the same number are dropped, because their bins may differ.
+        """
         state = self._state
         number = running.version
         reference = None if running.predictor.reference is None else running.predictor.reference.counts
         newest = next(reversed(state.versions.values()), None)
-        own = state.versions.pop(number, None)
-        if own is not None and (own.release, own.reference is None) != (running.release, reference is None):
-            own = None
+        tracked = state.versions.pop(number, None)
+        if tracked is not None and (tracked.release, tracked.reference is None) != (running.release, reference is None):
+            tracked = None
             state.waiting = [part for part in state.waiting if part.version != number]
-        if own is None:
+        if tracked is None:
             watch = Watch(version=number, histories=newest.watch.histories if newest else {})
-            own = VersionCounts(release=running.release, reference=reference, watch=watch)
+            tracked = VersionCounts(release=running.release, reference=reference, watch=watch)
             if left_out := running.predictor.monitor.left_out:
                 self._say(
                     f"version {number} has too many columns or labels to count all, so these are not watched: "
                     f"{listed(left_out)}"
                 )
-        remember_recent(state.versions, number, own, MAX_VERSIONS)
-        return own
+        remember_recent(state.versions, number, tracked, MAX_VERSIONS)
+        return tracked
 
-    def _is_day_over(self, own: VersionCounts) -> bool:
+    def _is_day_over(self, tracked: VersionCounts) -> bool:
         """Return whether a day's time has passed, or the clock was set back by as much."""
-        return own.day_began_at is not None and abs(self._clock() - own.day_began_at) >= self._day_seconds
+        return tracked.day_began_at is not None and abs(self._clock() - tracked.day_began_at) >= self._day_seconds
 
-    def _add_latest(self, own: VersionCounts) -> None:
-        if own.latest is not None:
-            own.watch = advance_watch(own.watch, own.latest, None, ends_day=False)
+    def _add_latest(self, tracked: VersionCounts) -> None:
+        if tracked.latest is not None:
+            tracked.watch = advance_watch(tracked.watch, tracked.latest, None, ends_day=False)
             if self.sharing is not None:
-                own.unsent = add_counts(own.unsent, own.latest)
-            own.latest = None
+                tracked.unsent = add_counts(tracked.unsent, tracked.latest)
+            tracked.latest = None
 
-    def _end_day(self, own: VersionCounts) -> None:
-        """Judge a day, unless it has too few answers, and tell the owner of a new state.
+    def _end_day(self, tracked: VersionCounts) -> None:
+        """Judge a day, and tell the owner of a new state. A day with too few answers continues instead.
 
-        An unusual one is repeated after a restart.
+        An unusual state is reported again after a restart.
         """
-        if _count_today(own) < limits.MIN_COUNTED_ANSWERS:
+        if _count_today(tracked) < limits.MIN_COUNTED_ANSWERS:
             return
-        self._add_latest(own)
-        was_unusual = own.watch.drift is not None and own.watch.drift.state not in USUAL
-        own.watch = advance_watch(own.watch, None, own.reference, ends_day=True)
-        own.day_began_at = None
-        if own.watch.drift is not None:
-            self._tell_owner(own.watch.version, own.watch.drift, was_unusual=was_unusual)
-        self._make_part(own, ends_day=True)
+        self._add_latest(tracked)
+        was_unusual = tracked.watch.drift is not None and tracked.watch.drift.state not in USUAL
+        tracked.watch = advance_watch(tracked.watch, None, tracked.reference, ends_day=True)
+        tracked.day_began_at = None
+        if tracked.watch.drift is not None:
+            self._tell_owner(tracked.watch.version, tracked.watch.drift, was_unusual=was_unusual)
+        self._make_part(tracked, ends_day=True)
 
     def _tell_owner(self, version: int, drift: Drift, *, was_unusual: bool) -> None:
         """Report a new state or fault once, unless both this day and the one before were usual."""
@@ -250,18 +261,18 @@ class Watcher:
         if was_unusual or drift.state not in USUAL:
             self._say(f"with version {version}, this device {describe_drift(drift)}")
 
-    def _make_part(self, own: VersionCounts, *, ends_day: bool) -> None:
+    def _make_part(self, tracked: VersionCounts, *, ends_day: bool) -> None:
         """Move the unsent counts into a part. Too few stay for the next one."""
         counts = None
         sharing = self.sharing
-        if sharing is not None and own.unsent is not None and own.unsent.answers >= sharing.min_answers:
-            counts = trim_counts(hide_small_groups(own.unsent, sharing.min_group))
-            own.unsent = None
-        if counts is not None or (ends_day and own.has_open_day):
-            part = CountsPart(id=secrets.token_hex(16), version=own.watch.version, counts=counts, ends_day=ends_day)
+        if sharing is not None and tracked.unsent is not None and tracked.unsent.answers >= sharing.min_answers:
+            counts = trim_counts(hide_small_groups(tracked.unsent, sharing.min_group))
+            tracked.unsent = None
+        if counts is not None or (ends_day and tracked.has_open_day):
+            part = CountsPart(id=secrets.token_hex(16), version=tracked.watch.version, counts=counts, ends_day=ends_day)
             self._state.waiting = [*self._state.waiting, part][-MAX_WAITING_PARTS:]
-            own.has_open_day = not ends_day
+            tracked.has_open_day = not ends_day
 
 
-def _count_today(own: VersionCounts) -> int:
-    return sum(counts.answers for counts in (own.watch.today, own.latest) if counts is not None)
+def _count_today(tracked: VersionCounts) -> int:
+    return sum(counts.answers for counts in (tracked.watch.today, tracked.latest) if counts is not None)

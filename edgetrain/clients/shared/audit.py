@@ -1,5 +1,8 @@
-"""An owner's audit log, which is also its privacy ledger: each record has the totals,
-so writing one checks a budget atomically.
+"""The audit log of a site or a device, which is also its privacy ledger.
+
+Records are numbered and written once. Each has the hash of the one before it, so a change or a gap shows. Each also has
+the totals of what was spent. If two processes charge at the same time, only one can write the next number: the other
+reads the new totals, and checks the budget again.
 """
 
 import hashlib
@@ -33,23 +36,26 @@ class AuditLog:
         return Spent() if self._newest is None else self._newest[0].spent
 
     def append(self, record: AuditRecord, charge: Callable[[Spent], Spent] | None = None) -> AuditRecord:
-        """Store a record after the newest one. `charge` returns its totals, or raises `WorkRefused`.
+        """Store a record after the newest one, and return it with its number and totals.
 
-        It first tries the place after the record that it remembers.
+        `charge` gets the totals before the record, and returns those after it or raises `WorkRefused`. It may be called
+        more than once: to save a request, the remembered record is first assumed to be the newest.
         """
         is_current = self._newest is None
         if is_current:
             self.spent()
         while True:
-            number, digest, spent = (
-                (0, None, Spent())
-                if self._newest is None
-                else (self._newest[0].number, self._newest[1], self._newest[0].spent)
-            )
+            number = 0
+            digest = None
+            spent = Spent()
+            if self._newest is not None:
+                newest, digest = self._newest
+                number = newest.number
+                spent = newest.spent
             try:
                 spent = spent if charge is None else charge(spent)
             except WorkRefused:
-                if is_current:
+                if is_current:  # otherwise the totals may be out of date, and are read again
                     raise
             else:
                 placed = {"number": number + 1, "previous": digest, "at": self._now()}
@@ -83,6 +89,7 @@ class AuditLog:
         return [*takewhile(lambda record: record.number > number, self._follow_chain(keys))][::-1]
 
     def _follow_chain(self, keys: Iterable[str] | None) -> Iterator[AuditRecord]:
+        """Yield the records at `keys`, or all of them, newest first. Each must match the hash in its successor."""
         later: AuditRecord | None = None
         for record, digest in self._read(keys):
             if later is not None and (later.previous, later.number) != (digest, record.number + 1):

@@ -26,7 +26,7 @@ class StrategyStateFiles:
     settings: ClientSettings
     last: CountedUpdate | None
     code: bytes
-    #: Not among peers: two sums that differ only in one site's state would show that site alone.
+    #: False if sites mask among peers: two sums that differ only in one site's state would show that site alone.
     may_begin_anew: bool = True
 
     def read(self, note: Callable[[str], None]) -> ClientState:
@@ -65,9 +65,9 @@ class StrategyStateFiles:
 def _delete_old_states(store: DurableFolder, current_run: str) -> None:
     """Delete the states of all runs but the latest. The client's own models belong to its owner, and stay."""
     runs: dict[str, list[StoredVersion]] = {}
-    for one in sorted(store.versions(keys.STATES_PREFIX), key=lambda one: one.stored_at, reverse=True):
-        found = keys.CLIENT_STATE.match(one.key)
-        if found is not None and found["run"] != current_run and "/" not in one.key[found.end() :]:
-            runs.setdefault(found["run"], []).append(one)
-    store.delete([one for states in [*runs.values()][limits.RUNS_WITH_STATE - 1 :] for one in states])
+    for version in sorted(store.versions(keys.STATES_PREFIX), key=lambda version: version.stored_at, reverse=True):
+        match = keys.CLIENT_STATE.match(version.key)
+        if match is not None and match["run"] != current_run and "/" not in version.key[match.end() :]:
+            runs.setdefault(match["run"], []).append(version)
+    store.delete([version for states in [*runs.values()][limits.RUNS_WITH_STATE - 1 :] for version in states])
     store.remove_empty_folders(keys.STATES_PREFIX)

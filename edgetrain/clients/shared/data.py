@@ -1,5 +1,7 @@
-"""Read the files of a site or a device with its owner's settings,
-and name the options of `open_folder` as such settings.
+"""Read the files of a site or a device as the examples of one client, with the settings of its owner's policy.
+
+The readers are those of `edgetrain.datasets`, whose messages name command-line options. An owner has a policy in place
+of these options, so `format_as_setting` words each as the line to write there.
 """
 
 from collections.abc import Mapping
@@ -27,6 +29,7 @@ from edgetrain.inputs.tables.spec import ENDINGS
 from edgetrain.models.runtime.own_data import Reader
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
 
+#: The settings that apply to every format.
 ALWAYS: Final = ("format", "test_share", "test_by")
 #: The settings that apply if a trainer reads the files itself.
 WITH_READ: Final = ("test_share", "test_by", "test_last")

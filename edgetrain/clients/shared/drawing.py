@@ -1,5 +1,7 @@
-"""Draw the examples of an owner's training, and their order,
-so that the operator cannot single out a row or a person (docs/adr/0045).
+"""Choose the examples that a site or a device trains on in a round, and their order (ADR 45).
+
+An operator who knew the order, or could make two trainings differ by a few rows, could single out a row or a person
+from the updates. So the draws come from a secret of the owner, unless the policy allows the run's seed.
 """
 
 import hmac
@@ -60,9 +62,7 @@ class SecretOrder:
 
 
 def get_min_batch_size(rules: TaskPolicy, spec: TaskSpec) -> int:
-    """Return the fewest examples of a batch:
-    `min_group`, unless the task that the owner has approved has smaller batches.
-    """
+    """Return the smallest batch allowed: `min_group`, or the approved task's own batch size if that is smaller."""
     return min(rules.min_group, spec.client.batch_size) if spec.learner is None else rules.min_group
 
 
@@ -108,11 +108,11 @@ def check_sample(x: Inputs, count: int) -> None:
 
 
 def _draw_for_dp_sgd(terms: RoundTerms, examples: ClientExamples, declared: int | None) -> TrainingSample:
-    """Return one row of each person, so that the epsilon of an example is that of a person.
+    """Return one row of each person, so that the epsilon of an example is also that of a person.
 
-    Above `max_examples`, the sampling rate is lowered.
-    In a sample of a fixed size, one more person would push out another.
-    With a `declared` number of examples, nothing but the noisy sums depends on the true one.
+    Above `max_examples`, the sampling rate is lowered. A sample of a fixed size would not do, because one more person
+    would push another one out of it. With a `declared` number of examples, only the noisy sums depend on the true
+    number.
     """
     rows = None if examples.persons is None else draw_row_per_person(examples.persons)
     count = declared or len(examples.x if rows is None else rows)

@@ -1,4 +1,14 @@
-"""Describe work as an order, and store orders and outputs: one line of JSON, and then a model or an update."""
+"""Hand work over to the code that reads the data, and get its result back.
+
+At a site, the courier talks to the operator and the worker reads the data. They share only a store:
+
+- The courier turns a ticket into an *order*, which names local copies of the files in place of URLs. It stores the
+  order under a random id, the *attempt*.
+- The worker stores an *output*: the result under a name that is derived from the work, or a refusal under the attempt.
+
+Both are stored as one line of JSON, followed by the bytes of the model or of the update. A device uses the same orders
+and outputs within one process.
+"""
 
 import hashlib
 from collections.abc import Callable
@@ -35,7 +45,13 @@ def hash_program(work: Ticket | ModelOrder) -> str:
 def make_model_order(
     ticket: Ticket, copy: Callable[[TaskFile], StoredFile], first: TaskFile | None = None
 ) -> ModelOrder:
-    """Return a ticket's work without its URLs. `copy` returns the client's own copy of a file."""
+    """Return the part of an order that describes the model: a ticket's work without its URLs.
+
+    Args:
+        ticket: the work as the API has sent it.
+        copy: returns the client's own copy of one of the ticket's files.
+        first: the run's initial weights, if a site is to train from them for a comparison.
+    """
     return ModelOrder(
         terms=RoundTerms(**ticket.terms()),
         program=copy(ticket.program),
@@ -49,10 +65,24 @@ def make_model_order(
 
 
 def make_order(ticket: str, client: str, terms: SiteTerms, model: ModelOrder | None, deadline: float) -> SiteOrder:
-    """Return an order, whose result has the same name whenever the work is the same."""
-    parts = [ticket, terms.model_dump_json(), "" if model is None else hash_program(model)]
-    parts += [] if model is None else [model.terms.model_dump_json(), model.weights_sha256]
-    parts += [] if model is None or model.last_update is None else [model.last_update.sha256]
+    """Return an order, whose result has the same name whenever the work is the same.
+
+    Args:
+        ticket: the ticket's id.
+        client: the name of the site or device.
+        terms: what is to be done, and in which run and round.
+        model: the program and the weights; None for a question about the tables.
+        deadline: the time at which the work has to end, by the clock of the code that does it.
+    """
+    # The name covers all of the ticket that the result depends on, so that repeated work finds the stored result.
+    # `results.py` adds the policy and the data.
+    parts = [ticket, terms.model_dump_json()]
+    if model is None:
+        parts.append("")
+    else:
+        parts += [hash_program(model), model.terms.model_dump_json(), model.weights_sha256]
+        if model.last_update is not None:
+            parts.append(model.last_update.sha256)
     name = hashlib.sha256("\n".join(parts).encode()).hexdigest()
     return SiteOrder(ticket=ticket, result=name, site=client, terms=terms, model=model, deadline=deadline)
 
@@ -61,6 +91,11 @@ def describe_work(
     attempt: str, terms: SiteTerms, work: Ticket | ModelOrder | None, spec: StoredFile | None
 ) -> AuditedWork:
     """Describe work for the audit log. `spec` is the log's copy of its `task.json`."""
+    training: RoundTerms | None = None
+    if isinstance(work, Ticket):
+        training = RoundTerms(**work.terms())
+    elif work is not None:
+        training = work.terms
     return AuditedWork(
         attempt=attempt,
         work=terms.work,
@@ -70,7 +105,7 @@ def describe_work(
         program=None if work is None else hash_program(work),
         spec=spec,
         terms=terms,
-        training=RoundTerms(**work.terms()) if isinstance(work, Ticket) else work and work.terms,
+        training=training,
     )
 
 
@@ -122,8 +157,14 @@ def find_output(store: ObjectStore, name: str) -> tuple[SiteOutput, bytes] | Non
 def open_result(
     store: ObjectStore, order: SiteOrder, attempt: str
 ) -> tuple[SiteOrder, tuple[SiteOutput, bytes | ByteSource] | None]:
-    """Return the result that an attempt has made, or has found to be of the current data;
-    and the order with that result's name.
+    """Find the result that may be sent for an attempt.
+
+    The result under the order's name may come from an earlier attempt, and so from data that have changed since. It
+    counts only if this attempt has made it. Otherwise the worker must have confirmed which result fits the current
+    data, which may be stored under another name.
+
+    Returns:
+        The order, with the name of that result; and the output with its update, or None if there is no result.
     """
     found = open_output(store, order.result)
     if found is None or found[0].attempt == attempt:
@@ -132,7 +173,9 @@ def open_result(
         name = store.get(layout.confirmed(attempt)).decode()
     except ObjectNotFound:
         return order, None
-    return order.model_copy(update={"result": name}), found if name == order.result else open_output(store, name)
+    if name != order.result:
+        found = open_output(store, name)
+    return order.model_copy(update={"result": name}), found
 
 
 def open_order(store: ObjectStore, attempt: str) -> SiteOrder:
@@ -141,7 +184,7 @@ def open_order(store: ObjectStore, attempt: str) -> SiteOrder:
 
 
 def open_output(store: ObjectStore, name: str) -> tuple[SiteOutput, bytes | ByteSource] | None:
-    """Return an output, or None. A large update is not read, but opened."""
+    """Return an output with its update, or None. A large update is returned as a source that is read later."""
     try:
         return _read_or_open(store, layout.output(name), SiteOutput)
     except ObjectNotFound:

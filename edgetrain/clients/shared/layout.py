@@ -1,6 +1,8 @@
-"""The keys in a site's bucket or folder, and in a device's.
+"""The keys in a site's bucket or folder, and in a device's training folder.
 
-Grants are by these prefixes (`edgetrain.deployment.constructs.sites.construct`).
+In an AWS account, the courier and the worker are granted access by these prefixes
+(`edgetrain.deployment.constructs.sites.construct`), so a key's prefix decides which of them can read it. An *attempt*
+is the random id of one try at a piece of work.
 """
 
 from typing import Final
@@ -34,7 +36,7 @@ UNSETTLED: Final = f"{INBOX}unsettled/"
 PARTS: Final = f"{INBOX}parts/"
 APPROVALS: Final = f"{CONTROL}programs/"
 PAUSED: Final = f"{CONTROL}paused"
-#: Records and wake-ups are named by this number less their own, so that a listing begins with the newest.
+#: Records and wake-ups are named by this number minus their own, so that a listing begins with the newest.
 LAST_NUMBER: Final = 10**12 - 1
 
 
@@ -72,16 +74,12 @@ def output(name: str) -> str:
 
 
 def begun(attempt: str) -> str:
-    """Return the key whose object says that an attempt has got beyond reading the files,
-    to work that a budget covers.
-    """
+    """Return the key of a mark: the attempt has read its files, and has begun work that costs privacy budget."""
     return f"{OUTBOX}{attempt}-begun"
 
 
 def confirmed(attempt: str) -> str:
-    """Return the key whose object names the result of an attempt that has found an earlier one under
-    its order's name.
-    """
+    """Return the key at which an attempt names the result to send, if its order already had a stored one."""
     return f"{OUTBOX}{attempt}-result"
 
 
@@ -101,15 +99,15 @@ def record(number: int) -> str:
 
 
 def used_masks(context: str) -> str:
-    """Return the key whose object names the only result that the masks of a context cover.
+    """Return the key that records the one result for which the masks of a context were used.
 
-    It is listed after all records.
+    It sorts after all records, so a listing of the audit log still begins with the newest record.
     """
     return f"{AUDIT}masks/{context}"
 
 
 def masked_update(sha256: str) -> str:
-    """Return the key whose object has the context of an update, with which a strategy's state goes."""
+    """Return the key that records the context of a masked update, to which a strategy's state belongs."""
     return f"{AUDIT}updates/{sha256}"
 
 

@@ -1,6 +1,8 @@
 """Charge work to the audit log, which is the only privacy ledger of a site or a device.
 
-Nothing may leave before it is recorded.
+`admit` checks the budgets before the work begins. Afterwards, `release` records and charges a result before it is sent,
+or `withhold` does so for work whose result is not sent: even a failure can reveal something about the data. The totals
+remember the latest results and attempts, so that a repeated step is not charged twice.
 """
 
 import hashlib
@@ -35,10 +37,13 @@ class Ledger:
         return self.log.spent()
 
     def admit(self, policy: SitePolicy, order: SiteOrder, spec: TaskSpec | None, outbox: ObjectStore) -> bool:
-        """Return whether an order's result is charged already, and still in the `outbox`.
+        """Check that the budgets have room for an order, without recording anything.
+
+        Returns:
+            Whether its result is charged already and still in the `outbox`, so that it can be sent again for free.
 
         Raises:
-            WorkRefused: it is not, and the budgets have no room for it.
+            WorkRefused: it would have to be charged, and the budgets have no room for it.
         """
         spent = self.spent()
         if order.result[:DIGITS] in spent.recent and outbox.find(layout.output(order.result)) is not None:
@@ -88,11 +93,9 @@ class Ledger:
         task = order.terms.task
 
         def count_only(spent: Spent) -> Spent:
-            return (
-                spent
-                if attempt in spent.recent
-                else _remember_result(rules.count_work(spent, self.log.today(), task), attempt)
-            )
+            if attempt in spent.recent:
+                return spent
+            return _remember_result(rules.count_work(spent, self.log.today(), task), attempt)
 
         def charge_in_full(spent: Spent) -> Spent:
             if attempt in spent.recent:
@@ -122,6 +125,7 @@ class Ledger:
         )
 
     def _append(self, record: AuditRecord, charge: Callable[[Spent], Spent]) -> AuditRecord:
+        """Record and charge in one step. `DeviceLedger` overrides this, to carry a device's totals between logs."""
         return self.log.append(record, charge)
 
     def _charge(

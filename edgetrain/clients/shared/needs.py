@@ -1,4 +1,7 @@
-"""Find all that a task needs of a policy before any run, by the rules that would refuse its work."""
+"""List what a policy lacks for a task, so that its owner can fix everything before a run is refused.
+
+As far as possible, this calls the rules that would refuse the work (`rules.py`), so that the advice agrees with them.
+"""
 
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
@@ -42,9 +45,7 @@ def list_needs(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec) -> list[Ne
 
 
 def list_run_needs(policy: SitePolicy, rules: TaskPolicy, terms: RoundTerms) -> list[Need]:
-    """Return what the policy lacks for the terms of a run that has offered work,
-    apart from the approval of its program.
-    """
+    """Return what the policy lacks for a run that has offered work, apart from the approval of its program."""
     checks: list[Check] = [
         ("work of that run", partial(work_rules.check_code, rules, terms)),
         ("training of that run", partial(work_rules.check_training, policy, rules, terms)),

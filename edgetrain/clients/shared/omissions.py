@@ -10,10 +10,10 @@ from edgetrain.federated.sums.omissions import hide_small_omissions
 
 
 def count_omissions(examples: ClientExamples, terms: RoundTerms, allowed: TaskPolicy) -> Omissions | None:
-    """Return the counts that may leave with a tally, or None if they have to stay unknown.
+    """Return the counts of omitted examples that may be sent with a tally, or None if they must stay unknown.
 
-    No epsilon covers them. With a column of persons, all left-out rows may be one person's.
-    A trainer's own `read` counts nothing.
+    They stay unknown in a private run, because no epsilon covers them, and with a column of persons, because all
+    omitted rows may be one person's. A trainer that reads the files itself provides no counts.
     """
     counts = examples.counts
     is_private = terms.privacy is not None or terms.settings.example_privacy is not None

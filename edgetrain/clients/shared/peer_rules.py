@@ -1,4 +1,8 @@
-"""Decide whether work fits a site's peers: their sum is all that the operator may learn from it (docs/adr/0026)."""
+"""Check work against a site's peers (ADR 26).
+
+Peers are sites that have agreed to mask their results against each other, so that the operator learns only their sum.
+These rules refuse work from which one site's part of that sum could be recovered.
+"""
 
 from edgetrain import limits
 from edgetrain.contracts import PeerMasks, RoundTerms, SitePolicy, SiteTerms
@@ -6,16 +10,21 @@ from edgetrain.errors import WorkRefused
 
 
 def check_peers(policy: SitePolicy, terms: SiteTerms, training: RoundTerms | None) -> None:
-    """Check that work is for exactly the policy's peers and masked against them;
-    without peers, that it asks for no such masks.
+    """Check that the work is for exactly the policy's peers, and is masked against them.
+
+    If the policy has no peers, the work must not ask for such masks.
 
     Raises:
-        WorkRefused: it is not.
+        WorkRefused: the work does not fit the peers.
     """
     update = training if terms.work == "train" else None
-    masks = [*([terms.masks] if terms.work != "columns" else []), *([] if update is None else [update.masks])]
+    masks = []
+    if terms.work != "columns":
+        masks.append(terms.masks)
+    if update is not None:
+        masks.append(update.masks)
     if not policy.peers:
-        if any(isinstance(one, PeerMasks) for one in masks):
+        if any(isinstance(mask, PeerMasks) for mask in masks):
             raise WorkRefused("the work is masked against peers, and the policy has none", code="masks")
         return
     group = sorted([policy.name or "", *policy.peers])
@@ -24,7 +33,7 @@ def check_peers(policy: SitePolicy, terms: SiteTerms, training: RoundTerms | Non
             f"the work is for {', '.join(terms.sites) or 'devices'}, and peers allows only {', '.join(group)} together",
             code="cohort",
         )
-    if not all(isinstance(one, PeerMasks) and one.fewest == len(group) for one in masks):
+    if not all(isinstance(mask, PeerMasks) and mask.fewest == len(group) for mask in masks):
         raise WorkRefused("the work is not masked against the other sites, which peers requires", code="masks")
     if update is not None and policy.max_example_epsilon is None and policy.max_epsilon is None:
         _check_weights(update)

@@ -1,6 +1,8 @@
-"""Bind a stored result to the policy and the data that made it, so that it leaves under no others.
+"""Bind a stored result to the policy and the data from which it was made.
 
-Sites and devices share this.
+Sites and devices store a result under a hash of the work, and send it again if the work is repeated. The functions here
+add the policy and the data to that hash. So after the owner has tightened a rule or deleted a file, the old result is
+no longer found, and cannot be sent.
 """
 
 import hashlib

@@ -1,4 +1,9 @@
-"""Decide by a policy whether work may be done. Each function raises `WorkRefused`, and none reads data."""
+"""Decide by an owner's policy whether a site or a device may do some work.
+
+No function here reads data or stores anything. A broken rule raises `WorkRefused`, whose message is for the owner, and
+whose code is what the operator learns. The `charge_` functions return the totals of the privacy ledger after the work,
+and `ledger.py` records them.
+"""
 
 import math
 import sys
@@ -38,12 +43,17 @@ def check_work(
 ) -> TaskPolicy:
     """Apply all rules that do not depend on the ledger, and return the task's policy.
 
-    `program` is its hash, for work with a model.
+    Args:
+        policy: the owner's policy.
+        terms: what is to be done.
+        training: the round's settings; None for work without a model.
+        program: the hash of the program, if it needs the owner's approval.
+        control: the keys below `layout.CONTROL`, which stand for a pause and for approved programs.
     """
     rules = require_task_policy(policy, terms.task, control)
-    if (terms.work in ("train", "evaluate")) != (training is not None) or (terms.work == "tally") != (
-        terms.question is not None
-    ):
+    needs_model = terms.work in ("train", "evaluate")
+    needs_question = terms.work == "tally"
+    if needs_model != (training is not None) or needs_question != (terms.question is not None):
         raise WorkRefused(f"the ticket does not have the parts of the work {terms.work}", code="task")
     check_peers(policy, terms, training)
     if program is not None:
@@ -75,9 +85,7 @@ def check_program(rules: TaskPolicy, task: str, program: str, control: Collectio
 
 
 def check_code(rules: TaskPolicy, terms: RoundTerms) -> None:
-    """Check that the policy names the Python code that the work would run:
-    a user's strategy, and a task's own trainer.
-    """
+    """Check that the policy names the Python code that the work would run: a user's strategy or a task's trainer."""
     client_side = terms.settings.strategy
     is_users = client_side is not None and (client_side.name == CUSTOM_STRATEGY or client_side.code is not None)
     if client_side is not None and is_users and client_side.code not in rules.strategies:
@@ -188,9 +196,10 @@ def check_summed_examples(rules: TaskPolicy, examples: int, persons: npt.NDArray
 def check_examples(
     rules: TaskPolicy, settings: ClientSettings, examples: int, persons: npt.NDArray[np.int64] | None = None
 ) -> None:
-    """Check that these settings train on enough of this many examples, in enough steps.
+    """Check that these settings train on enough examples, and in enough steps, for a client with so many `examples`.
 
-    With their `persons`, the rows that are trained on count as the fewest people who have so many.
+    With `persons`, people are counted in place of rows. The worst case applies: the rows that are trained on belong
+    to the people who have the most rows.
     """
     steps = min(steps_of(examples, settings), _count_visible_steps(settings))
     privacy = settings.example_privacy
@@ -200,6 +209,7 @@ def check_examples(
             largest_first = np.sort(np.unique(persons, return_counts=True)[1])[::-1]
             seen = int(np.searchsorted(largest_first.cumsum(), seen)) + 1
     else:
+        # The expected number of examples that DP-SGD's sampling draws at least once.
         seen = math.ceil(examples * (1 - (1 - privacy.sampling_rate) ** steps))
     if seen < rules.min_examples:
         unit = rules.read.name_counted(are_grouped=persons is not None)
@@ -218,10 +228,12 @@ def _count_visible_steps(settings: ClientSettings) -> int:
     If they remove them entirely, the update is that of the last batch.
     """
     kept = abs(1 - settings.learning_rate * (settings.proximal_mu + settings.of_optimizer["weight_decay"]))
+    # The step that lies k steps back has the weight kept^k, and these weights sum to 1 / (1 - kept).
     return round(1 / (1 - kept)) if kept < 1 else sys.maxsize
 
 
 def _check_masks(rules: TaskPolicy, masks: Masks | PeerMasks | None) -> None:
+    """Check that the work is masked for the policy's mask keeper, if it names one, and among enough sites."""
     if isinstance(masks, PeerMasks):  # they replace the keeper, and `check_peers` has checked them
         return
     if rules.mask_keeper is not None and (masks is None or masks.keeper != rules.mask_keeper):
@@ -240,9 +252,9 @@ def _check_masks(rules: TaskPolicy, masks: Masks | PeerMasks | None) -> None:
 def charge_work(
     policy: SitePolicy, spent: Spent, day: str, task: str, update: tuple[RoundTerms, TaskSpec] | None
 ) -> Spent:
-    """Return the ledger after one more piece of work.
+    """Return the ledger's totals after one more piece of work, or raise `WorkRefused` if a limit has no room for it.
 
-    `update` has the terms of its update, and its program's description.
+    `update` has the round's settings and the program's description. It is None if the work makes no update.
     """
     rules = policy.tasks[task]
     if spent.day == day and spent.today.get(task, 0) >= rules.rounds_per_day:

@@ -1,5 +1,6 @@
-"""Account for the noise on which a client can rely without trusting the service:
-its own, or that of a mask keeper that it has pinned.
+"""Compute what an update costs under `max_epsilon`, from noise that does not require trust in the service.
+
+That is the client's own noise, or that of a mask keeper whose key the client has pinned.
 
 - Neighbouring relation: with the keeper's noise, the client's update is replaced by zeros;
   with its own, by any other update.
@@ -43,14 +44,13 @@ def check_trusted(ticket: RoundTerms, mask_keeper: str | None) -> ClientPrivacy:
         raise _make_refusal(f"the run adds no noise that hides a whole client, which max_epsilon requires: {REMEDY}")
     if privacy.noise_multiplier is None:
         _check_keeper(ticket, mask_keeper)
+    fraction_bits = ticket.number_format.fraction_bits
     uncovered = {
         "shared_moments": ticket.settings.shared_moments,
         "auxiliary tensors": ticket.settings.strategy is not None and bool(ticket.settings.strategy.further),
         "norm_statistics average": ticket.norm_statistics != "local",
         "max_update_norm": privacy.noise_multiplier is not None and ticket.max_update_norm is not None,
-        f"{ticket.number_format.fraction_bits} fraction bits": not 1
-        <= ticket.number_format.fraction_bits
-        <= MAX_FRACTION_BITS,
+        f"{fraction_bits} fraction bits": not 1 <= fraction_bits <= MAX_FRACTION_BITS,
     }
     if names := [name for name, applies in uncovered.items() if applies]:
         raise _make_refusal(
@@ -61,6 +61,7 @@ def check_trusted(ticket: RoundTerms, mask_keeper: str | None) -> ClientPrivacy:
 
 
 def _check_keeper(ticket: RoundTerms, mask_keeper: str | None) -> None:
+    """Raise `WorkRefused` unless the noise comes from the pinned mask keeper, and is sure to reach the sum."""
     masks = ticket.masks
     form = ticket.number_format
     if not isinstance(masks, Masks) or form.masked_noise is None:
@@ -88,15 +89,15 @@ def compute_update_cost(ticket: RoundTerms, mask_keeper: str | None, parameters:
     """
     privacy = check_trusted(ticket, mask_keeper)
     form = ticket.number_format
-    own = privacy.noise_multiplier
+    own_multiplier = privacy.noise_multiplier
     sensitivity = compute_noise_deviation(privacy.clip_norm, 1.0, form, parameters)
-    sigma = (form.masked_noise or 0) if own is None else own * sensitivity
+    sigma = (form.masked_noise or 0) if own_multiplier is None else own_multiplier * sensitivity
     if not MIN_SIGMA <= sigma <= MAX_SIGMA or sensitivity > MAX_SENSITIVITY:
         raise _make_refusal(
             f"the noise does not fit the run's number format of {form.fraction_bits} fraction bits: "
             "ask the operator for a run with another clip norm, or with smaller max_abs_delta and max_examples"
         )
-    return (sensitivity / sigma if own is None else 2 / own) ** 2
+    return (sensitivity / sigma if own_multiplier is None else 2 / own_multiplier) ** 2
 
 
 def hash_keeper_run(nonce: str, run_id: str) -> str:

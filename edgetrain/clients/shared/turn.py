@@ -1,6 +1,7 @@
-"""One turn of a site or a device: evaluate the model that it gets, and train it.
+"""One turn of a site or a device in a round: measure the global model on the test set, and then train it.
 
-A turn reads data, and sends nothing.
+A site's worker and a device's trainer both call `Turns.take`. A turn reads data and applies the policy's rules about
+them, but sends nothing: its caller records the result, and then lets it leave.
 """
 
 from collections.abc import Callable
@@ -67,12 +68,7 @@ class TurnResult(NamedTuple):
 
 
 class Turns:
-    """Keeps the last program with its frozen features for the next turn. `read` returns a file's verified bytes.
-
-    `deliver` returns the files that an order's trainer names.
-    With `constant_box`, a detector's tallies have the counts for its baseline
-    (`edgetrain.models.runtime.metrics.tallies`).
-    """
+    """Takes a client's turns. It keeps the last program, with the features of its frozen layers, for the next one."""
 
     def __init__(
         self,
@@ -83,6 +79,16 @@ class Turns:
         *,
         constant_box: bool = False,
     ) -> None:
+        """Create the turns of one client.
+
+        Args:
+            store: has the strategy's state, and the secret that orders the examples.
+            read: returns a file's bytes, after checking their SHA-256.
+            load: loads a training program.
+            deliver: returns the files that an order's trainer names.
+            constant_box: whether a detector's tallies include the counts for its baseline
+                (`edgetrain.models.runtime.metrics.tallies`).
+        """
         self._constant_box = constant_box
         self._store = store
         self._read = read
@@ -131,26 +137,34 @@ class Turns:
         metrics_noise: float | None = None,
         has_budget: bool = False,
     ) -> TurnResult:
-        """Do an order's work with the global model `base`.
+        """Measure the global model if the order asks for metrics, and train it unless the work is only to evaluate.
 
-        With `hides_failures`, a failed or refused training gives zeros with noise.
-
-        With `metrics_noise`, the model's right and wrong answers are counted with this noise.
-        An owner that `has_budget` for its privacy does not tell what it has left out.
+        Args:
+            order: the work.
+            model: the order's program and training settings.
+            base: the weights of the global model.
+            examples: the client's training and test examples.
+            allowed: the owner's rules for this task.
+            hides_failures: whether a failed or refused training gives an update of zeros with noise, not an error.
+            deadline: the time at which training has to stop.
+            clock: returns the time that the deadline refers to.
+            note: receives sentences that only the owner may read.
+            metrics_noise: if given, only right and wrong answers are counted, with this much noise.
+            has_budget: whether the owner has a privacy budget. The numbers of omitted examples are then not sent.
 
         Raises:
             WorkRefused: there are too few examples for the policy.
             UpdateRefused, StrategyInvalid, DataInvalid: see `make_update`.
         """
         program = self.program_of(model)
-        own = self.state_of(order, model)
-        state = own.read(note)
+        state_files = self.state_of(order, model)
+        state = state_files.read(note)
         result = SiteResult()
         tested = 0
         if order.terms.wants_metrics and {"metrics", "own_metrics"} & set(allowed.shares):
-            personal = own.own_model(program.spec, base, state) if "own_metrics" in allowed.shares else None
-            is_told = model.wants_omissions and not has_budget and not order.terms.wants_noisy_tally
-            omissions = count_omissions(examples, model.terms, allowed) if is_told else None
+            personal = state_files.own_model(program.spec, base, state) if "own_metrics" in allowed.shares else None
+            shares_omissions = model.wants_omissions and not has_budget and not order.terms.wants_noisy_tally
+            omissions = count_omissions(examples, model.terms, allowed) if shares_omissions else None
             try:
                 result, tested = _measure_exactly(
                     program, base, personal, examples, omissions, order, allowed, note, constant_box=self._constant_box
@@ -192,7 +206,7 @@ class Turns:
                 assignment,
                 deadline=deadline,
                 state=state,
-                code=own.code,
+                code=state_files.code,
                 clock=clock,
                 choices=choices,
                 note=note,
@@ -203,7 +217,7 @@ class Turns:
             # Sending nothing would tell the operator, without noise, that these examples cause the error.
             update = empty_update(program.spec, assignment, state)
             note(f"The update is zeros with noise, because the training failed: {error}")
-        own.keep(model.terms.round, update)
+        state_files.keep(model.terms.round, update)
         sent = describe_update(update.body, assignment.get_reported_examples(update.num_examples))
         if "loss" in allowed.shares:
             sent = sent.model_copy(update={"loss": update.loss, "train_metrics": update.train_metrics})
@@ -212,7 +226,7 @@ class Turns:
 
 
 def _accept_example_count(allowed: TaskPolicy, terms: RoundTerms, note: Callable[[str], None], examples: int) -> int:
-    """Return how many examples an update counts for, after a trainer has counted so many.
+    """Return the number of examples by which an update is weighted, given the number that its trainer reports.
 
     Raises:
         WorkRefused: they are too few for the policy.
@@ -234,9 +248,9 @@ def _measure_with_noise(
     noise: float,
     note: Callable[[str], None],
 ) -> Tally | None:
-    """Return the tally with noise of one test example of each person.
+    """Return a noisy tally of right and wrong answers, over one test example of each person.
 
-    It is sent however few they are, or that would show.
+    It is sent however few the examples are, because holding it back would reveal that there are few.
     """
     if isinstance(program, SelfTrainingProgram) or find_noisy_metric(program.spec) is None:
         note(
@@ -263,9 +277,13 @@ def _measure_exactly(
     *,
     constant_box: bool,
 ) -> tuple[SiteResult, int]:
-    """Return what the client shares about a global model on its test set, and about its own in a personalised run;
-    and the set's size.
+    """Measure the global model on the test set, and in a personalised run also the client's own model.
+
+    Returns:
+        What the policy lets the client share, and the number of test examples. Both are empty if the test set has fewer
+        people than `min_group`.
     """
+    # A round that trains starts from the model of the round before, and that is the one measured.
     x = after_round(examples.test_x, order.terms.round - (order.terms.work == "train"))
     measure = cache(
         lambda: tallies.tally_of(program, drop_auxiliary_tensors(base), x, examples.test_y, constant_box=constant_box)
@@ -282,15 +300,18 @@ def _measure_exactly(
     metrics = tallies.metrics_of(program.spec, tally, only_defined=True, constant_box=constant_box)
     wrong = count_wrong(program.spec, omissions)
     factors = find_factors(program.spec, tallies.assess_tally(program.spec, tally), omissions) if wrong else {}
-    own = {"examples": count + wrong, "metrics": correct_metrics(metrics, factors)}
+    own_metrics = {"examples": count + wrong, "metrics": correct_metrics(metrics, factors)}
     if personal is not None:
-        of_own = tallies.tally_of(program, personal, x, examples.test_y)
-        own["personal"] = correct_metrics(tallies.metrics_of(program.spec, of_own, only_defined=True), factors)
-    further = None if omissions is None else encode_omissions(omissions)
+        personal_tally = tallies.tally_of(program, personal, x, examples.test_y)
+        own_metrics["personal"] = correct_metrics(
+            tallies.metrics_of(program.spec, personal_tally, only_defined=True), factors
+        )
+    omitted = None if omissions is None else encode_omissions(omissions)
+    shared_tally = None
+    if "metrics" in allowed.shares:
+        shared_tally = encode_tally(tally, order.terms, order.site, order.peers, omitted)
     result = SiteResult(
-        tally=encode_tally(tally, order.terms, order.site, order.peers, further)
-        if "metrics" in allowed.shares
-        else None,
-        own=OwnMetrics.model_validate(own) if "own_metrics" in allowed.shares else None,
+        tally=shared_tally,
+        own=OwnMetrics.model_validate(own_metrics) if "own_metrics" in allowed.shares else None,
     )
     return result, count

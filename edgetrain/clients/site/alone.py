@@ -1,4 +1,8 @@
-"""A site's work for itself after a run: train alone, make its personal model, and compare both with the run's model."""
+"""Show a site's owner what the federation is worth: train on the site's data alone, and compare with the run's model.
+
+`Worker.compare` calls this after a run. If the run has `personal`, the site also makes its personal model here. The
+results go only into the owner's notes.
+"""
 
 import math
 from collections.abc import Callable
@@ -42,7 +46,7 @@ def train_site_alone(
     alone = order.terms.alone
     if alone is None or not alone.is_comparable or order.model is None or not len(examples.test_x):
         return None
-    own, done = train_alone(
+    weights, done = train_alone(
         program,
         first,
         examples.x,
@@ -54,7 +58,7 @@ def train_site_alone(
         until=until,
         clock=clock,
     )
-    return TrainedAlone(own, alone.rounds, done)
+    return TrainedAlone(weights, alone.rounds, done)
 
 
 def make_site_model(
@@ -68,7 +72,10 @@ def make_site_model(
     until: float,
     clock: Callable[[], float],
 ) -> PersonalModel | None:
-    """Run the local step, in which the site's test set chooses; None unless the run has `personal`."""
+    """Make the site's personal model, or return None unless the run has `personal`.
+
+    The site's test set chooses between the `shared` model, that model trained further, and the one trained `alone`.
+    """
     terms = order.terms.alone
     model = order.model
     if terms is None or terms.personal is None or model is None:
@@ -111,9 +118,8 @@ def compare(
     if not tested:
         return None
     of_personal = None
-    if isinstance(
-        personal, PersonalModel
-    ):  # the test set has chosen its weights, so their own metrics would flatter it
+    if isinstance(personal, PersonalModel):
+        # The test set has chosen its weights, so measuring them there in the usual way would flatter it.
         of_personal = dict(personal.measure()) or None
     elif personal is not None:
         of_personal = measure(personal)[0]

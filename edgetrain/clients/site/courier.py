@@ -1,6 +1,13 @@
-"""The part of a site that speaks to the operator: it asks for work, applies the policy, and sends the results.
+"""The part of a site that talks to the operator: it asks for work, applies the policy, and sends the results.
 
-It cannot read data.
+The courier has the site's identity, but cannot read its data. The worker (`worker.py`) reads the data, but has no
+identity. One piece of work, an *attempt*, takes three steps:
+
+1. `Courier.ask` gets a ticket, checks it against the policy and the budgets, and stores an order with its files.
+2. `Worker.work` stores an output for that order.
+3. `Courier.send` records the output in the audit log, and then sends it.
+
+`clients/shared/handing_over.py` has the format of orders and outputs.
 """
 
 import math
@@ -59,9 +66,9 @@ Result = TypeVar("Result")
 
 
 class Courier:
-    """Its steps can be repeated. They raise `ApiUnavailable` or `TransientError` if that may help.
+    """The courier's steps. Each can be repeated, and raises `ApiUnavailable` or `TransientError` if a retry may help.
 
-    It remembers what it has read or written, so that a warm function needs few requests.
+    It caches what it has read or written, so that a warm Lambda function needs few requests.
     """
 
     def __init__(
@@ -112,7 +119,11 @@ class Courier:
         return Asked()
 
     def ask(self, policy: SitePolicy, run_id: str | None) -> Asked:
-        """Get the site's work in a run, or in any. Refuse it, or store its order and its files."""
+        """Get the site's work in one run, or in any if `run_id` is None. Refuse it, or store its order and its files.
+
+        Returns:
+            The attempt for the worker. It is missing if there is no work, or if the work was refused.
+        """
         self._declare(policy)
         try:
             ticket = self._call(policy, lambda api: api.site_work(run_id))
@@ -134,6 +145,7 @@ class Courier:
             spec = self._copy(training.spec) if training is not None and refusal.code == "program" else None
             self._refuse(policy, ticket.ticket, describe_work(attempt, ticket.terms, training, spec), refusal)
             return Asked()
+        # Work that is done already needs no weights, unless the site is also to train alone for a comparison.
         if training is None or (order.is_done and ticket.terms.alone is None):
             self._store.put_once(layout.order(attempt), encode_header(order))
         else:
@@ -144,16 +156,18 @@ class Courier:
 
     def send(self, policy: SitePolicy, attempt: str) -> None:
         """Record an attempt's result in the audit log, and then send it. Without a result, the work has failed."""
-        order = (
-            self._last[1] if self._last is not None and self._last[0] == attempt else open_order(self._store, attempt)
-        )
+        if self._last is not None and self._last[0] == attempt:
+            order = self._last[1]
+        else:
+            order = open_order(self._store, attempt)
         ticket = order.ticket
         model = order.model
         about = describe_work(attempt, order.terms, model, None if model is None else model.spec)
         order, found = open_result(self._store, order, attempt)
-        found = found or open_output(self._store, attempt)
+        found = found or open_output(self._store, attempt)  # the worker stores a refusal under the attempt
         try:
-            # The owner's changes hide how the work has ended, and leave its masks unused.
+            # A pause or a withdrawn approval is checked first. The operator then does not learn how the work has
+            # ended, and its masks stay unused.
             if found is None or found[0].result.refusal is not None or order.peers is not None:
                 self._ledger.check_allowed(policy, about)
             if found is None:
@@ -172,17 +186,18 @@ class Courier:
             peers.use_masks(self._store, order, output)
             self._ledger.release(policy, order, self._spec_of(model), about, output)
         except WorkRefused as refusal:
-            told = SiteOutput(result=SiteResult(refusal=refusal.code))
+            refused = SiteOutput(result=SiteResult(refusal=refusal.code))
             record = AuditRecord(
-                event="refused", policy=policy.sha256, about=about, output=told, reason=str(refusal) or None
+                event="refused", policy=policy.sha256, about=about, output=refused, reason=str(refusal) or None
             )
-            output = self._withheld(policy, attempt, order, record, found and found[0]) or told
+            output = self._withheld(policy, attempt, order, record, found and found[0]) or refused
             update = b""
         self._answer(policy, ticket, about, output, update)
 
     def give_up(self, policy: SitePolicy, run_id: str | None, attempt: str | None = None) -> None:
-        """Tell the round that the site's work has failed,
-        after `ask` for this run or `send` for this attempt has failed for good.
+        """Tell the operator that the site's work has failed.
+
+        It is called when `ask` for this run, or `send` for this attempt, has failed and will not be retried.
         """
         order = None if attempt is None else open_order(self._store, attempt)
         if attempt is not None:
@@ -256,6 +271,7 @@ class Courier:
         return order.model_copy(update={"model": order.model.model_copy(update={"files": files})})
 
     def _spec_of(self, model: ModelOrder | None) -> TaskSpec | None:
+        """Return the description of an order's program, or None for work without a model."""
         if model is None:
             return None
         files = model.program.key, model.spec.key
@@ -264,6 +280,7 @@ class Courier:
         return self._program[1]
 
     def _copy(self, file: TaskFile, *, is_large: bool = False) -> StoredFile:
+        """Download a file into the site's store. The last program's files, and large ones, are reused if present."""
         key = layout.copied(self._ledger.log.today(), file.sha256)
         is_known = self._program is not None and key in self._program[0]
         if not is_known and not (is_large and self._store.find(key) is not None):
@@ -308,8 +325,9 @@ class Courier:
         )
 
     def _call(self, policy: SitePolicy, call: Callable[[DeviceApi], Result]) -> Result:
-        """Call the API.
-        A remembered key that it rejects is read again, because the site may have left and joined since.
+        """Make a request to the API as this site.
+
+        If the API rejects the cached key, the key is read again, because the site may have left and rejoined since.
         """
         if (api := self._apis.get((policy.name, policy.api))) is not None:
             with suppress(DeviceRefused):

@@ -1,4 +1,8 @@
-"""Tell the operator what a run must bring, whenever that has changed."""
+"""Tell the operator what a site's policy requires of a run, whenever that changes.
+
+The *declaration* has requirements such as masks, a minimum of steps, and the privacy budget with what is spent of it.
+With it, the operator can choose a run's settings so that the site will not refuse them.
+"""
 
 from collections.abc import Callable
 
@@ -11,7 +15,9 @@ from edgetrain.storage.base import ObjectStore, find_record
 
 def declaration_of(policy: SitePolicy, spent: Spent, key: str | None = None) -> SiteDeclaration:
     """Return what a site with this policy and this ledger declares. `key` is its public key, if it has peers."""
-    epsilon = policy.max_example_epsilon
+    budget = None
+    if policy.max_example_epsilon is not None:
+        budget = DeclaredBudget(epsilon=policy.max_example_epsilon, delta=policy.delta, spent=spent.example_steps)
     return SiteDeclaration(
         tasks={
             name: DeclaredTask(
@@ -22,9 +28,7 @@ def declaration_of(policy: SitePolicy, spent: Spent, key: str | None = None) -> 
             )
             for name, rules in policy.tasks.items()
         },
-        budget=None
-        if epsilon is None
-        else DeclaredBudget(epsilon=epsilon, delta=policy.delta, spent=spent.example_steps),
+        budget=budget,
         has_site_budget=policy.max_epsilon is not None,
         key=key,
         peers=policy.peers,
@@ -42,9 +46,10 @@ class Declaring:
         self._offered: SiteDeclaration | None = None
 
     def keep_current(self, policy: SitePolicy, send: Callable[[SiteDeclaration], bool], *, again: bool = False) -> None:
-        """Send the declaration if it has changed, or `again`.
+        """Send the declaration if it has changed, or in any case with `again`.
 
-        `send` returns whether the deployment knows declarations.
+        `send` returns False if the deployment is too old for declarations. This object then does not try the same one
+        again, but it is not stored as sent.
         """
         key = public_key(self._store) if policy.peers else None
         current = declaration_of(policy, Spent() if policy.max_example_epsilon is None else self._spent(), key)

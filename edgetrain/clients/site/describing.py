@@ -1,5 +1,8 @@
-"""Answer the operator's questions about a site's tables,
-without small groups (`edgetrain.clients.site.groups`) or identifiers.
+"""Answer the operator's questions about a site's tables, from which a task can be made without seeing the data.
+
+`columns_of` says which columns there are, and of which kind. `tally_of` then returns counts and sums for the columns
+that the operator asks about. Both answer only from groups of at least `min_group` rows (`groups.py`), and withhold
+columns that may identify people (`identifiers.py`).
 
 The messages of errors may quote the data, so they are only for the owner.
 """
@@ -53,7 +56,10 @@ TOO_LARGE: Final = (
 
 
 class Described(NamedTuple):
-    """What a site says about a column, its groups, and why nothing else is said about it, for the owner."""
+    """A column's description for the operator, and the groups from which its tally is made.
+
+    `withheld` tells the owner why the column's values are not described, if they may identify people.
+    """
 
     column: SiteColumn
     groups: Groups
@@ -73,9 +79,9 @@ def columns_of(folder: Path, options: SiteData, min_group: int, withheld: dict[s
         try:
             described = [_column(name, cells, options, min_group) for name, cells in columns.items()]
             if withheld is not None:
-                withheld |= {one.column.name: one.withheld for one in described if one.withheld}
-            said = tuple(one.column for one in described)
-            return SiteColumns(columns=said, min_group=min_group, has_header=tables[0].has_header)
+                withheld |= {column.column.name: column.withheld for column in described if column.withheld}
+            descriptions = tuple(column.column for column in described)
+            return SiteColumns(columns=descriptions, min_group=min_group, has_header=tables[0].has_header)
         except ValidationError as error:
             raise DataFileInvalid(TOO_LARGE) from error
 
@@ -103,15 +109,17 @@ def tally_of(folder: Path, options: SiteData, question: TallyQuestion, min_group
 
 
 def _counted(asked: ColumnQuestion, groups: Groups) -> list[int]:
-    """Return a column's part of a tally."""
+    """Return a column's part of a tally.
+
+    In order: the numbers of values, of gaps and of numbers; the digits of the sum and of the sum of squares; the count
+    of each word that is asked for; and the count in each bin.
+    """
     numbers = groups.numbers
     words = {plain(word): count for word, count in groups.words.items()}
     _, digits, _, bins = asked.sizes
-    sums = (
-        encode_digits([compute_sum(numbers), compute_sum_of_products(numbers, numbers)]).tolist()
-        if digits and len(numbers)
-        else [0] * digits
-    )
+    sums = [0] * digits
+    if digits and len(numbers):
+        sums = encode_digits([compute_sum(numbers), compute_sum_of_products(numbers, numbers)]).tolist()
     counts = np.bincount(np.searchsorted(asked.edges, groups.means, side="right"), groups.sizes, bins)[:bins]
     return [
         groups.values,
@@ -156,9 +164,9 @@ def _read(folder: Path, options: SiteData) -> tuple[list[Table], dict[str, Cells
 
 
 def _one_row_of_each(tables: list[Table], column: str) -> list[Table]:
-    """Return the tables with one row of each person, so that every count is one of people.
+    """Return the tables with one row of each person, so that every count is a count of people.
 
-    The id says which, so no visit is preferred.
+    The person's key selects the row, so that neither the first nor the last visit is preferred.
     """
     keys = np.concatenate([person_keys(table, column) for table in tables])
     order = np.argsort(keys, kind="stable")
@@ -166,13 +174,15 @@ def _one_row_of_each(tables: list[Table], column: str) -> list[Table]:
     is_other = np.ones(len(keys), np.bool_)
     is_other[order[starts + different % rows]] = False
     others = np.split(is_other, np.cumsum([*map(len, tables)])[:-1])
-    kept = (table.drop_rows(own, "Further rows of a person") for table, own in zip(tables, others, strict=True))
+    kept = (table.drop_rows(dropped, "Further rows of a person") for table, dropped in zip(tables, others, strict=True))
     return [table for table in kept if len(table)]
 
 
 def _column(name: str, cells: Cells, options: SiteData, min_group: int) -> Described:
-    """Describe a column. Of one that may identify people, only its name and its gaps are told,
-    unless the owner lists it.
+    """Describe a column as empty, numbers, codes, dates, words or other.
+
+    A column that may identify people counts as other, of which only the name and the numbers of values and gaps are
+    sent. The owner can override that with `describe_anyway`.
     """
     table, place = cells[0]
     is_listed = place in map(table.find, options.describe_anyway)
@@ -185,17 +195,17 @@ def _column(name: str, cells: Cells, options: SiteData, min_group: int) -> Descr
     other = Described(SiteColumn(name=name, kind="other"), Groups(survey.values + survey.gaps - gaps, gaps))
     if not is_listed and (why := identifiers.by_name(name, survey.texts)):
         return other._replace(withheld=why)
-    found = survey.proposal()
-    if is_listed and isinstance(found, str):
-        found = replace(survey, is_kept=True).proposal()
-    if isinstance(found, Number):
-        values = np.concatenate([without_unit(table, at, found.unit).numbers(at).values for table, at in cells])
+    proposal = survey.proposal()
+    if is_listed and isinstance(proposal, str):
+        proposal = replace(survey, is_kept=True).proposal()
+    if isinstance(proposal, Number):
+        values = np.concatenate([without_unit(table, at, proposal.unit).numbers(at).values for table, at in cells])
         values = values[~np.isnan(values)]
         why = None if is_listed else identifiers.by_numbers(values, min_group)
-        return other._replace(withheld=why) if why else _numbers(found, values, survey.gaps, min_group)
-    if isinstance(found, Date):
+        return other._replace(withheld=why) if why else _numbers(proposal, values, survey.gaps, min_group)
+    if isinstance(proposal, Date):
         seconds = np.concatenate(
-            [read_seconds(table, place, DateRule(found.day_first, found.zone)) for table, place in cells]
+            [read_seconds(table, place, DateRule(proposal.day_first, proposal.zone)) for table, place in cells]
         )
         has_order = any(day_orders(distinct(table.columns[place])[0]) for table, place in cells)
         seconds = seconds[~np.isnan(seconds)]
@@ -203,12 +213,16 @@ def _column(name: str, cells: Cells, options: SiteData, min_group: int) -> Descr
         parts = _parts_of_dates(seconds, groups, min_group) or (tuple(SPANS) if is_listed else ())
         parts = tuple(part for part in parts if part != TREND or is_listed or not survey.drops_year)
         column = SiteColumn(
-            name=name, kind="dates", parts=parts, day_first=found.day_first if has_order else None, zone=found.zone
+            name=name,
+            kind="dates",
+            parts=parts,
+            day_first=proposal.day_first if has_order else None,
+            zone=proposal.zone,
         )
         return Described(column, groups) if parts else other
-    if not isinstance(found, Category):
+    if not isinstance(proposal, Category):
         return other
-    if not is_listed and (why := identifiers.by_words(found.values)):
+    if not is_listed and (why := identifiers.by_words(proposal.values)):
         return other._replace(withheld=why)
     groups = groups_of_words(_words(cells, min_group), survey.gaps, min_group)
     words = sorted(word for word in groups.words if 0 < len(word) <= MAX_WORD_LENGTH)[:MAX_WORDS]
@@ -217,8 +231,9 @@ def _column(name: str, cells: Cells, options: SiteData, min_group: int) -> Descr
 
 
 def _parts_of_dates(seconds: Numbers, years: Groups, min_group: int) -> tuple[str, ...]:
-    """Return the parts that an import would learn from these dates, but not because of outliers,
-    or of a few times of day.
+    """Return the parts of a date, such as the weekday, that an import would learn from this column.
+
+    Outliers do not count towards the span of the dates, and times of day count only if `min_group` rows have one.
     """
     days = round(np.ptp(years.different) * YEAR) / DAY if len(years.different) else 0
     has_times = int(np.count_nonzero(seconds % DAY)) >= min_group
@@ -226,6 +241,7 @@ def _parts_of_dates(seconds: Numbers, years: Groups, min_group: int) -> tuple[st
 
 
 def _numbers(found: Number, values: Numbers, gaps: int, min_group: int) -> Described:
+    """Describe a numeric column: as codes if it has only a few different whole numbers, and otherwise as numbers."""
     groups = groups_of_numbers(values, gaps, min_group)
     if (np.abs(groups.means) >= MAX_MAGNITUDE).any():
         raise DataFileInvalid(
@@ -249,16 +265,15 @@ def _numbers(found: Number, values: Numbers, gaps: int, min_group: int) -> Descr
 
 
 def _words(cells: Cells, min_group: int) -> Counter[str]:
-    """Return the rows of each word.
+    """Return the number of rows with each word, ignoring differences of case and spacing.
 
-    It has its most frequent spelling if that is frequent enough, and is otherwise in lower case.
+    A word is named by its most frequent spelling if at least `min_group` rows have that, and otherwise in lower case.
     """
     spellings = Counter[str]()
     for table, place in cells:
         texts, codes = index_words(table, place)
-        for text, count in zip(
-            texts, np.bincount(codes[~table.numbers(place).gaps], minlength=len(texts)).tolist(), strict=True
-        ):
+        rows = np.bincount(codes[~table.numbers(place).gaps], minlength=len(texts)).tolist()
+        for text, count in zip(texts, rows, strict=True):
             spellings[" ".join(text.split())] += count
     chosen = dict[str, str]()
     counts = Counter[str]()

@@ -1,4 +1,8 @@
-"""Copy the operator's files into a site's inbox, with little memory, and in as many attempts as the link needs."""
+"""Copy the operator's files into a site's inbox, with little memory, and in as many attempts as the link needs.
+
+The courier may be a Lambda function, whose time can end in the middle of a large file. So such a file is stored in
+parts as it arrives, and the next call continues after them. When all are there, they are checked and joined.
+"""
 
 import time
 from collections.abc import Callable
@@ -39,6 +43,7 @@ class Downloads:
         parts = StoredParts(self._store, prefix)
         if len(parts) < file.size:
             arrived = self._download_rest(file, prefix, len(parts))
+            # Joining cannot be continued by a later call, so it begins only if there is time for all of it.
             if self._clock() + file.size / limits.JOINED_BYTES_A_SECOND > self._transfers.until:
                 raise TransferUnfinished(f"{TASK_FILE} has arrived: the next attempt checks it")
             parts = StoredParts(self._store, prefix)

@@ -1,4 +1,4 @@
-"""Divide a column's rows into groups of a minimum size.
+"""Divide a column's rows into groups of a minimum size, so that its statistics show no single row.
 
 A site answers every question about the column from these groups.
 
@@ -30,10 +30,10 @@ REACH: Final = 0.5
 
 @dataclass(frozen=True)
 class Groups:
-    """The rows with `values`, with `gaps` and with each frequent word.
-    Numbers are in groups with these `means` and `sizes`.
+    """A column, as far as a site may describe it.
 
-    `different` are the numbers that have a part in a mean. They do not leave.
+    `values` and `gaps` count the rows with and without a value, and `words` those with each frequent word. Numbers are
+    in groups with these `means` and `sizes`. `different` has the distinct numbers that enter a mean, and is never sent.
     """
 
     values: int
@@ -57,6 +57,7 @@ def groups_of_words(counts: Counter[str], gaps: int, min_group: int) -> Groups:
     if not words and rare < min_group:
         return Groups(0, rows)
     if words:
+        # Gaps or rare words that are too few for a group count as the most frequent word.
         words[next(iter(words))] += sum(few for few in (gaps, rare) if few < min_group)
     gaps = gaps if gaps >= min_group else 0
     return Groups(rows - gaps, gaps, words)
@@ -80,7 +81,9 @@ def groups_of_numbers(numbers: Numbers, gaps: int, min_group: int) -> Groups:
     frequent = different[is_frequent]
     sizes = np.bincount(which[counted])[is_frequent]
     rare = ordered[is_rare]
+    # For each row that counts as a rare number, the position of that number in `rare`.
     of_rare = (is_rare.cumsum() - 1)[counted[is_rare[counted]]]
+    # The rare numbers are too few for a group, so each counts as the nearest frequent one.
     if len(frequent) and len(rare) < min_group:
         np.add.at(sizes, np.abs(rare[of_rare][:, None] - frequent).argmin(1), 1)
         return Groups(rows - gaps, gaps, {}, frequent, sizes, frequent)
@@ -94,19 +97,23 @@ def groups_of_numbers(numbers: Numbers, gaps: int, min_group: int) -> Groups:
 
 
 def _without_outliers(ordered: Numbers, min_group: int) -> tuple[int, int]:
-    """Return the slice of sorted numbers that is left without the outliers,
-    which are fewer than `min_group` at each end.
+    """Return the start and the end of the slice of sorted numbers that is left without the outliers.
+
+    At each end, fewer than `min_group` numbers can be outliers.
     """
     few = min(min_group - 1, (len(ordered) - 1) // 4)
     low = ordered[few]
     high = ordered[-1 - few]
+    # Halving first keeps the difference of two huge numbers from overflowing.
     reach = (high / 2 - low / 2) * (2 * REACH)
     return int(np.searchsorted(ordered, low - reach)), int(np.searchsorted(ordered, high + reach, side="right"))
 
 
 def _rounded_means(ordered: Numbers, starts: Counts, ends: Counts) -> Numbers:
-    """Return the means of slices of sorted numbers, rounded to a quarter to a half of their range;
-    of mostly whole numbers, whole ones.
+    """Return the rounded mean of each slice of sorted numbers.
+
+    A mean is rounded to a power of two that lies between a quarter and a half of its slice's range. If most numbers of
+    the slice are whole, so is its mean.
     """
 
     def means(numbers: Numbers) -> Numbers:

@@ -1,4 +1,8 @@
-"""Recognise the columns of a site's tables that may name or identify people, by their names and by their values."""
+"""Recognise the columns of a site's tables that may name or identify people, by their names and by their values.
+
+These are heuristics. A site does not describe such a column to the operator, unless its owner lists it in
+`describe_anyway`. Each `by_` function returns the reason for the owner, or None if it finds none.
+"""
 
 import re
 from collections.abc import Collection
@@ -53,8 +57,8 @@ NO_SPACE: Final = re.compile(r"(?<=[,.])(?=\w)")
 #: Up to this many values such as "North East" are taken for categories, and up to this many of any other kind.
 FEW_NAMES: Final = 5
 FEW_WORDS: Final = 20
-#: A whole number that is neither short nor round, and the rows that each has on average if it stands for a
-#: person or a place.
+#: A whole number looks like an identifier if it is at least `LONG` and not a multiple of `ROUND`. If such numbers have
+#: `REPEATS` rows each, they probably stand for people or places.
 LONG: Final = 10_000
 ROUND: Final = 100
 REPEATS: Final = 3

@@ -1,6 +1,7 @@
-"""A site's identity: it joins with an invitation's code, and leaves.
+"""Let a site join a federation with an invitation's code, and leave it.
 
-Its private key is created in its own bucket or folder.
+The site's private key is created in its own bucket or folder, and never leaves it. Joining and leaving are recorded in
+the audit log.
 """
 
 import time

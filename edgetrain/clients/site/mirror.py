@@ -16,7 +16,7 @@ from edgetrain.storage.base import ListedObject, ObjectStore
 RECORD: Final = ".edgetrain-mirror.json"
 #: Objects that are copied at a time.
 COPIES: Final = 8
-#: A file takes whole blocks of the disk, and its name has at most this many bytes.
+#: A file takes whole blocks of this size on the disk.
 BLOCK: Final = 4096
 MAX_NAME_BYTES: Final = 255
 
@@ -38,7 +38,9 @@ def mirror(store: ObjectStore, prefix: str, folder: Path) -> str:
     present = {path.relative_to(folder).as_posix(): path.stat().st_size for path in folder.rglob("*") if path.is_file()}
     present.pop(RECORD, None)
     kept = {
-        name: one.tag for name, one in objects.items() if (copied.get(name), present.get(name)) == (one.tag, one.size)
+        name: listed.tag
+        for name, listed in objects.items()
+        if (copied.get(name), present.get(name)) == (listed.tag, listed.size)
     }
     stale = present.keys() - kept.keys()
     missing = [name for name in objects if name not in kept]
@@ -49,6 +51,7 @@ def mirror(store: ObjectStore, prefix: str, folder: Path) -> str:
             f"the data under {prefix} need {-(-needed // limits.MIB):,} MB more on the disk, "
             f"and {room // limits.MIB:,} MB are free: expected a larger disk, or a prefix with only the task's files"
         )
+    # The record never names a file that is being replaced, so an interrupted copy is made again.
     _record(folder, kept)
     _delete(folder, stale)
     pool = ThreadPoolExecutor(COPIES, thread_name_prefix="mirror")
@@ -58,7 +61,7 @@ def mirror(store: ObjectStore, prefix: str, folder: Path) -> str:
     finally:
         pool.shutdown(cancel_futures=True)
         _record(folder, kept)
-    return hashlib.sha256(json.dumps([[one.key, one.tag] for one in objects.values()]).encode()).hexdigest()
+    return hashlib.sha256(json.dumps([[listed.key, listed.tag] for listed in objects.values()]).encode()).hexdigest()
 
 
 def data_objects(store: ObjectStore, prefix: str) -> dict[str, ListedObject]:
@@ -67,20 +70,22 @@ def data_objects(store: ObjectStore, prefix: str) -> dict[str, ListedObject]:
     Keys that end in `/` are the folders that S3's console creates.
     """
     below = prefix if not prefix or prefix.endswith("/") else f"{prefix}/"
-    found = [one for one in store.listing(prefix) if not one.key.endswith("/")]
-    objects = {one.key.removeprefix(below): one for one in found if one.key.startswith(below)}
-    objects = objects or {prefix.rpartition("/")[2]: one for one in found if one.key == prefix}
-    for name, one in objects.items():
+    found = [listed for listed in store.listing(prefix) if not listed.key.endswith("/")]
+    objects = {listed.key.removeprefix(below): listed for listed in found if listed.key.startswith(below)}
+    objects = objects or {prefix.rpartition("/")[2]: listed for listed in found if listed.key == prefix}
+    for name, listed in objects.items():
         parts = name.split("/")
         if name == RECORD or any(
             part in ("", ".", "..") or "\0" in part or len(part.encode()) > MAX_NAME_BYTES for part in parts
         ):
             raise DataFileInvalid(
-                f"the key {one.key!r} is not a valid path below {below}: rename the object, without `//`, "
+                f"the key {listed.key!r} is not a valid path below {below}: rename the object, without `//`, "
                 f"`./` and `../`, and with names of at most {MAX_NAME_BYTES} bytes"
             )
         if any(str(parent) in objects for parent in PurePosixPath(name).parents):
-            raise DataFileInvalid(f"a folder of the key {one.key!r} is also the key of an object: rename one of them")
+            raise DataFileInvalid(
+                f"a folder of the key {listed.key!r} is also the key of an object: rename one of them"
+            )
     return objects
 
 

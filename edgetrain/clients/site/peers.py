@@ -1,5 +1,9 @@
-"""The courier's part of masks against peers: the site's key, the seeds of a piece of work,
-and the memory of used masks.
+"""The courier's part in masking results among peers (ADR 26).
+
+Each pair of peers derives a shared seed from their keys and from the *context*, a hash of the work. The masks from
+these seeds cancel in the sum over all peers, so the operator learns only that sum. The same context gives the same
+masks, and two different results under one mask would reveal their difference. So the site records for ever which result
+the masks of each context have covered.
 """
 
 import hashlib
@@ -33,11 +37,9 @@ def renew_key(store: ObjectStore, policy: SitePolicy) -> str:
 
 
 def with_seeds(store: ObjectStore, policy: SitePolicy, order: SiteOrder) -> SiteOrder:
-    """Return the order with the seeds of its masks, if these are against peers.
+    """Return the order with the seeds of its masks, if it is masked against peers.
 
-    Its result is then named by their context.
-
-    So a new ticket for the same work finds the stored result.
+    Its result is then named by the context, so that a new ticket for the same work finds the stored result.
 
     Raises:
         WorkRefused: the work is for other keys.
@@ -65,8 +67,9 @@ def with_seeds(store: ObjectStore, policy: SitePolicy, order: SiteOrder) -> Site
 
 
 def check_repeatable(store: ObjectStore, policy: SitePolicy, order: SiteOrder) -> None:
-    """Raise `WorkRefused` if an order's masks were used for a result that is not stored,
-    and whose noise cannot be drawn again.
+    """Raise `WorkRefused` before the work if its masks were used for a noisy result that is no longer stored.
+
+    The noise cannot be drawn again, so `use_masks` would refuse the new result.
     """
     if order.peers is None or not draws_noise(policy, order):
         return
@@ -75,12 +78,10 @@ def check_repeatable(store: ObjectStore, policy: SitePolicy, order: SiteOrder) -
 
 
 def use_masks(store: ObjectStore, order: SiteOrder, output: SiteOutput) -> None:
-    """Record for ever what an order's masks cover, before it leaves.
-
-    Two values under one mask would show their difference.
+    """Record which result an order's masks cover, before that result is sent.
 
     Raises:
-        WorkRefused: they cover something else already.
+        WorkRefused: they already cover another one.
     """
     update = output.update
     tally = output.result.tally
@@ -99,9 +100,10 @@ def use_masks(store: ObjectStore, order: SiteOrder, output: SiteOutput) -> None:
 
 
 def _chosen(store: ObjectStore, model: ModelOrder | None) -> list[object]:
-    """Return what the operator has chosen for work with a model.
+    """Return the parts of the context that describe work with a model.
 
-    Each site has its own last update, but all have the same context of it.
+    The context must be the same at all peers. Each has its own last update, so the context of that update stands for
+    it.
     """
     if model is None:
         return []

@@ -1,4 +1,7 @@
-"""What a policy leaves the operator able to learn, in the words of the policy's file, `site new` and `site check`."""
+"""Sentences that tell a site's owner what the operator can learn under a policy.
+
+They appear as comments in a new policy's file, and in the output of `site new` and `site check`.
+"""
 
 import math
 from collections.abc import Iterable
@@ -36,8 +39,9 @@ KEEPERS: Final = {
 
 
 def name_example(spec: TaskSpec | None) -> str | None:
-    """Return the noun for what a budget protects in a task of logs or sound;
-    None if that is a row or a file, or unknown.
+    """Return the noun for what a budget protects in a task of logs or sound.
+
+    It is None if the budget protects a row or a file, or if the task is unknown.
     """
     settings = None if spec is None else find_settings(spec)
     return None if settings is None else settings.name_protected()
@@ -92,7 +96,10 @@ def keeper_words(keeper: str | None, invitation: Invitation | None) -> str:
 def policy_words(
     policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec | None, invitation: Invitation | None
 ) -> list[str]:
-    """Return both for a task. Noise that hides the whole site is a budget, too, and peers replace the keeper."""
+    """Return the sentences about a task's budget and its mask keeper.
+
+    `max_epsilon` counts as a budget too, so there is no warning about a missing one. Peers take the keeper's place.
+    """
     has_other = policy.max_example_epsilon is None and policy.max_epsilon is not None
     counts_people = rules.read.person_column is not None
     budget = [] if has_other else [budget_words(policy.max_example_epsilon, [spec], counts_people=counts_people)]

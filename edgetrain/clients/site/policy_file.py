@@ -1,4 +1,8 @@
-"""Read and write an owner's files: the invitation, and the policy in `site.toml`."""
+"""Read and write a site owner's files: the operator's invitation, and the policy in `site.toml`.
+
+People edit the policy by hand, so validation errors are reworded to name the setting and what was expected.
+`first_policy` writes a commented policy from an invitation, for `site new`.
+"""
 
 import json
 import re
@@ -75,6 +79,7 @@ def read_policy(file: Path) -> SitePolicy:
             f'{file} is not TOML: {error}{line}: expected lines such as name = "north", '
             "with plain spaces and straight quotes"
         ) from error
+    # Parsed again with floats as text, because 1.000 could not be told from 1.0 otherwise.
     _check_numbers(SitePolicy, parse_toml(text, parse_float=str), f"{file}: ")
     return policy_of(settings, str(file))
 
@@ -133,11 +138,15 @@ def first_policy(
     epsilon: float | None = None,
     sizes: Mapping[str, int] | None = None,
 ) -> str:
-    """Return the text of a policy for an invitation.
+    """Return the text of a new policy for an invitation, with comments for its owner.
 
-    `data` has the place of each task's files, and `epsilon` is its budget.
-
-    `sizes` has the `declared_examples` of the tasks whose data could be counted.
+    Args:
+        invitation: the operator's invitation.
+        invitation_file: its path, as the policy should name it.
+        data: the place of each task's files, by task.
+        data_key: the KMS key or keys with which the data are encrypted.
+        epsilon: the budget `max_example_epsilon`, if the owner wants one.
+        sizes: the `declared_examples` of the tasks whose data could be counted.
     """
     shares = ["metrics", "statistics"] if epsilon is None else ["noisy_metrics"]
     defaults = TaskPolicy()
@@ -239,8 +248,8 @@ def _check_numbers(kind: type[Contract], settings: Any, prefix: str) -> None:
                 f"{prefix}{name} is {value}: expected a whole number without a point or a comma, such as 1000"
             )
         if name == "tasks" and isinstance(value, dict):
-            for task, own in value.items():
-                _check_numbers(TaskPolicy, own, f"{prefix}tasks.{task}.")
+            for task, task_settings in value.items():
+                _check_numbers(TaskPolicy, task_settings, f"{prefix}tasks.{task}.")
         elif name == "read":
             _check_numbers(SiteData, value, f"{prefix}read.")
 
@@ -249,6 +258,7 @@ def _validated(kind: type[Document], settings: Any, where: str) -> Document:
     try:
         return kind.model_validate(settings)
     except ValidationError as error:
+        # An unknown setting is reported first: it may be a typo that has caused the other faults.
         fault = min(error.errors(), key=lambda fault: fault["type"] != "extra_forbidden")
         place = fault["loc"]
         message = fault["msg"].removeprefix("Value error, ")
@@ -263,15 +273,15 @@ def _validated(kind: type[Document], settings: Any, where: str) -> Document:
         expected = message.replace("Input should be", "expected")
         if (pattern := fault.get("ctx", {}).get("pattern")) is not None:
             expected = f"expected {FORMS.get(pattern, f'the pattern {pattern}')}"
+        # An invitation's code is a secret, so it is not repeated.
         shown = "" if place[-1] == "code" else f" is {repr(fault['input'])[:100]}"
         raise SiteInvalid(f"{where}: {name}{shown}: {expected}") from error
 
 
 def _meant(name: str, level: int) -> str:
     """Return the remedy for an unknown setting."""
-    for other, place in zip(
-        LEVELS.values(), ("above the first [tasks.NAME]", "below [tasks.NAME]", "below [tasks.NAME.read]"), strict=True
-    ):
+    places = ("above the first [tasks.NAME]", "below [tasks.NAME]", "below [tasks.NAME.read]")
+    for other, place in zip(LEVELS.values(), places, strict=True):
         if name in other.model_fields:
             return f"expected it {place}"
     known = LEVELS[level].model_fields

@@ -1,4 +1,8 @@
-"""Run a site on a server: the steps of its state machine, in one process that asks for work."""
+"""Run a site on a server: one process polls for work, and calls the courier and the worker in turn.
+
+In an AWS account a state machine does that, and the bucket's life cycle deletes old files. Here `work_once` and `sweep`
+take their places.
+"""
 
 import math
 import time
@@ -42,6 +46,7 @@ def work_once(store: ObjectStore, courier: Courier, worker: Worker, policy: Site
         raise
     if asked.attempt is None:
         return False
+    # If the process ends during the work, the next call finds this mark, and records and charges the attempt.
     store.put_once(layout.UNSETTLED + asked.attempt, b"")
     worker.work(policy, asked.attempt)
     courier.send(policy, asked.attempt)
@@ -62,7 +67,7 @@ def keep_working(
     The pauses grow while the API does not answer. Raises `DeviceRefused` as `work_once` does.
     """
     pauses = Pauses(limits.SITE_POLL_SECONDS, limits.DEVICE_POLL_SECONDS)
-    said = ""
+    last_error = ""
     swept_at = -math.inf
     while True:
         try:
@@ -72,17 +77,22 @@ def keep_working(
                 sweep(store, swept_at := time.time())
             if not has_worked:
                 sleep(pauses.after(answered=True))
-            said = ""
+            last_error = ""
         except (ApiUnavailable, ApiRefused) as error:
-            if str(error) != said:
-                say(said := str(error))
+            if str(error) != last_error:
+                say(last_error := str(error))
             sleep(pauses.after(answered=False))
 
 
 def sweep(store: ObjectStore, now: float) -> None:
     """Delete the files of earlier work, as a bucket's life cycle does."""
     store.delete(
-        [one for prefix in layout.TEMPORARY for one in store.versions(prefix) if one.stored_at < now - KEPT_SECONDS]
+        [
+            version
+            for prefix in layout.TEMPORARY
+            for version in store.versions(prefix)
+            if version.stored_at < now - KEPT_SECONDS
+        ]
     )
     if isinstance(store, DurableFolder):
         store.remove_empty_folders(layout.INBOX)

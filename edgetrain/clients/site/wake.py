@@ -1,4 +1,8 @@
-"""The only function of a site that the operator may invoke. It starts the site's state machine, and returns nothing."""
+"""The only function of a site that the operator may invoke: it starts the site's state machine, and returns nothing.
+
+A wake-up carries no work. The courier then asks the API for it. The policy's `wakes_per_day` bounds what the operator
+can make the site's account spend.
+"""
 
 import hashlib
 import logging
@@ -50,6 +54,7 @@ class Waking:
             if self._store.put_once(layout.wake(day, number + 1), b"").created:
                 self._counted = day, number + 1
                 return True
+            # Another process has taken that number. A listing begins with the newest one.
             number = layout.LAST_NUMBER - int(next(self._store.keys(f"{layout.WAKES}{day}/")).rpartition("/")[2])
         self._counted = day, number
         return False

@@ -1,9 +1,8 @@
-"""The part of a site that reads its data: it trains, evaluates, and answers questions.
+"""The part of a site that reads its data: it trains, evaluates, and answers questions about the tables.
 
-It has no identity, and cannot speak.
-
-Its only outputs are a `SiteOutput` for the courier, and notes for the owner.
-No error of the work is raised or logged, because its text may quote the data.
+The worker has no identity, so it cannot call the operator's API. It reads the orders that the courier (`courier.py`)
+has stored. Its only outputs are a `SiteOutput` for the courier, and notes for the owner. No error of the work is raised
+or logged, because its text may quote the data.
 """
 
 import hashlib
@@ -72,10 +71,15 @@ class Worker:
         limited: Limited = limited_to,
         running: Path | None = None,
     ) -> None:
-        """`running` is the folder for a trainer's copy of its files; by default the temporary directory.
+        """Create a worker. Nothing is read yet.
 
-        `limited` keeps a block within the policy's `cores`.
-        If `load` accepts trainers, it has to bind their libraries, too.
+        Args:
+            store: the site's bucket or folder, with orders, outputs and notes.
+            open_data: returns the folder with a task's data, and a hash of its files.
+            clock: returns the seconds since the epoch.
+            load: loads a training program. If it accepts trainers, it also has to limit their libraries' threads.
+            limited: keeps a block within the policy's `cores`.
+            running: the folder for a trainer's copy of its files; by default the temporary directory.
         """
         self._store = store
         self._open_data = open_data
@@ -86,9 +90,10 @@ class Worker:
         self._examples: tuple[object, ClientExamples] | None = None
 
     def work(self, policy: SitePolicy, attempt: str, until: float = math.inf) -> None:
-        """Do an order's work before the time `until`, unless it is done with the current data.
+        """Do the work of an attempt's order before the time `until`, and store its output.
 
-        Only the first result for them is kept.
+        If the same work was already done with the current data, that result is confirmed instead. Only the first result
+        for the same work and data is ever kept.
 
         Raises:
             TransientError: the site's own storage does not answer.
@@ -105,6 +110,8 @@ class Worker:
                 output, update = self._output(policy, attempt, order, base, opened, min(until, order.deadline), notes)
                 check_nothing_removed(before, list_versions(self._folder_of(order.terms.task, allowed)[0]))
                 output = output.model_copy(update={"data": opened[1], "attempt": attempt})
+                # Outputs are written once. If the order's name is taken by a result of other data, this one gets a name
+                # that includes the hash of its data.
                 if not write_output(self._store, order.result, output, update):
                     name = self._find_current(order, opened[1]) or bind_to_data(order, opened[1]).result
                     write_output(self._store, name, output, update)
@@ -113,9 +120,9 @@ class Worker:
         self._note(attempt, notes)
 
     def _find_current(self, order: SiteOrder, data: str) -> str | None:
-        """Return the name of a stored result of this order that was made from these data.
+        """Return the name of a stored result of this order that was made from the data with this hash, or None.
 
-        The first has the order's own name.
+        The first result has the order's own name. Later ones have a name that is bound to their data.
         """
         for name in (order.result, bind_to_data(order, data).result):
             if (found := open_output(self._store, name)) is not None and found[0].data == data:
@@ -154,25 +161,25 @@ class Worker:
                 examples = self._examples_of(order, allowed, program, self._folder_of(order.terms.task, allowed), [])
                 first = weights.decode(self._read(model.first))
                 shared = weights.decode(last)
-                own = self._turns.state_of(order, model)
-                personal = own.own_model(program.spec, shared, own.read(notes.append))
+                state_files = self._turns.state_of(order, model)
+                personal = state_files.own_model(program.spec, shared, state_files.read(notes.append))
                 has_local_step = order.terms.alone is not None and order.terms.alone.personal is not None
                 if personal is not None or has_local_step:
-                    own.save(personal or drop_auxiliary_tensors(shared))  # it stays if the time runs out
+                    state_files.save(personal or drop_auxiliary_tensors(shared))  # it stays if the time runs out
                     spec_key = keys.own_model_spec(order.site, order.terms.run_id)
                     self._store.put(spec_key, program.spec.model_dump_json().encode())  # the courier's copy expires
                     notes.append(f"`edgetrain site model {order.terms.run_id}` saves this site's own model")
                 try:
                     with self._limit_features(program, order.site, until + MEASURING_SECONDS):
                         alone = train_site_alone(program, examples, order, first, until=until, clock=self._clock)
-                        made = make_site_model(
+                        site_model = make_site_model(
                             program, examples, order, first, personal or shared, alone, until=until, clock=self._clock
                         )
-                        if made is not None:
-                            own.save(made.weights)
-                            notes.append(describe_personal_model("This site", made.choice, made.reason))
+                        if site_model is not None:
+                            state_files.save(site_model.weights)
+                            notes.append(describe_personal_model("This site", site_model.choice, site_model.reason))
                         if alone is not None:
-                            comparison = compare(program, examples, order, alone, shared, made or personal)
+                            comparison = compare(program, examples, order, alone, shared, site_model or personal)
                     if comparison is None and (alone is not None or not len(examples.test_x)):
                         notes.append("There is no comparison, because the site has no test set: raise test_share")
                 except UpdateLate as error:
@@ -217,11 +224,11 @@ class Worker:
         """Apply the policy once more, so that a faulty courier cannot order what it forbids."""
         model = order.model
         program = None if model is None else hash_program(model)
-        # Pauses are the courier's, so the owner's changes matter only for a program that the policy does not name.
+        # Only the courier applies a pause. So the approvals are listed only for a program that the policy lacks.
         named = policy.tasks[order.terms.task].programs if order.terms.task in policy.tasks else ()
-        approved = (
-            () if program is None or program in named else set(self._store.keys(layout.CONTROL)) - {layout.PAUSED}
-        )
+        approved: set[str] = set()
+        if program is not None and program not in named:
+            approved = set(self._store.keys(layout.CONTROL)) - {layout.PAUSED}
         return rules.check_work(policy, order.terms, None if model is None else model.terms, program, approved)
 
     def _output(
@@ -234,9 +241,9 @@ class Worker:
         deadline: float,
         notes: list[str],
     ) -> tuple[SiteOutput, bytes]:
-        """Do the work on the `opened` folder, which comes with the hash of its files.
+        """Do the work, and return its output and the bytes of its update. The caller has applied the policy.
 
-        The caller has applied the policy.
+        `body` has the global weights, and `opened` is the folder with the data and the hash of its files.
         """
         allowed = policy.tasks[order.terms.task]
         model = order.model
@@ -271,9 +278,9 @@ class Worker:
         return SiteOutput(result=result, update=output.update), update
 
     def _limit_features(self, program: Program, site: str, deadline: float) -> AbstractContextManager[None]:
-        """Stop the frozen layers at the deadline.
+        """Return a context in which the frozen layers stop computing features at the deadline.
 
-        With heavy ones, a single step or measurement can outlast a function.
+        With heavy frozen layers, a single step or measurement could outlast the Lambda function.
         """
 
         def refuse_if_late() -> None:
@@ -285,6 +292,7 @@ class Worker:
     def _examples_of(
         self, order: SiteOrder, allowed: TaskPolicy, program: Program, opened: tuple[Path, str], notes: list[str]
     ) -> ClientExamples:
+        """Return the site's examples for a program. They are read again only if something has changed."""
         spec = program.spec
         folder, data = opened
         rules.check_own_order(allowed, spec)
@@ -297,7 +305,8 @@ class Worker:
                 self._examples = wanted, read_by_trainer(folder, program, order.site, allowed.read)
             else:
                 self._examples = wanted, read_examples(folder, spec, order.site, allowed.read)
-            notes += self._examples[1].notes if is_new else ()
+            if is_new:
+                notes += self._examples[1].notes
         return self._examples[1]
 
     def _read(self, file: StoredFile) -> bytes:

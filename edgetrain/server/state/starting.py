@@ -41,7 +41,7 @@ class RunAccess(Protocol):
 class StartedRun:
     """A run and its current execution, or its last one if the run is complete.
 
-    `attached`: an earlier call, or another caller, had started it.
+    `how` is `attached` if an earlier call or another caller had already started that execution.
     """
 
     run_id: str
@@ -85,10 +85,14 @@ start_run = start_or_resume
 
 
 def resume_run(access: RunAccess, run_id: str, rounds: int | None = None) -> StartedRun:
-    """Continue after the run's last finished step with the input in its record,
-    until `rounds` rounds are done in total.
+    """Continue a run after its last finished step.
 
-    A run that has no record yet takes the input of its latest execution.
+    The input comes from the run's record. A run that has no record yet takes the input of its latest execution.
+
+    Args:
+        access: the deployment's runs.
+        run_id: the run's id.
+        rounds: a new, larger total of rounds. By default the run keeps its total.
 
     Raises:
         RunNotFound: there is no such run.
@@ -110,19 +114,20 @@ def resume_run(access: RunAccess, run_id: str, rounds: int | None = None) -> Sta
     if rounds is None and row is not None:
         rounds = _find_unrecorded_rounds(access.executions, row)
     if rounds is not None:
-        has = recorded.rounds if row is None else row.rounds
+        current_rounds = recorded.rounds if row is None else row.rounds
         if recorded.is_evaluation:
             raise UsageError(f"run {run_id!r} only measures a version: to train that, start a run with --base-version")
-        if rounds <= has:
-            raise UsageError(f"run {run_id!r} has {has} rounds: expected a larger total")
+        if rounds <= current_rounds:
+            raise UsageError(f"run {run_id!r} has {current_rounds} rounds: expected a larger total")
         recorded = recorded.model_copy(update={"rounds": rounds})
         document["rounds"] = rounds
     return _resume(access, recorded, json.dumps(document, ensure_ascii=False, separators=(",", ":")))
 
 
 def _find_unrecorded_rounds(executions: Executions, row: RunRow) -> int | None:
-    """Return the larger total of rounds with which a run was resumed,
-    if StartRun has neither recorded nor refused it.
+    """Return the larger total of rounds with which a run was last resumed, if its row does not have it yet.
+
+    That happens if the execution has not got through StartRun. A total that StartRun has refused does not count.
     """
     if not parse_execution_number(row.run_id, row.execution_arn):  # the numbered ones may be older
         return None
@@ -133,6 +138,7 @@ def _find_unrecorded_rounds(executions: Executions, row: RunRow) -> int | None:
 
 
 def _resume(access: RunAccess, wanted: RunInput, document: str) -> StartedRun:
+    """Join a run that is in progress, leave a complete one as it is, or start its next execution."""
     run_id = str(wanted.run_id)
     row = find_row(access.state_table, run_id)
     if row is None:  # StartRun has not written it yet
@@ -160,8 +166,8 @@ def find_latest_execution(executions: Executions, run_id: str, *, after: str = "
     for name in _list_names(run_id, after):
         if (execution := executions.named(name)) is None:
             break
-        if (given := _parse_own_input(execution, name, run_id)) is not None:
-            latest = RunExecution(execution, given)
+        if (run_input := _parse_own_input(execution, name, run_id)) is not None:
+            latest = RunExecution(execution, run_input)
     return latest
 
 

@@ -49,8 +49,9 @@ class Rollouts:
         return None if key is None else find_record(self.models, key, Manifest)
 
     def find_on_trial(self, manifest: Manifest) -> Manifest | None:
-        """Return another version that only some of the devices run,
-        and that a roll-out of this one would also replace.
+        """Return the version of an unfinished roll-out that one of this version would cut short, or None.
+
+        Only some of the devices run that version. `find_replaced` returns the one that the others run.
         """
         current = self.devices.rollout(manifest.task)
         if current is None or current.state != "ROLLING" or current.is_settled:
@@ -77,13 +78,17 @@ class Rollouts:
         plan: StagePlan | None = None,
         at_least_one: bool = False,
     ) -> RolloutDocument:
-        """Roll a version out to `percent` of the devices. The others run the previous version.
+        """Roll a version out to some or all devices. The others run the previous version.
 
-        Signs the version's manifest if necessary. Rolling out a halted version starts a new roll-out.
-        Without a `comparison` with the version that it replaces, their published metrics are compared.
+        The version's manifest is signed if necessary. Rolling out a halted version starts a new roll-out.
 
-        A `plan` takes the place of `percent`. The same version with the same plan keeps its progress.
-        `at_least_one` raises a `percent` that selects no device.
+        Args:
+            manifest: the version.
+            percent: the share of the devices that get it.
+            comparison: how it compares with the version that it replaces. By default their published metrics are
+                compared.
+            plan: stages that take the place of `percent`. The same version with the same plan keeps its progress.
+            at_least_one: whether to raise a `percent` that would select no device.
 
         Raises:
             ModelNotFound: the version cannot be run.
@@ -132,8 +137,9 @@ class Rollouts:
         return done.model_copy(update={**remarks, "comparison": comparison})
 
     def roll_back(self, task: str, sequence: int | None = None) -> RolloutDocument:
-        """Return all devices to the version before the task's last roll-out,
-        which has to have this `sequence` if one is given.
+        """Return all devices to the version before the task's last roll-out.
+
+        With a `sequence`, the last roll-out must have that number, so that a caller cannot undo one it has not seen.
 
         Raises:
             UsageError: there is no previous version.
@@ -166,11 +172,14 @@ class Rollouts:
         return done.model_copy(update={"warning": warn_about(manifest, None, caveats)})
 
     def sign_earlier(self, say: Callable[[str], None]) -> None:
-        """Sign for devices the versions that earlier releases have rolled out,
-        and have signed only with the names of their sites.
+        """Add the signature that devices need to versions which earlier releases of Edgetrain have rolled out.
+
+        Devices get a manifest without the names of the sites that trained the version. Earlier releases signed only the
+        full manifest, so devices would refuse the anonymous one.
         """
         orders = [rollout.ordered for rollout in self.devices.rollouts()]
-        for task, version in ((one.task, number) for one in orders for number in (one.version, one.previous) if number):
+        versions = [(order.task, number) for order in orders for number in (order.version, order.previous) if number]
+        for task, version in versions:
             key = partial(keys.model_file, task, version)
             if self.models.find(key(keys.MANIFEST_FILE)) is None or self.models.find(key(keys.SIGNATURE_FILE)) is None:
                 continue  # nothing shows that this is what was rolled out
@@ -184,13 +193,13 @@ class Rollouts:
                     say(f"signed version {version} of task {task} for devices, without the names of its sites")
 
     def _find_candidates(self, task: str) -> Candidates:
-        """Return a task's devices.
+        """Return the devices among which a roll-out chooses.
 
-        Before any has come, those that have enrolled and not started yet stand in for them.
+        These are the task's devices. If it has none yet, they are the devices that have enrolled but not started.
         """
         record = self.devices.task_devices
-        own = record.sample(task, self.now().timestamp()).candidates
-        return own if own.total else record.find_newcomers()
+        candidates = record.sample(task, self.now().timestamp()).candidates
+        return candidates if candidates.total else record.find_newcomers()
 
     def _sign_order(
         self,
@@ -207,6 +216,8 @@ class Rollouts:
         """
         order = RolloutOrder(
             task=task,
+            # Devices refuse an older number than they have seen. The time keeps the numbers rising even after the table
+            # was restored from a backup.
             sequence=max(1 if current is None else current.ordered.sequence + 1, int(self.now().timestamp())),
             version=version,
             previous=previous,
@@ -232,8 +243,9 @@ class Rollouts:
         comparison: Comparison | None,
         candidates: Candidates,
     ) -> Rollout:
-        """Return a roll-out at its plan's first stage, widened to one device,
-        or at the stage that the same plan has reached.
+        """Return a roll-out at the first stage of a plan, or at the stage that the same plan has already reached.
+
+        The first stage is widened, within the plan's last percentage, until it selects at least one device.
         """
         if current and current.number == rollout.number and current.stages and current.stages.plan == plan:
             stages = current.stages
@@ -279,8 +291,10 @@ def _mark_needs(
     *,
     averages: bool = False,
 ) -> Rollout:
-    """Mark the versions of a roll-out that not every device can run: those marked in the `current` one,
-    and a `new` one.
+    """Return a roll-out that lists which of its versions need a feature that some devices lack.
+
+    The API uses the lists to offer a version only to devices that can run it. The marks of the `current` roll-out are
+    carried over, and those of a `new` version are added. `averages` says whether that version averages its boxes.
     """
     not_detectors = {*((current and current.not_detectors) or ())}
     onnx = {*((current and current.onnx_models) or ())}
@@ -288,12 +302,15 @@ def _mark_needs(
         onnx.add(new.version)
     elif new is not None and not is_detector(new):
         not_detectors.add(new.version)
-    learners = {
-        *((current and current.learner_models) or ()),
-        *([new.version] if new and spec and spec.learner else []),
-    }
-    texts = {*((current and current.text_models) or ()), *([new.version] if new and spec and spec.text_inputs else [])}
-    averaging = {*((current and current.averaging_models) or ()), *([new.version] if new and averages else [])}
+    learners = {*((current and current.learner_models) or ())}
+    if new and spec and spec.learner:
+        learners.add(new.version)
+    texts = {*((current and current.text_models) or ())}
+    if new and spec and spec.text_inputs:
+        texts.add(new.version)
+    averaging = {*((current and current.averaging_models) or ())}
+    if new and averages:
+        averaging.add(new.version)
     deciding = {*((current and current.threshold_models) or ())}
     if new and spec and spec.thresholds:
         deciding.add(new.version)
@@ -323,8 +340,9 @@ def _find_least_percent(rollout: Rollout, candidates: Candidates) -> int:
 
 
 def _find_fallback(current: Rollout | None, version: int) -> int | None:
-    """Return the version for the other devices: that of the current roll-out if it is settled,
-    else its previous version.
+    """Return the version for the devices that do not get `version`, or None.
+
+    That is the current roll-out's version if that roll-out is settled, and otherwise its previous version.
     """
     if current is None:
         return None

@@ -383,6 +383,6 @@ def test_a_stray_file_without_a_line_end_is_refused_only_once(pump, tmp_path):
         say=pump.machine.messages.append,
     )
     for _ in range(4):
-        runner._look(is_last=False)
+        runner._answer_input(is_last=False)
         pump.cloud.now += 10
     assert (pump.count_messages("has no line end"), pump.count_messages("is not a header")) == (1, 1)

@@ -47,7 +47,7 @@ class Forecaster:
 
     def answer(self, source, *, is_last=False):
         runner = Runner(self.device, source, pauses=Pauses(), tell=self.lines.append, say=self.machine.messages.append)
-        runner._look(is_last=is_last)
+        runner._answer_input(is_last=is_last)
         return list_forecasts(self.lines)
 
     def listen(self, *pieces):

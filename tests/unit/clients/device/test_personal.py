@@ -79,7 +79,9 @@ class Pump:
     def answer_file(self, file):
         lines = []
         source = Files(file, is_watched=False)
-        Runner(self.device, source, pauses=Pauses(), tell=lines.append, say=self.said.append)._look(is_last=True)
+        Runner(self.device, source, pauses=Pauses(), tell=lines.append, say=self.said.append)._answer_input(
+            is_last=True
+        )
         return lines
 
     def answer(self):

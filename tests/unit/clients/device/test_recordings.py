@@ -96,7 +96,7 @@ class Listener:
     def answer(self, source, *, is_last=True):
         say = self.machine.messages.append
         self.runner = Runner(self.device, source, pauses=Pauses(), tell=self.lines.append, say=say)
-        self.runner._look(is_last=is_last)
+        self.runner._answer_input(is_last=is_last)
         self.device.sync()
         return [(line["start"], line["end"], line["probabilities"]["high"]) for line in self.lines]
 

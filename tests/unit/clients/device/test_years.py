@@ -119,14 +119,14 @@ def test_a_device_answers_for_a_year(client: Client, monkeypatch, model: str):
     def answer_and_sleep(seconds: float) -> None:
         """Take the turn of the input's thread while that of the API waits."""
         if year.day in BUSY:
-            runner._look(is_last=False)
+            runner._answer_input(is_last=False)
         if keeper and not cloud.away:
             device.send_news()
         year.sleep(seconds)
 
     runner._stopped.wait = answer_and_sleep
     with pytest.raises(Enough):
-        runner._speak()
+        runner._sync_until_stopped()
 
     assert year.find_growth() == {}
     assert limits.DEVICE_AWAY_SECONDS / 2 < year.longest_pause <= limits.DEVICE_AWAY_SECONDS
