@@ -31,8 +31,9 @@ def shuffle_into_batches(rows: Array, size: int, rng: np.random.Generator) -> Ar
 
 
 def gather_batches(order: Array, x: Array, *others: Array) -> Any:
-    """Return a data set with a batch for each row of indices in `order`:
-    from `x` as float32, and from each of the `others`.
+    """Return a data set with one batch for each row of indices in `order`.
+
+    A batch has those rows of `x` as float32, followed by the same rows of each of the `others`.
     """
     all_x, *all_others = map(tf.constant, (x, *others))
 
@@ -76,11 +77,22 @@ def _disable_autotune(batches: Any) -> Any:
 def add_fixed_views(
     images: Array, objects: Array, seed: int, *, mirror: bool, wanted: Sequence[FixedView] | None = None
 ) -> tuple[Array, Array, Array]:
-    """Return the images and their objects, followed by augmented copies of them if they are few,
-    and the first row of each view.
+    """Append augmented copies (*views*) of a detector's images, as far as the limits on their number and size allow.
 
-    Rows after the last stand for the mirrored ones. By default each copy is mild, and is also used mirrored.
-    `wanted` views depend on nothing but their image, so that later trainings find their features.
+    The frozen layers' features are computed only once, so the images cannot be augmented anew in each epoch. An epoch
+    instead draws one of these fixed views of each image.
+
+    Args:
+        images: the training images.
+        objects: their boxes.
+        seed: seeds the default views.
+        mirror: whether views may also be used flipped horizontally.
+        wanted: the task's own views. Each depends only on its image, so that later trainings find its features in the
+            cache. By default the copies are mild, and with `mirror` each is also used flipped.
+
+    Returns:
+        The images with their copies, the objects of all these, and the first row of each view. Flipped images are not
+            stored: row `len(x) + i` means row `i`, flipped.
     """
     room = max(0, min(MAX_TOTAL_VIEWS // len(images), limits.FIXED_VIEWS_BYTES // images.nbytes) - 1)
     planned = [FixedView(GENTLE)] * (MAX_FIXED_VIEWS - 1) if wanted is None else wanted

@@ -1,4 +1,8 @@
-"""Read a SageMaker input channel: examples as safetensors, in any number of files, or images with a COCO file."""
+"""Read a SageMaker input channel: examples as safetensors, in any number of files, or images with a COCO file.
+
+A channel is a folder into which SageMaker downloads one input of a training job. Besides the examples, channels may
+have the task's files and the version to start from. `folders.py` lists their names.
+"""
 
 import json
 import sys
@@ -100,8 +104,14 @@ def read_task(folders: JobFolders, name: str, folder: Path) -> Task:
 
 @dataclass(frozen=True)
 class BaseVersion:
-    """The weights that a training starts from. Without their `spec` they have to fit as they are.
-    `index` is that of the job's data.
+    """The version that a training starts from.
+
+    Attributes:
+        weights: its weights, by name.
+        spec: its `task.json`. With it, the weights can be carried over to other classes and columns; without it they
+            must fit as they are.
+        program: its training program, to check that its frozen layers are the new model's.
+        index: the index of this job's data, which has the names of their columns.
     """
 
     weights: dict[str, Array]
@@ -187,7 +197,7 @@ def _read_examples_file(path: Path, task: Task) -> Channel:
         raise TrainingJobInvalid(f"{path.name} is not a safetensors file: {error}") from error
     x = tensors.get("x")
     y = tensors.get("y")
-    (wanted,) = task.y
+    (label_spec,) = task.y
     is_x_valid = (
         x is not None
         and y is not None
@@ -195,16 +205,20 @@ def _read_examples_file(path: Path, task: Task) -> Channel:
         and x.ndim > 0
         and x.shape[1:] == task.x.shape
     )
-    if x is None or y is None or not is_x_valid or y.shape != (len(x), *wanted.shape):
+    if x is None or y is None or not is_x_valid or y.shape != (len(x), *label_spec.shape):
         shapes = {name: f"{array.dtype} {list(array.shape)}" for name, array in tensors.items()}
         raise TrainingJobInvalid(
-            f"{path.name} holds {shapes}: expected x float32 {['n', *task.x.shape]} and y {['n', *wanted.shape]}"
+            f"{path.name} holds {shapes}: expected x float32 {['n', *task.x.shape]} and y {['n', *label_spec.shape]}"
         )
     if not np.isfinite(x).all():
         raise TrainingJobInvalid(f"{path.name}: expected finite x")
     try:
         CHECKS[task.kind](f"{path.name}: y", y, len(task.labels))
-        given = tensors.get(SAMPLE_WEIGHT)
-        return Channel(x, y, sample_weight=None if given is None else checked_weights(task, path.name, given, len(y)))
+        sample_weight = tensors.get(SAMPLE_WEIGHT)
+        return Channel(
+            x,
+            y,
+            sample_weight=None if sample_weight is None else checked_weights(task, path.name, sample_weight, len(y)),
+        )
     except (DataInvalid, DataFileInvalid) as error:
         raise TrainingJobInvalid(str(error)) from error

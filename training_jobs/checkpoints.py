@@ -28,6 +28,7 @@ Tensors = Mapping[str, npt.NDArray[Any]]
 
 class State(BaseModel):
     """The state of a job after an epoch.
+
     `job` is a hash of its settings and data, so that checkpoints of other jobs are ignored.
     """
 
@@ -48,17 +49,16 @@ class State(BaseModel):
 
 
 class Checkpoints:
-    """The checkpoints in a folder: one file for each epoch, with the weights,
-    the optimiser's state and the job's state.
-    """
+    """The checkpoints in a folder. Each epoch's file has the weights, the optimiser's state and the job's `State`."""
 
     def __init__(self, folder: Path, job: str) -> None:
         self._folder = folder
         self._job = job
 
     def read_newest(self) -> tuple[State, dict[str, npt.NDArray[Any]]] | None:
-        """Return the state and tensors of this job's last complete checkpoint whose best epoch is also
-        stored, or None.
+        """Return the state and the tensors of this job's last complete checkpoint, or None.
+
+        A checkpoint is skipped if the file of its best epoch is missing, because training ends by restoring that one.
         """
         for file in sorted(self._folder.glob(f"epoch-*{ENDING}"), reverse=True):
             checkpoint = _read_checkpoint(file)

@@ -1,4 +1,8 @@
-"""Train with Keras: the core of the central trainer."""
+"""Train with Keras: the core of the central trainer.
+
+`train.py` reads a job's channels and calls `fit`. This module decides what is trained and for how long: the validation
+split, early stopping, checkpoints, the time limit and the final evaluation. `learner.py` runs the epochs.
+"""
 
 import math
 import time
@@ -79,9 +83,9 @@ def fit(
     corrected: Sequence[int] = (),
     began: float | None = None,
 ) -> FitResult:
-    """Train until the validation loss has not improved for `patience` epochs, or the time is up;
-    keep the best epoch's weights.
+    """Train with early stopping, and return the model with the weights of its best epoch.
 
+    Training stops when the validation loss has not improved for `patience` epochs, or when the time is up.
     The same examples and hyperparameters give the same model on one type of machine,
     however often the job was interrupted. With several GPUs each processes one batch, and
     the learning rate is multiplied by their number (Goyal et al., "Accurate, Large Minibatch SGD", 2017, section 2.1).
@@ -115,7 +119,7 @@ def fit(
 
         log("training the other layers first, with the backbone frozen")
         frozen = hyperparameters.model_copy(update={"tune_backbone": False})
-        first = fit(
+        with_frozen_backbone = fit(
             task,
             name,
             data,
@@ -126,7 +130,7 @@ def fit(
             corrected=corrected,
             began=began,
         )
-        base = BaseVersion(program_weights(first.model))
+        base = BaseVersion(program_weights(with_frozen_backbone.model))
     train = np.arange(len(data.y))
     held_out_weight = None
     if validation is None:
@@ -147,6 +151,8 @@ def fit(
             f"the model's compiled optimizer is for federated runs: "
             f"this training uses {hyperparameters.optimizer.title()} with its own settings"
         )
+    # A checkpoint is used only by a job with the same hash. The time limit is not part of it, so a job can be continued
+    # with more time.
     settings = {**hyperparameters.model_dump(exclude={"max_seconds"}), "model": name}
     job_hash = compute_job_hash(
         settings,
@@ -156,13 +162,13 @@ def fit(
         *(() if base is None else base.weights.values()),
         *([] if data.sample_weight is None else [data.sample_weight]),
     )
-    saved = Checkpoints(checkpoints, job_hash)
+    stored_checkpoints = Checkpoints(checkpoints, job_hash)
     state = State(job=job_hash)
-    checkpoint = saved.read_newest()
+    checkpoint = stored_checkpoints.read_newest()
     limit = TimeLimit(hyperparameters.max_seconds, time.time() if began is None else began)
     if checkpoint is not None:
-        state = checkpoint[0]
-        learner.restore(checkpoint[1])
+        state, tensors = checkpoint
+        learner.restore(tensors)
         limit.resume(state.seconds)
         log(f"continuing after epoch {state.epoch}")
     while state.epoch < hyperparameters.epochs and state.epoch - state.best < max(1, hyperparameters.patience):
@@ -197,14 +203,15 @@ def fit(
         losses = [epoch[f"{VALIDATION}_loss"] for epoch in history]
         best = 1 + int(np.argmin(losses)) if hyperparameters.patience else len(history)
         state = state.model_copy(update={"history": history, "best": best, "seconds": limit.used})
-        saved.write(state, learner.export_state())
-    learner.restore(saved.read_tensors(state.best))
+        stored_checkpoints.write(state, learner.export_state())
+    learner.restore(stored_checkpoints.read_tensors(state.best))
     return replace(_evaluate_trained_model(learner, state, data, train, validation, log), carried=carried)
 
 
 def _check_publishable(learner: Learner) -> None:
-    """Check that the untrained model fits its task, and can be converted to a `model.tflite` that gives
-    the same results.
+    """Check that the untrained model fits its task, and converts to a `model.tflite` with the same results.
+
+    This runs before the first epoch, so that no time is spent on a model that could not be published.
     """
     from edgetrain.tasks.compiler.exporting import check_answer
     from edgetrain.tasks.export.keras_files import freeze_and_compare
@@ -238,17 +245,19 @@ def _evaluate_trained_model(
     is_detector = learner.spec.kind == "detection"
     min_score = MIN_SCORE
     doubt_score = None
-    if is_detector or has_backbone_after_0_5(learner.model):  # devices and browsers download its file
+    if is_detector or has_backbone_after_0_5(learner.model):
+        # Devices and browsers download this model's file, which float16 halves. Rounding comes before the test,
+        # so that the metrics are those of the published weights.
         round_to_half(learner.tuned)
     tested = learner.evaluate(TEST, data.test_x, data.test_y)
     log(f"kept epoch={state.best} {format_metrics(tested)}")
     metrics = {name.removeprefix(f"{TEST}_"): value for name, value in tested.items()}
     if is_detector:
         metrics |= constant_metrics(data.test_y, learner.spec.labels)
-        min_score, doubt_score = thresholds_for(learner.spec, learner.predict(validation[0]), validation[1]) or (
-            min_score,
-            None,
-        )
+        validation_x, validation_y = validation
+        thresholds = thresholds_for(learner.spec, learner.predict(validation_x), validation_y)
+        if thresholds is not None:
+            min_score, doubt_score = thresholds
         log(f"score threshold {min_score:g}")
     metrics |= {**state.history[state.best - 1], "epochs": float(state.epoch)}
     licences = licence_files(learner.model)
@@ -276,10 +285,10 @@ def _evaluate_trained_model(
 def _measure_detector_quality(
     learner: Learner, data: Examples, train: Array, min_score: float, *, is_chosen: bool
 ) -> Quality:
-    """Measure a detector at `min_score` on the test set,
-    and on a sample of the training rows `train` without augmentation.
+    """Measure a detector at `min_score`, on the test set and on a sample of its training images.
 
-    `is_chosen` is whether that threshold was chosen on the validation set.
+    `train` has the indices of the training examples, which are measured without augmentation. `is_chosen` is whether
+    the threshold was chosen on the validation set.
     """
 
     def measure(x: Array, y: Array) -> Findings:

@@ -74,10 +74,10 @@ def _ask(who: str, *command: str) -> list[str]:
     Raise `NoGpu` with its last line if it fails or prints none.
     """
     try:
-        done = subprocess.run(command, capture_output=True, text=True, timeout=ANSWER_SECONDS, check=False)
+        process = subprocess.run(command, capture_output=True, text=True, timeout=ANSWER_SECONDS, check=False)
     except (OSError, subprocess.TimeoutExpired) as error:
         raise NoGpu(f"{who} does not answer ({error})") from error
-    if done.returncode or not done.stdout.strip():
-        *_, last = ["no reason given", *(done.stdout + done.stderr).strip().splitlines()]
+    if process.returncode or not process.stdout.strip():
+        *_, last = ["no reason given", *(process.stdout + process.stderr).strip().splitlines()]
         raise NoGpu(f"{who} finds none ({last})")
-    return done.stdout.strip().splitlines()
+    return process.stdout.strip().splitlines()

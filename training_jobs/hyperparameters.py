@@ -65,9 +65,9 @@ def read_hyperparameters(path: Path) -> Hyperparameters:
         raise TrainingJobInvalid(f"{path} cannot be read as JSON: {error}") from error
     if not isinstance(values, dict):
         raise TrainingJobInvalid(f"{path} holds {type(values).__name__}: expected a map of strings")
-    ours = {name: value for name, value in values.items() if not name.startswith(("sagemaker_", "_"))}
+    from_user = {name: value for name, value in values.items() if not name.startswith(("sagemaker_", "_"))}
     try:
-        return Hyperparameters.model_validate(ours)
+        return Hyperparameters.model_validate(from_user)
     except ValidationError as error:
         raise TrainingJobInvalid(_describe_first_error(error)) from error
 

@@ -1,4 +1,9 @@
-"""A task's Keras model with its optimiser: it trains an epoch, evaluates, and exports the state for a checkpoint."""
+"""A task's Keras model with its optimiser: it trains an epoch, evaluates, and exports the state for a checkpoint.
+
+`fitting.py` decides how many epochs to run. A model that begins with frozen layers is split in two: the *front* has
+those layers and runs under LiteRT, and the *head* is the rest, which Keras trains on the front's output, the
+*features*.
+"""
 
 import math
 import os
@@ -43,11 +48,19 @@ PLAIN_VIEWS: Final = (FixedView(), FixedView(mirrored=True))
 
 
 class Learner:
-    """A task's model with its optimiser, and the examples `x` and `y`.
-    An epoch trains on those with the indices `rows`.
+    """A task's model with its optimiser and its training examples.
 
     If the model begins with frozen layers, a step runs only the rest of it.
     Unless `views` asks for new augmentations in each epoch, the frozen layers' output is computed once and cached.
+
+    Args:
+        task: the task whose model is trained.
+        name: the name of one of its models.
+        x: the examples.
+        y: their labels.
+        rows: the indices of the examples that an epoch trains on. An index may occur several times.
+        hyperparameters: the job's settings.
+        sample_weight: the weight of each example in the loss, if they have any.
     """
 
     def __init__(
@@ -68,6 +81,7 @@ class Learner:
         from edgetrain.tasks.tuning import unfreeze
         from training_jobs.optimizer import Optimizer
 
+        # A job that resumes from a checkpoint must arrive at the same model as one that was never interrupted.
         tf.config.experimental.enable_op_determinism()
         devices = gpus()
         strategy = tf.distribute.MirroredStrategy(devices) if len(devices) > 1 else tf.distribute.get_strategy()
@@ -137,12 +151,15 @@ class Learner:
         tensors = [TensorSpec(name=name, shape=array.shape) for name, array in base.weights.items()]
         places = {name: place for place, name in enumerate(variables)}
         tensors.sort(key=lambda tensor: places.get(tensor.name, -1))
+        # Weights without a description are taken to belong to this very task and model.
         old = base.spec or new.model_copy(update={"weights": tuple(tensors), "plan": ()})
         fronts = None
         if base.program is not None and old.features and new.features:
             fronts = partial(compute_features, base.program, old), self.features.uncached
         try:
-            carry = plan_carry(old, new, fronts, [name for name, one in variables.items() if id(one) in tuned])
+            carry = plan_carry(
+                old, new, fronts, [name for name, variable in variables.items() if id(variable) in tuned]
+            )
         except CannotCarry as error:
             raise TrainingJobInvalid(f"the base version cannot be used: {error}") from error
         for name, array in carry.apply(base.weights, program_weights(self.model)).items():
@@ -169,6 +186,7 @@ class Learner:
         if self.spec.features is None:
             return nullcontext(gather_batches(order, self._x, self._y, *weights))
         seen, labels, starts = self._get_fixed_views()
+        # Each example appears in one of its fixed views, drawn at random.
         order = order + starts[rng.integers(len(starts), size=order.shape)]
         return prefetch_batches(
             len(order), lambda at: (seen(order[at]), *(each[order[at]] for each in (labels, *weights)))
@@ -249,10 +267,10 @@ class Learner:
 
     def _compute_custom_metrics(self, y: Array, answers: Array, counted: Array | None) -> dict[str, float]:
         """Return the metrics that the task defines as functions."""
-        own = self.model.own_metrics
+        custom_metrics = self.model.own_metrics
         return {
             name: _compute_masked_mean(np.asarray(measure.each(y.astype(np.float32), answers, self._steps)), counted)
-            for name, measure in own.items()
+            for name, measure in custom_metrics.items()
         }
 
     def export_state(self) -> dict[str, Array]:

@@ -1,4 +1,8 @@
-"""Run the central trainer as a process on this machine, in folders with SageMaker's layout."""
+"""Run the central trainer as a process on this machine, in folders with SageMaker's layout.
+
+`edgetrain train --local` calls `train_locally`, which does what SageMaker would: it writes the channels and the
+configuration, starts `training_jobs.train`, and reads the result.
+"""
 
 import json
 import os
@@ -40,9 +44,7 @@ TAIL_CHARACTERS: Final = 1000
 
 @dataclass(frozen=True)
 class CentralResult:
-    """The result of a central training: `metrics` on the test set (`accuracy`, `loss`, ...),
-    and the `folder` with the model.
-    """
+    """The result of a central training: its `metrics` on the test set, and the `folder` with the model."""
 
     metrics: dict[str, float]
     folder: Path
@@ -65,27 +67,38 @@ def train_locally(
     seed: int | None = None,
     progress: Callable[[str], None],
 ) -> CentralResult:
-    """Train a task's model on all data, in a separate process; `progress` gets each line that it prints.
+    """Train a task's model on all data, in a separate process.
 
-    `task` is its name, or the path of its file. The data are those of `source`, whose notes go to `progress` too,
-    or else the task's own.
-    `folder` becomes the job's base folder; once the job has succeeded,
-    its input and output replace those of an earlier one.
-    The other arguments are `Hyperparameters`; None leaves the default.
+    For the hyperparameters, from `model` to `seed`, None leaves the default (see `Hyperparameters`).
+
+    Args:
+        task: the task's name, or the path of its file.
+        folder: becomes the job's base folder. The job's input and output replace those of an earlier job only after it
+            has succeeded.
+        source: the data; by default the task's own.
+        model: the name of one of the task's models.
+        epochs: the most passes over the training examples.
+        learning_rate: the peak of the learning rate.
+        optimizer: the name of the optimiser.
+        mirror: whether images are also used flipped horizontally.
+        views: whether a detector's images are augmented anew in each epoch.
+        tune_backbone: whether the frozen layers learn, too.
+        seed: seeds the initial weights, the shuffling and the augmentation.
+        progress: gets each line that the job prints, and the notes of `source`.
 
     Raises:
         TaskNotFound, TaskInvalid, UsageError: the task, or its model, is unknown, or its file is wrong.
         DataFileInvalid: the source's files do not have the expected layout.
         TrainingJobFailed: the job failed; the message has the reason that it reported.
     """
-    chosen = get_task(task)
-    chosen_model(chosen, model)
+    loaded_task = get_task(task)
+    chosen_model(loaded_task, model)
     if source is not None:
-        chosen = source.fit(chosen, model)
+        loaded_task = source.fit(loaded_task, model)
         if source.model_reason:
             progress(source.model_reason)
     file = find_task_file(task)
-    named = task if file is None else str(file.resolve())
+    name_or_path = task if file is None else str(file.resolve())
     settings = {
         "epochs": epochs,
         "learning_rate": learning_rate,
@@ -95,10 +108,10 @@ def train_locally(
         "tune_backbone": tune_backbone,
         "seed": seed,
     }
-    hyperparameters = as_strings({"task": named, "model": chosen_model(chosen, model), **settings})
+    hyperparameters = as_strings({"task": name_or_path, "model": chosen_model(loaded_task, model), **settings})
     with update_folder(folder) as update:
         staged = JobFolders(update.staged)
-        _write_job_input(staged, chosen, source, hyperparameters)
+        _write_job_input(staged, loaded_task, source, hyperparameters)
         for note in () if source is None else source.notes:
             progress(shortened(note))
         started = time.monotonic()
@@ -110,8 +123,8 @@ def train_locally(
     if source is not None and source.test_clients and isinstance(quality, Assessment):
         quality = _assess_test_clients(folders)
     if source is not None and quality is not None:
-        untrained = _list_untrained(folders, chosen) if chosen.kind == "classification" else []
-        quality = add_caveats(name_lacking_classes(quality, chosen.labels, untrained), source.caveats)
+        untrained = _list_untrained(folders, loaded_task) if loaded_task.kind == "classification" else []
+        quality = add_caveats(name_lacking_classes(quality, loaded_task.labels, untrained), source.caveats)
     return CentralResult(trained.metrics, folders.model, time.monotonic() - started, quality)
 
 
@@ -151,8 +164,7 @@ def _write_job_input(
 
 
 def _run_job_process(folders: JobFolders, progress: Callable[[str], None]) -> None:
-    """Run the training job on `folders` in a child process until it ends,
-    and pass each line that it prints to `progress`.
+    """Run the training job in a child process until it ends, and pass each line that it prints to `progress`.
 
     The process is killed if an exception interrupts the wait.
 

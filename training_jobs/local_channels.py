@@ -64,13 +64,11 @@ class _ChannelWriter:
         folder.mkdir(parents=True)
 
     def add(self, part: ClientPart) -> None:
-        """Write a client's examples as a safetensors file,
-        or write its images and keep their annotations for `finish`.
-        """
+        """Write a client's examples as a safetensors file, or write its images and keep their boxes for `finish`."""
         if not part.pictures:
-            tensors = {"x": part.x[:], "y": part.y} | (
-                {} if part.sample_weight is None else {SAMPLE_WEIGHT: part.sample_weight}
-            )
+            tensors = {"x": part.x[:], "y": part.y}
+            if part.sample_weight is not None:
+                tensors[SAMPLE_WEIGHT] = part.sample_weight
             (self._folder / f"{part.client or '_'}.safetensors").write_bytes(weights.encode(tensors))
             return
         (self._folder / IMAGES).mkdir(exist_ok=True)

@@ -17,10 +17,10 @@ MIN_NORM: Final = 1e-20
 
 
 class Optimizer(keras.optimizers.Adam):  # type: ignore[misc]
-    """Adam with a lower rate for the `pretrained` variables.
-    With `muon`, matrices and kernels follow `edgetrain.federated.orthogonal`.
+    """Adam with a lower learning rate for the `pretrained` variables, and optionally Muon.
 
-    Keras's own Muon leaves the kernels of convolutions to Adam.
+    With `muon`, matrices and convolution kernels take steps along their orthogonalised momentum, as
+    `edgetrain.federated.orthogonal` describes. Keras's own Muon would leave the kernels to Adam.
     """
 
     def __init__(self, learning_rate: Any, pretrained: Collection[Any], *, muon: bool = False, **settings: Any) -> None:
@@ -58,10 +58,12 @@ class Optimizer(keras.optimizers.Adam):  # type: ignore[misc]
 
 
 def compute_muon_direction(momentum: Any) -> Any:
-    """Orthogonalise a momentum matrix by Newton-Schulz iterations, and scale it,
-    as `edgetrain.federated.orthogonal` does in NumPy.
+    """Orthogonalise a momentum matrix by Newton-Schulz iterations, and scale it.
+
+    This is the TensorFlow form of what `edgetrain.federated.orthogonal` does in NumPy.
     """
     rows, columns = momentum.shape
+    # The iteration multiplies by `x x^T`, which is smaller for the wide orientation.
     if rows > columns:
         return tf.transpose(compute_muon_direction(tf.transpose(momentum)))
     x = momentum / (tf.norm(momentum) + MIN_NORM)

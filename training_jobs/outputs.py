@@ -1,5 +1,6 @@
-"""Write a job's output in `model/`, which becomes model.tar.gz: the model in several formats,
-and a list of the files.
+"""Write a job's output: the model in several formats, and a manifest that lists the files.
+
+SageMaker packs the folder `model/` into model.tar.gz, from which a version is published.
 """
 
 import hashlib
@@ -74,9 +75,7 @@ def save(
 
 
 def write_model_formats(folder: Path, fitted: FitResult, log: Callable[[str], None]) -> None:
-    """Write the model as `model.tflite` with its self-test, a training program, a frozen graph,
-    a Keras file and a SavedModel.
-    """
+    """Write `model.tflite` with its self-test, a training program, a frozen graph, a Keras file and a SavedModel."""
     from edgetrain.tasks.compiler import exporting
     from edgetrain.tasks.compiler.frozen_prefix import halves_of
     from edgetrain.tasks.export.half_exports import export_saved_model, halve_frozen_graph
@@ -94,8 +93,9 @@ def write_model_formats(folder: Path, fitted: FitResult, log: Callable[[str], No
         bodies[keys.DETECTOR_FILE] = _encode_json(detector_of(spec, model.output_shape[1], fitted.min_score))
     try:
         halves = halves_of(model)
-        learner = model if halves is None else halves.head
-        bodies[keys.PROGRAM_FILE] = exporting.export_program(learner, spec, front=halves and halves.front)
+        head = model if halves is None else halves.head
+        front = None if halves is None else halves.front
+        bodies[keys.PROGRAM_FILE] = exporting.export_program(head, spec, front=front)
     except LayerNotSupported as error:
         log(f"no training program: {error}")
     for name, body in bodies.items():

@@ -55,7 +55,8 @@ class TimeLimit:
         began = self.used
         self._previous_handler = signal.signal(signal.SIGTERM, self._interrupt)
         left = threading.TIMEOUT_MAX if self._seconds is None else self._seconds - began
-        timer = threading.Timer(left, _thread.interrupt_main, [signal.SIGTERM])  # which only calls a handler in Python
+        # `interrupt_main` sends no real signal: it makes the main thread call our handler, as SageMaker's SIGTERM does.
+        timer = threading.Timer(left, _thread.interrupt_main, [signal.SIGTERM])
         try:
             timer.start()
             try:

@@ -51,52 +51,54 @@ def run(folders: JobFolders) -> TrainedModel:
         ModelDiverged: the loss is not finite.
         TaskNotFound, TaskInvalid, UsageError: the task, or its model, is unknown, or its file is wrong.
     """
-    wanted = read_hyperparameters(folders.hyperparameters)
+    hyperparameters = read_hyperparameters(folders.hyperparameters)
     check_gpus(folders, list_tensorflow_gpus, _say)
     with tempfile.TemporaryDirectory() as unpacked:
-        return _train(folders, read_task(folders, wanted.task, Path(unpacked)), wanted)
+        return _train(folders, read_task(folders, hyperparameters.task, Path(unpacked)), hyperparameters)
 
 
-def _train(folders: JobFolders, task: Task, wanted: Hyperparameters) -> TrainedModel:
+def _train(folders: JobFolders, task: Task, hyperparameters: Hyperparameters) -> TrainedModel:
     """Read the job's channels, train the chosen model, save its files, and return its record."""
-    name = chosen_model(task, wanted.model)
+    name = chosen_model(task, hyperparameters.model)
     task, channels = _read_data(folders, task.with_model(name))
     train = channels[TRAIN]
     test = channels[TEST]
-    own = channels.get(VALIDATION)
-    validated = "" if own is None else f"{len(own.y)} to validate, "
+    validation = channels.get(VALIDATION)
+    validated = "" if validation is None else f"{len(validation.y)} to validate, "
     _say(f"{len(train.y)} examples to train on, {validated}{len(test.y)} to test, model {task.name}/{name}")
-    wanted = _with_defaults(wanted, task.training_defaults, len(train.y))
+    hyperparameters = _with_defaults(hyperparameters, task.training_defaults, len(train.y))
     fitted = fit(
         task,
         name,
         Examples(train.x, train.y, test.x, test.y, train.sample_weight),
-        wanted,
+        hyperparameters,
         folders.checkpoints,
         _say,
-        validation=None if own is None else (own.x, own.y),
+        validation=None if validation is None else (validation.x, validation.y),
         base=read_base(folders),
         corrected=train.corrected,
         # SageMaker writes the configuration when the instance's time begins, and downloads the data after it.
         began=folders.hyperparameters.stat().st_mtime,
     )
-    return save(folders, fitted, wanted.model_dump(mode="json"), _say)
+    return save(folders, fitted, hyperparameters.model_dump(mode="json"), _say)
 
 
-def _with_defaults(wanted: Hyperparameters, defaults: TrainingDefaults | None, examples: int) -> Hyperparameters:
+def _with_defaults(
+    hyperparameters: Hyperparameters, defaults: TrainingDefaults | None, examples: int
+) -> Hyperparameters:
     """Add the task's own defaults, and print the rule for the number of epochs if that depends on the data."""
     if defaults is None:
-        return wanted
-    usual = defaults.for_examples(examples)
-    wanted = usual.fill(wanted)
+        return hyperparameters
+    for_this_size = defaults.for_examples(examples)
+    hyperparameters = for_this_size.fill(hyperparameters)
     if defaults.examples_seen is not None:
         least = min(limits.MIN_EPOCHS, defaults.epochs)
         _say(
-            f"Epochs: {wanted.epochs}. By default a training sees about {defaults.examples_seen:,} examples, "
-            f"in {least} to {defaults.epochs} epochs: {usual.epochs} for these {examples:,}. "
+            f"Epochs: {hyperparameters.epochs}. By default a training sees about {defaults.examples_seen:,} examples, "
+            f"in {least} to {defaults.epochs} epochs: {for_this_size.epochs} for these {examples:,}. "
             "--epochs sets another number."
         )
-    return wanted
+    return hyperparameters
 
 
 def _read_data(folders: JobFolders, task: Task) -> tuple[Task, dict[str, Channel]]:
@@ -111,7 +113,10 @@ def _read_data(folders: JobFolders, task: Task) -> tuple[Task, dict[str, Channel
             )
     task = task.with_labels(labels) if labels else task
     if task.kind != "detection":
-        return task if channels[TRAIN].sample_weight is None else task.changed(weighted=True), channels
+        if channels[TRAIN].sample_weight is not None:
+            task = task.changed(weighted=True)
+        return task, channels
+    # The model's labels have one shape, so every channel is padded to the most objects that any image has.
     most = max(channel.y.shape[1] for channel in channels.values())
     return task.with_objects(most), {name: pad_objects(channel, most) for name, channel in channels.items()}
 

@@ -2,6 +2,9 @@
 
 It reads `training_jobs.serve.settings`, and answers until SIGTERM. A container for one task loads that task's version
 first. If it cannot, it ends with exit code 1 and a line that gives the reason.
+
+A request passes through these modules: `server` accepts it, `app` and `reading` parse it, `models` finds the task's
+live version, and `pool` runs it on a free `Predictor`.
 """
 
 import json
@@ -62,8 +65,9 @@ def _serve(settings: Settings) -> None:
     load = partial(load_pool, registry, 1 if task is None else settings.workers)
     models = Models(registry, load, most_bytes=settings.loaded_mb * limits.MIB, log=log)
     pool = None if task is None else models.live(task, START_SECONDS)
-    version, workers = (None, None) if pool is None else (pool.version.number, pool.size)
-    del pool  # a promotion has to free it
+    version = None if pool is None else pool.version.number
+    workers = None if pool is None else pool.size
+    del pool  # this function runs until the end, and its reference would keep the version in memory after a promotion
 
     def log_ready() -> None:
         log("ready", task=task, version=version, workers=workers, load_seconds=round(time.monotonic() - began, 3))

@@ -1,4 +1,8 @@
-"""The container's HTTP interface: `GET /ping` and `POST /invocations`."""
+"""The container's HTTP interface: `GET /ping` and `POST /invocations`.
+
+SageMaker calls both routes. An invocation names its task and its options in SageMaker's custom attributes, and the
+response's attributes name the version that answered. docs/reference/protocol.md lists them.
+"""
 
 import json
 import threading
@@ -40,10 +44,17 @@ RETRY_AFTER_SECONDS: Final = 1
 
 
 class ServingApplication:
-    """A WSGI application for one `task`, or for all if it is None.
-    At most `waiting` requests are in progress, each for `seconds`.
+    """A WSGI application that answers with the live version of a task.
 
-    It logs no input, and no message that might quote one. With `counts`, it counts the requests that it answers.
+    It logs no input, and no message that might quote one.
+
+    Args:
+        models: keeps the live versions loaded.
+        task: the only task that is served; None for the shared endpoint, whose requests name their task.
+        log: writes an event to the container's log.
+        counts: collects the histograms of input and answers for monitoring. Without it, nothing is counted.
+        waiting: how many requests may be in progress. Any further one gets status 503 at once.
+        seconds: how long a request may take, including the wait for its model.
     """
 
     def __init__(
@@ -84,6 +95,8 @@ class ServingApplication:
             return Response(status=200)
         began = time.monotonic()
         served: dict[str, Any] = {} if self._task is None else {"task": self._task}
+        # AWS does not document that serverless endpoints forward the attributes' header, so callers may repeat the
+        # attributes at the end of the content type. The response then does the same.
         in_content_type = ATTRIBUTES_IN_CONTENT_TYPE.search(request.environ.get("CONTENT_TYPE", ""))
         if in_content_type:
             request.environ["CONTENT_TYPE"] = in_content_type.string[: in_content_type.start()]
@@ -114,6 +127,7 @@ class ServingApplication:
                 500, "not_loaded", "the model cannot be loaded; see the container's log for the reason"
             )
         except Exception as error:  # the next request may succeed, so the container continues
+            # The error's message might quote the input, so only its class and its places are logged.
             places = [f"{frame.filename}:{frame.lineno}" for frame in traceback.extract_tb(error.__traceback__)]
             self._log("failure", level="ERROR", **served, error=type(error).__name__, traceback=places)
             answer = _make_error_response(500, "internal", "the model failed; see the container's log")
@@ -151,19 +165,20 @@ class ServingApplication:
         served["version"] = pool.version.number
         if options.as_detections and not pool.is_detector:
             raise Refused(409, "not_a_detector", f"task {task} is not a detector")
-        count = self._counts is not None and options.is_counted
+        is_counted = self._counts is not None and options.is_counted
+        # A detector answers in SageMaker's format for object detection if the request asks for it, or names no task.
         if body is None and pool.is_detector:
             images, is_batch = read_images(request)
             check_count(pool.interface, len(images), "images")
-            calls = [partial(_detect_objects, image, options, count=count) for image in images]
-            found, counts = zip(*pool.run(calls, deadline), strict=True)
-            reply = _make_json_response(200, {"predictions": found} if is_batch else found[0])
+            calls = [partial(_detect_objects, image, options, count=is_counted) for image in images]
+            documents, counts = zip(*pool.run(calls, deadline), strict=True)
+            reply = _make_json_response(200, {"predictions": documents} if is_batch else documents[0])
         else:
             body = read_whole_body() if body is None else body
-            [(reply, one)] = pool.run(
-                [partial(_predict, body, request.content_type or "", options, count=count)], deadline
+            [(reply, request_counts)] = pool.run(
+                [partial(_predict, body, request.content_type or "", options, count=is_counted)], deadline
             )
-            counts = (one,)
+            counts = (request_counts,)
         if self._counts is not None and all(counts):
             self._counts.add(pool.version, reduce(add_counts, counts), pool.reference)
         return reply
@@ -172,14 +187,12 @@ class ServingApplication:
 def _detect_objects(
     image: bytes, options: RequestOptions, predictor: Predictor, *, count: bool
 ) -> tuple[dict[str, Any], Counts | None]:
-    """Detect the objects in one image file, and return them in SageMaker's format for object detection,
-    with their counts.
-    """
+    """Return the objects in one image file in SageMaker's format for object detection, and their counts."""
     rgb = read_image(image).rgb
     answers = predictor.detect_objects(rgb, options.min_score, options.max_detections, count=count)
-    reply: dict[str, Any] = {"prediction": [one.row() for found in answers.detections or () for one in found]}
+    reply: dict[str, Any] = {"prediction": [box.row() for boxes in answers.detections or () for box in boxes]}
     if answers.outliers:
-        reply["notes"] = [one.remark for one in answers.outliers]
+        reply["notes"] = [outliers.remark for outliers in answers.outliers]
     return reply, answers.counts
 
 

@@ -1,6 +1,9 @@
-"""Add up the counts of a container's answers, and hand them to WatchFleet (ADR 84).
+"""Add up the counts of a container's answers, and write them to the state table (ADR 84).
 
-A serverless container may be frozen after any request, so the requests themselves write.
+The counts are histograms of a version's input and answers. The function WatchFleet reads them, groups them into days,
+and compares each day with the version's training data and its first days.
+
+A serverless container may be frozen after any request, so no timer writes them: the requests themselves do.
 """
 
 import math
@@ -29,6 +32,8 @@ MIN_ANSWERS: Final = compute_min_answers(limits.MIN_GROUP)
 
 @dataclass
 class _Unwritten:
+    """The counts of one version that have not been written yet."""
+
     counts: Counts | None = None
     written_at: float = -math.inf
     #: When values far outside the training data last ended a day.
@@ -53,42 +58,50 @@ class CountsWriter:
         self._versions = defaultdict[Version, _Unwritten](_Unwritten)
 
     def add(self, version: Version, counts: Counts, reference: Counts | None) -> None:
-        """Add a request's counts, and write all that are due.
+        """Add a request's counts, and write those of every version that are due.
 
-        A large request ends a day, and values far outside get their own.
+        A row can end the monitor's current day early. This happens after a large request, and around values that are
+        far outside the training data. These get a separate day, because a fault that begins in the evening would
+        otherwise be a minority of its day.
+
+        Args:
+            version: the version that answered.
+            counts: the histograms of this request.
+            reference: the histograms of the version's test examples, if it has any.
         """
         now = self._now()
         rows = list[ReceivedCounts]()
         with self._lock:
-            own = self._versions[version]
-            own.counts = total = add_counts(own.counts, counts)
-            may_end_day = own.is_enough and now - own.outside_at >= limits.COUNTED_DAY_SECONDS
+            pending = self._versions[version]
+            pending.counts = total = add_counts(pending.counts, counts)
+            may_end_day = pending.is_enough and now - pending.outside_at >= limits.COUNTED_DAY_SECONDS
             if may_end_day and find_outside(total, reference):
-                own.outside_at = now
+                pending.outside_at = now
                 rows += [self._make_row(version, None, ends_day=True), self._take(version, ends_day=True)]
             elif counts.answers >= limits.MIN_BATCH_ANSWERS:
                 rows.append(self._take(version, ends_day=True))
-            rows += [self._take(one) for one, unwritten in self._versions.items() if unwritten.is_due(now)]
+            rows += [self._take(other) for other, unwritten in self._versions.items() if unwritten.is_due(now)]
         self._write_rows(rows)
 
     def close(self) -> None:
         """Write what is left, except for the counts of too few answers."""
         with self._lock:
-            rows = [self._take(version) for version, own in self._versions.items() if own.is_enough]
+            rows = [self._take(version) for version, pending in self._versions.items() if pending.is_enough]
         self._write_rows(rows)
 
     def _take(self, version: Version, *, ends_day: bool = False) -> ReceivedCounts:
-        own = self._versions[version]
-        counts = own.counts
-        own.counts = None
-        own.written_at = self._now()
-        hidden = counts and trim_counts(hide_small_groups(counts, limits.MIN_GROUP))
-        return self._make_row(version, hidden, ends_day=ends_day)
+        """Return a row with a version's counts, without small groups, and reset them. The caller holds the lock."""
+        pending = self._versions[version]
+        counts = pending.counts
+        pending.counts = None
+        pending.written_at = self._now()
+        publishable = counts and trim_counts(hide_small_groups(counts, limits.MIN_GROUP))
+        return self._make_row(version, publishable, ends_day=ends_day)
 
     def _make_row(self, version: Version, counts: Counts | None, *, ends_day: bool) -> ReceivedCounts:
         part = CountsPart(id=secrets.token_hex(16), version=version.number, counts=counts, ends_day=ends_day)
-        at = datetime.fromtimestamp(self._now(), UTC).isoformat(timespec="seconds")
-        return ReceivedCounts(task=version.task, source=ENDPOINT, received_at=at, part=part)
+        received_at = datetime.fromtimestamp(self._now(), UTC).isoformat(timespec="seconds")
+        return ReceivedCounts(task=version.task, source=ENDPOINT, received_at=received_at, part=part)
 
     def _write_rows(self, rows: list[ReceivedCounts]) -> None:
         """Write rows in their order. A failure drops the rest, so that a request waits for at most one time-out."""

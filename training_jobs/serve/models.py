@@ -2,6 +2,15 @@
 
 A serverless container may be frozen between requests. So nothing runs on a timer: requests start all work,
 and wait for it for a while.
+
+For each request, `Models.live` does this:
+
+1. If the pointer was last read more than `POINTER_SECONDS` ago, it starts a *check* in a background thread. Concurrent
+   requests share one check.
+2. The check reads the pointer, and loads the version that it names unless that is loaded already.
+3. The request waits for the check. If an older version is loaded, it waits only briefly, and then uses that one.
+
+Before a promotion writes the pointer, it calls `Models.test`, which leaves the new version loaded.
 """
 
 import threading
@@ -37,6 +46,8 @@ class NotLoaded(Exception):
 @dataclass
 class _TaskState:
     #: Answers requests.
+    """What a container knows about one task."""
+
     live: PredictorPool | None = None
     #: Has passed its test, and answers as soon as the pointer names it.
     tested: PredictorPool | None = None
@@ -92,6 +103,7 @@ class Models:
         while True:
             with self._lock:
                 state = self._mark_used(task)
+                # The upper bound keeps a check from staying fresh after the clock has been set back.
                 is_fresh = arrived - limits.POINTER_SECONDS < state.checked_at <= self._now()
                 if state.check is None or not (is_fresh or state.is_checking()):
                     state.checked_at = self._now()
@@ -167,9 +179,9 @@ class Models:
             state = self._mark_used(version.task)
             for pool in state.pools():
                 if pool.version == version:
-                    done: Future[PredictorPool] = Future()
-                    done.set_result(pool)
-                    return done
+                    loaded: Future[PredictorPool] = Future()
+                    loaded.set_result(pool)
+                    return loaded
             if version not in state.loads:
                 state.loads[version] = self._loaders.submit(self._load_version, version, state, is_test=is_test)
             return state.loads[version]

@@ -1,4 +1,8 @@
-"""A loaded version: its predictors, with a queue."""
+"""A loaded version: a pool of its predictors, with a queue of calls.
+
+A `Predictor` is not thread-safe. So the pool has one worker thread for each predictor, and every call borrows a
+predictor that is free.
+"""
 
 import math
 import time
@@ -35,8 +39,8 @@ def plan_interpreters(processors: int, model_bytes: int) -> tuple[int, int]:
 
     A large model gets fewer interpreters, so that they fit into memory.
     """
-    most = max(limits.SERVING_MODEL_BYTES // max(model_bytes, 1), 1)
-    threads = math.ceil(processors / most)
+    max_interpreters = max(limits.SERVING_MODEL_BYTES // max(model_bytes, 1), 1)
+    threads = math.ceil(processors / max_interpreters)
     return processors // threads, threads
 
 
@@ -98,7 +102,9 @@ def load_pool(registry: Registry, processors: int, version: Version) -> Predicto
             )
         count, threads = plan_interpreters(processors, sizes.get(keys.MODEL_FILE) or sizes.get(keys.ONNX_FILE, 0))
         predictors = [load_tested(folder, golden, threads) for _ in range(count)]
-    each = MEMORY_PER_FILE_BYTE * sum(sizes.values()) + TENSORS_HELD_AT_ONCE * predictors[0].largest_tensor()
+    bytes_per_predictor = (
+        MEMORY_PER_FILE_BYTE * sum(sizes.values()) + TENSORS_HELD_AT_ONCE * predictors[0].largest_tensor()
+    )
     if isinstance(model := predictors[0].model, FrozenModel):
-        each += MEMORY_PER_WIDENED_WEIGHT * model.count_widened_weights()
-    return PredictorPool(version, predictors, count * (each + INTERPRETER_BYTES))
+        bytes_per_predictor += MEMORY_PER_WIDENED_WEIGHT * model.count_widened_weights()
+    return PredictorPool(version, predictors, count * (bytes_per_predictor + INTERPRETER_BYTES))

@@ -1,4 +1,8 @@
-"""Parse a request into its body and options. Invalid requests are refused with a status and a message."""
+"""Parse a request into its body and options. Invalid requests are refused with a status and a message.
+
+The options come in SageMaker's custom attributes, such as `task=objects;min_score=0.3`. This module parses only the
+bodies of SageMaker's format for object detection; `edgetrain.models.inference.reading` parses all others.
+"""
 
 import base64
 import binascii
@@ -86,6 +90,7 @@ def read_bytes(request: Request, most: int, code: str = "too_large") -> bytes:
     Raise `Refused` with 413 and `code` if it has over `most` bytes, and with 400 if it is cut off.
     """
     length = request.content_length
+    # A request need not declare its length. One byte more than the limit shows that such a body is too large.
     body = b"" if length is not None and length > most else request.stream.read(most + 1)
     if len(body) > most or (length or 0) > most:
         raise Refused(413, code, f"the body has more than {most} bytes")

@@ -32,10 +32,14 @@ class Version:
 
 @dataclass(frozen=True)
 class Registry:
-    """The published versions of `task`, or of all tasks if it is None.
-    Without a store there is only the model in the folder `first`.
+    """Finds and downloads published versions.
 
     The store's errors pass unchanged, so that a store that does not answer is never taken for one without a promotion.
+
+    Attributes:
+        store: the models' bucket. Without it, there is only the model in `first`.
+        task: the only task that is served, or None for all tasks.
+        first: the container's model folder, which may have the model that is served before any promotion.
     """
 
     store: ObjectStore | None
@@ -43,8 +47,7 @@ class Registry:
     first: Path
 
     def find_live_version(self, task: str) -> Version | None:
-        """Return the task's live version, or the model in `first` if none was promoted;
-        None if there is nothing to serve.
+        """Return the task's live version, or the model in `first` if none was promoted; None if there is neither.
 
         Raises:
             DataInvalid: the pointer is damaged.
@@ -88,7 +91,8 @@ class Registry:
             return
         key = keys.model_file(version.task, version.number, keys.MANIFEST_FILE)
         manifest = parse_record(read_verified(self.store, key, version.manifest_sha256), key, Manifest)
-        check_usable(manifest := add_attached_onnx(manifest, self.store.get))
+        manifest = add_attached_onnx(manifest, self.store.get)
+        check_usable(manifest)
         entries = {entry.name: entry for entry in manifest.files}
         with tempfile.TemporaryDirectory(prefix="edgetrain-model-") as folder:
             for name in list_needed_files(manifest):

@@ -1,4 +1,11 @@
-"""Say in words how good a model is that answers with classes, labels or numbers."""
+"""Write the verdict on a model that answers with classes, labels or numbers (ADR 53).
+
+A model is judged against the *constant answer*: always the commonest class, or always the same number. It is poor if it
+does not beat that. A model of numbers must also beat its *naive answers*, such as repeating the last reading.
+
+The figures come from an `Assessment` (`models/runtime/metrics/assessing.py`). This module only turns them into a
+summary, a warning and advice.
+"""
 
 import math
 from collections.abc import Mapping
@@ -45,9 +52,10 @@ def judge_metrics(metrics: Mapping[str, float], deviation: float | None, remedy:
 def _judge_by_r2(
     metrics: Mapping[str, float], result: str, unknown: str, remedy: str, subject: str = "this model"
 ) -> Verdict:
-    """Return a verdict without the constant answer's results.
+    """Return a verdict for a model whose constant answer was not measured.
 
-    That has an R² of 0; without an R², the verdict says what is `unknown`.
+    The best constant answer has an R² of 0 by definition, so the model's R² can take its place. Without an R², the
+    summary ends with the sentence `unknown`.
     """
     r2 = next((value for name, value in metrics.items() if SHORT_METRICS.get(name, name) == "r2_score"), None)
     if r2 is None:
@@ -69,13 +77,16 @@ def judge_assessment(metrics: Mapping[str, float], found: Assessment, remedy: st
         found = found.model_copy(update={"metric": main_metric(metrics)})
     if found.heads:
         return _judge_heads(metrics, found, remedy).model_copy(update={"assessment": found})
-    known = _judge_results(metrics, found, remedy, is_private=is_private).model_copy(update={"assessment": found})
+    on_known_clients = _judge_results(metrics, found, remedy, is_private=is_private).model_copy(
+        update={"assessment": found}
+    )
     if found.new_clients is None:
-        return known
-    new = _judge_results(
+        return on_known_clients
+    # The model was also tested on clients that it had not learned from. That result leads the summary.
+    on_new_clients = _judge_results(
         {}, found.new_clients, "more clients", is_private=is_private, subject="for new clients, this model"
     )
-    sentences = [f"For new clients, {_uncapitalise(new.summary)}"]
+    sentences = [f"For new clients, {_uncapitalise(on_new_clients.summary)}"]
     sentences += found.new_clients.caveats
     sentences.append("Each client was tested by a model that was solved without it.")
     metric = name_main_score(found)
@@ -83,18 +94,22 @@ def judge_assessment(metrics: Mapping[str, float], found: Assessment, remedy: st
         "For the clients that it has learned from, "
         f"its {name_metric(metric)} is {format_metric(metric, found.scores[metric])}."
     )
-    verdict = known.model_copy(update={"summary": " ".join(sentences), "is_poor": known.is_poor or new.is_poor})
-    if new.warning is None or known.is_poor:
+    verdict = on_known_clients.model_copy(
+        update={"summary": " ".join(sentences), "is_poor": on_known_clients.is_poor or on_new_clients.is_poor}
+    )
+    if on_new_clients.warning is None or on_known_clients.is_poor:
         return verdict
-    return verdict.model_copy(update={"warning": new.warning, "advice": known.advice or new.advice})
+    return verdict.model_copy(
+        update={"warning": on_new_clients.warning, "advice": on_known_clients.advice or on_new_clients.advice}
+    )
 
 
 def _judge_heads(metrics: Mapping[str, float], found: Assessment, remedy: str) -> Verdict:
     """Return the verdict on a model with several outputs, each of which is compared with its own constant answer."""
     verdicts = {}
     for name, results in found.heads.items():
-        own = results.model_copy(update={"tested_by": found.tested_by})
-        verdicts[name] = _judge_results({}, own, remedy, is_private=False, subject=f'head "{name}"')
+        head_results = results.model_copy(update={"tested_by": found.tested_by})
+        verdicts[name] = _judge_results({}, head_results, remedy, is_private=False, subject=f'head "{name}"')
     summary = f"It was measured on {_describe_examples(found)}."
     if found.metric in metrics:
         value = format_metric(found.metric, metrics[found.metric])
@@ -133,23 +148,28 @@ def _judge_results(
         result = (
             f"Its {name_metric(name)} is {format_metric(name, value)} on {examples}{_describe_interval(found, name)}"
         )
-    judged = next((one for one in (name, *STANDARD) if one in found.baseline), None)
-    if judged is None:
+    # The comparison uses the task's own score if the constant answer's is known, and otherwise a standard one.
+    judged_metric = next((one for one in (name, *STANDARD) if one in found.baseline), None)
+    if judged_metric is None:
         unknown = PRIVATE if is_private else _explain_missing_counts(found)
         return _judge_by_r2(metrics, f"{result}.", unknown, remedy, subject)
-    own, constant = (format_metric(judged, scores[judged]) for scores in (found.scores, found.baseline))
+    model_score, constant_score = (
+        format_metric(judged_metric, scores[judged_metric]) for scores in (found.scores, found.baseline)
+    )
     answer = "the best constant answer" if found.constant is None else f'always answering "{found.constant}"'
-    if judged != name or value is None:
-        result += f", and its {name_metric(judged)} is {own}{_describe_interval(found, judged)}"
-    is_no_better = metric_of(judged).worsening(found.scores[judged], found.baseline[judged]) > -ROUNDING
-    low, high = found.intervals.get(judged, (1, 0))
-    is_in_doubt = not is_no_better and low <= found.baseline[judged] <= high
+    if judged_metric != name or value is None:
+        result += f", and its {name_metric(judged_metric)} is {model_score}{_describe_interval(found, judged_metric)}"
+    is_no_better = (
+        metric_of(judged_metric).worsening(found.scores[judged_metric], found.baseline[judged_metric]) > -ROUNDING
+    )
+    low, high = found.intervals.get(judged_metric, (1, 0))  # without an interval, an empty one
+    is_in_doubt = not is_no_better and low <= found.baseline[judged_metric] <= high
     has_many_numbers = bool(found.numbers) and found.examples >= MANY_EXAMPLES and not found.clients
     scores = found.scores if value is None else {name: value, **found.scores}
     naive = compare_with_naive(scores, found)
 
     faults: list[str] = []
-    figures = f"({name_metric(judged)} {own} and {constant})"
+    figures = f"({name_metric(judged_metric)} {model_score} and {constant_score})"
     if is_no_better:
         faults.append(f"is no better than {answer} {figures}")
     elif is_in_doubt and has_many_numbers:
@@ -157,18 +177,19 @@ def _judge_results(
     if naive is not None and naive.is_lost:
         faults.append(naive.describe_loss())
     is_poor = bool(faults)
+    # This gets a warning, but does not make the model poor.
     if found.never_given:
         faults.append(f"never answers {listed(found.never_given)}")
 
-    result += f"; {answer} gives {constant}"
+    result += f"; {answer} gives {constant_score}"
     if is_in_doubt and not has_many_numbers:
         result += f", which so few {'clients' if found.clients else 'examples'} cannot rule out"
     if naive is not None:
-        result += f", and {naive.describe(judged)}"
+        result += f", and {naive.describe(judged_metric)}"
     return Verdict(
         is_poor=is_poor,
         summary=f"{result}.{_describe_weakest(found)}",
-        advice=_advise(found, judged, remedy, naive) if faults else None,
+        advice=_advise(found, judged_metric, remedy, naive) if faults else None,
         warning=f"{WARNING}{subject} {', and '.join(faults)}." if faults else None,
     )
 
@@ -185,10 +206,10 @@ def _describe_interval(found: AnswerResults, metric: str) -> str:
 
 
 def _describe_weakest(found: AnswerResults) -> str:
-    """Describe the class with the lowest recall and any flood of false alarms,
-    or the number with the largest relative error.
+    """Describe the model's weakest point, in a text that begins with a space unless it is empty.
 
-    The text begins with a space, unless it is empty.
+    For classes, that is the one with the lowest recall, and any rare class with many false alarms. For numbers, it is
+    the output with the largest relative error. `found` lists both with the weakest first.
     """
     if len(found.numbers) > 1:
         name, errors = next(iter(found.numbers.items()))
@@ -231,6 +252,7 @@ def _explain_missing_counts(found: AnswerResults) -> str:
 
 
 def _advise(found: AnswerResults, judged: str, remedy: str, naive: NaiveComparison | None) -> str:
+    """Return the advice for a model with a warning. The most specific cause that applies comes first."""
     if found.untrained:
         return (
             f"Add training examples of {listed(found.untrained)}, or check the spelling: "
@@ -256,8 +278,8 @@ def _advise(found: AnswerResults, judged: str, remedy: str, naive: NaiveComparis
             "If the rare classes matter most, make `balanced_accuracy` the first of the task's `metrics`."
         )
     missed = [found.classes[name].examples for name in found.never_given if name in found.classes]
-    usual = 0 if found.constant is None else found.examples * baseline.get("accuracy", 0)
-    if missed and max(missed) < RARE * usual:
+    constant_class_size = 0 if found.constant is None else found.examples * baseline.get("accuracy", 0)
+    if missed and max(missed) < RARE * constant_class_size:
         return (
             f"Give the rare classes lower thresholds, as by `{write_thresholds_line(found)}` in the task's file, "
             f"or try {remedy}."

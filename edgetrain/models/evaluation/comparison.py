@@ -31,7 +31,11 @@ def is_worse(metric: str, new: float, old: float, margin: float = 0) -> bool:
 
 
 def allows_change(change: InterfaceChange | None, *, is_accepted: bool | None) -> bool:
-    """Return whether a change of interface may go live by itself. Without an answer, it may if it refuses no input."""
+    """Return whether a change of interface may go live without a person.
+
+    `is_accepted` is the operator's explicit choice. If there is none, a change may go live unless it refuses input that
+    the live version answers.
+    """
     if change is None:
         return True
     if is_accepted is None:
@@ -40,9 +44,9 @@ def allows_change(change: InterfaceChange | None, *, is_accepted: bool | None) -
 
 
 def find_test_data(manifest: Manifest) -> str | None:
-    """Return the id of the imported data set on whose test set a version's metrics were measured, without noise.
+    """Return the id of the imported data set on whose test set a version was measured without noise, or None.
 
-    Otherwise None.
+    Two versions' published metrics are known to be comparable only if they have the same id.
     """
     quality = read_quality_of(manifest)
     dataset = manifest.lineage.get(TEST_DATASET, manifest.lineage.get("dataset_id"))
@@ -56,8 +60,9 @@ def find_test_data(manifest: Manifest) -> str | None:
 
 
 def compare_versions(new: Manifest, old: Manifest, change: InterfaceChange | None = None) -> Comparison:
-    """Compare two versions by the metrics with which they were published,
-    unless the `change` shows that these are of other classes.
+    """Compare two versions by the metrics with which they were published.
+
+    If the `change` of interface shows that they have different classes, the result says that they cannot be compared.
     """
     if change is not None and (classes := [*change.added_classes, *change.removed_classes]):
         return Comparison(
@@ -94,7 +99,17 @@ def compare_metrics(
     remedy: str = REMEDY,
     caveats: Sequence[str] = (),
 ) -> Comparison:
-    """Compare a version with another one by the first score that both have; by the loss if they share no other."""
+    """Compare a version with another one by the first score that both have; by the loss if they share no other.
+
+    Args:
+        version: the number of the version that is judged.
+        metrics: its metrics.
+        other: the number of the version with which it is compared.
+        other_metrics: that version's metrics.
+        is_same_data: whether both are known to have been measured on the same examples.
+        remedy: ends the sentence which says that the examples may differ.
+        caveats: sentences that are added to the summary.
+    """
     metric = choose_shared_score(metrics, other_metrics)
     if metric is None:
         cause = explain_missing_score(metrics, other_metrics)
@@ -109,7 +124,12 @@ def compare_metrics(
     other_value = other_metrics[metric]
     worse = is_worse(metric, value, other_value)
     shown, other_shown = format_apart(metric, value, other_value)
-    relation = "worse than" if worse else "better than" if is_worse(metric, other_value, value) else "as good as"
+    if worse:
+        relation = "worse than"
+    elif is_worse(metric, other_value, value):
+        relation = "better than"
+    else:
+        relation = "as good as"
     scores = f"{relation} version {other}: its {name_metric(metric)} is {shown}, compared with {other_shown}"
     summary = f"Version {version} is {scores} on the same test examples."
     if not is_same_data:
@@ -141,14 +161,20 @@ def warn_beside_verdict(manifest: Manifest) -> str | None:
     It leaves out the caveats, which the run's verdict has.
     """
     verdict = verdict_on(manifest)
-    return None if verdict is None else verdict.warning or (HAS_CAVEATS if verdict.caveats else None)
+    if verdict is None:
+        return None
+    if verdict.warning:
+        return verdict.warning
+    return HAS_CAVEATS if verdict.caveats else None
 
 
 def warn_about(
     manifest: Manifest, comparison: Comparison | None = None, onnx_caveats: Sequence[str] = ()
 ) -> str | None:
-    """Return the warning with which a version goes live: its verdict's, that it is worse, its caveats,
-    and what it changes.
+    """Return the warning with which a version goes live, or None.
+
+    It joins the verdict's warning, the finding that the version is worse, its caveats, and the changes of its
+    thresholds and interface.
     """
     verdict = append_caveats(verdict_on(manifest), onnx_caveats)
     warnings = [] if verdict is None or verdict.warning is None else [verdict.warning]

@@ -1,5 +1,8 @@
 """Say in words how good a detector is, for `edgetrain.models.evaluation.verdicts`.
 
+A poor detector's advice depends on how it does on its own training images. If it fails there, too, it needs a larger
+model or a longer training. If it does well there, it needs more images.
+
 This module does not import NumPy.
 """
 
@@ -79,11 +82,9 @@ def counts_in_words(counts: BoxCounts) -> str:
     found = counts.found_share
     wrong = counts.wrong_share
     boxes = "it draws no boxes" if wrong is None else f"{format_percent(wrong, 0)} of its boxes are wrong"
-    return (
-        f"has no objects to find; {boxes}"
-        if found is None
-        else f"finds {format_percent(found, 0)} of the objects; {boxes}"
-    )
+    if found is None:
+        return f"has no objects to find; {boxes}"
+    return f"finds {format_percent(found, 0)} of the objects; {boxes}"
 
 
 def worst_first(findings: Findings) -> list[tuple[str, BoxCounts]]:
@@ -98,6 +99,7 @@ def _result(findings: Findings) -> str:
 
 
 def _on_training(training: Findings | None, unmeasured: Unmeasured | None, *, is_poor: bool) -> str:
+    """Return the sentence about the detector's results on its training images, or about why there are none."""
     if training is None or not training.objects:
         why = UNMEASURED[unmeasured or "earlier"] if training is None else "those of the sample have no objects"
         return f"It was not measured on its training images, because {why}."
@@ -110,6 +112,7 @@ def _on_training(training: Findings | None, unmeasured: Unmeasured | None, *, is
 
 
 def _advice(quality: Quality | None, passes: str) -> str:
+    """Return the advice for a poor detector. `passes` is the option that lengthens training: epochs or rounds."""
     if quality is not None and quality.test.ap50 >= POOR and quality.chosen_on in ("base", "nothing"):
         return (
             "Its AP50 is good enough, so the threshold does not suit it. Try another one (`--min-score` when you "

@@ -1,4 +1,8 @@
-"""Describe the results of a version that was measured without training."""
+"""Build the result of `edgetrain evaluate`: a version's metrics on some examples, with a verdict.
+
+The examples may be local files, or be measured by a run without rounds. The verdict recalls the score with which the
+version was published, and suggests that the data have changed if the new score is clearly worse.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import Final
@@ -38,9 +42,20 @@ def describe_evaluation(
     notes: Sequence[str] = (),
     learner: str | None = None,
 ) -> Evaluation:
-    """Return the results of a version with their verdict, which recalls the metrics with which it was `published`.
+    """Return the results of a version, with their verdict.
 
-    `learner` names the one that has trained it, because the published spec of a solved network has none.
+    Args:
+        spec: the version's spec.
+        version: its number; None for a model that is not published.
+        published: its results when it was published, with which the new ones are compared.
+        metrics: the new metrics.
+        quality: the new results in detail, if there are any.
+        examples: how many examples were measured.
+        tested_by: where they were measured.
+        deviation: the standard deviation of the noise that sites have added to the metrics.
+        notes: sentences that are passed on to the result.
+        learner: the name of the learner that has trained the version. The published spec of a solved network does not
+            have it.
     """
     quality = None if quality is None else name_lacking_classes(quality, spec.labels)
     learner = learner if spec.learner is None else spec.learner.name
@@ -49,25 +64,28 @@ def describe_evaluation(
     metric = main_metric(metrics)
     remarks = list[str]()
     advice = verdict.advice
-    changed = f"{CHANGED} (in a deployment, with `--base-version`)."
+    data_changed = f"{CHANGED} (in a deployment, with `--base-version`)."
     if learner == Linear.name:  # it is solved anew, and takes no base version
-        changed = f"{CHANGED} together with the earlier ones."
+        data_changed = f"{CHANGED} together with the earlier ones."
     if published is not None and metric in published.metrics and metric in metrics:
-        before = published.metrics[metric]
+        published_score = published.metrics[metric]
         whom = " for new clients" if published.is_from_folds else ""
-        remarks.append(f"When it was published, its {name_metric(metric)} was {format_metric(metric, before)}{whom}.")
-        low, high = published.intervals.get(metric, (before, before))
+        remarks.append(
+            f"When it was published, its {name_metric(metric)} was {format_metric(metric, published_score)}{whom}."
+        )
+        low, high = published.intervals.get(metric, (published_score, published_score))
+        # The published score counts as better only if even the worse end of its interval is.
         if is_clearly_better(verdict, metric, high if metric_of(metric).is_error else low, metrics[metric]):
             lacking = () if quality is None else list_omission_advice(quality.omissions, spec.task)
-            remarks = [*remarks, changed]
+            remarks = [*remarks, data_changed]
             advice = next(iter(lacking), None)
-    if changed not in remarks:
+    if data_changed not in remarks:
         remarks += verdict.remarks
     else:  # a stronger model is not the remedy
         remarks += list_omission_remarks(quality, spec.task, is_noisy=deviation is not None)
         if isinstance(quality, Assessment):
             remarks += list_threshold_remarks(quality.thresholds, quality)
-    if published is not None and published.is_private and (advice or changed in remarks):
+    if published is not None and published.is_private and (advice or data_changed in remarks):
         remarks.append(SPENDS_MORE)
     baseline = {"ap50": metrics[CONSTANT_AP50]} if CONSTANT_AP50 in metrics else {}
     return Evaluation(
@@ -103,11 +121,15 @@ def describe_run_evaluation(
     run: RunRecord, spec: TaskSpec, reported: ReportedRound, whole: RunQuality | None = None
 ) -> Evaluation:
     """Return the results of a run without rounds. `whole` also has single examples of the imported test set."""
-    tested_by: TestedBy = "sites" if run.input.sites else "devices" if run.input.devices else "cloud"
+    tested_by: TestedBy = "cloud"
+    if run.input.sites:
+        tested_by = "sites"
+    elif run.input.devices:
+        tested_by = "devices"
     quality = find_quality(spec, reported, tested_by) if whole is None else whole.quality
     if quality is not None and reported.deviation is None:
         quality = quality.with_client_results(rank_evaluations(reported.clients))
-    found = describe_evaluation(
+    evaluation = describe_evaluation(
         spec,
         run.input.base_version,
         run.base_result,
@@ -119,8 +141,8 @@ def describe_run_evaluation(
         notes=reported.remarks(),
     )
     caveats = () if run.measured_as is None else run.measured_as.read_caveats()
-    verdict = append_caveats(found.verdict, [*map(str, caveats)])
-    return found.model_copy(
+    verdict = append_caveats(evaluation.verdict, [*map(str, caveats)])
+    return evaluation.model_copy(
         update={
             "run_id": run.run_id,
             "has_own_test_set": any(has_code(caveat, "own_test_set") for caveat in caveats),
@@ -135,9 +157,8 @@ def join_evaluations(first: Evaluation, second: Evaluation | None = None) -> Eva
     """Return the results of one version, or of two with their comparison."""
     if second is None:
         return EvaluationDocument(**vars(first))
-    is_counted_alike = (
-        first.examples == second.examples or first.metrics_deviation is not None
-    )  # noise changes the count
+    # Noise changes the number of examples, so noisy results may differ in it.
+    is_counted_alike = first.examples == second.examples or first.metrics_deviation is not None
     has_own_test_set = first.has_own_test_set or second.has_own_test_set
     caveats = (*first.verdict.caveats, *second.verdict.caveats)
     comparison = compare_metrics(

@@ -1,4 +1,10 @@
-"""Describe how the interface of a version differs from that of the one in use. This module does not import NumPy."""
+"""Describe how the interface of a version differs from that of the one in use.
+
+The interface is what callers depend on: the input's columns or shape, and the answer's classes. A *refusal* is a change
+after which input that works today would be rejected, such as a new column. Other changes are only reported.
+
+This module does not import NumPy.
+"""
 
 from collections.abc import Sequence
 
@@ -18,10 +24,10 @@ def describe_change(new: ModelInterface, old: ModelInterface, old_version: int) 
 
     Columns are found by name, so their order does not matter.
     """
-    now, before = ({plain(column.name): column for column in one.columns} for one in (new, old))
-    added = tuple(column.name for name, column in now.items() if name not in before)
-    removed = tuple(column.name for name, column in before.items() if name not in now)
-    kept = [(column, before[name]) for name, column in now.items() if name in before]
+    new_columns, old_columns = ({plain(column.name): column for column in one.columns} for one in (new, old))
+    added = tuple(column.name for name, column in new_columns.items() if name not in old_columns)
+    removed = tuple(column.name for name, column in old_columns.items() if name not in new_columns)
+    kept = [(column, old_columns[name]) for name, column in new_columns.items() if name in old_columns]
     changed = {column.name: how for column, earlier in kept if (how := _describe_column(column, earlier))}
     refusals = [
         *_list_phrase("needs the new", ("column", "columns"), added),
@@ -35,9 +41,9 @@ def describe_change(new: ModelInterface, old: ModelInterface, old_version: int) 
             others.append(f"no longer knows {listed(lost)} in {column.name}")
     if new.takes == old.takes == IMAGES.takes and new.shape != old.shape:
         others.append(f"scales images to {_format_shape(new)} instead of {_format_shape(old)}")
-    taken, taken_before = (find_served_settings(one).describe() for one in (new, old))
-    if new.takes == old.takes and taken != taken_before:
-        others.append(f"takes {taken} instead of {taken_before}")
+    new_input, old_input = (find_served_settings(one).describe() for one in (new, old))
+    if new.takes == old.takes and new_input != old_input:
+        others.append(f"takes {new_input} instead of {old_input}")
     if (new.kind, new.steps) != (old.kind, old.steps):
         others.append(f"answers in another form ({new.kind})")
     # Callers compare an answer's name exactly, so another spelling is another class.
@@ -82,10 +88,10 @@ def _describe_input(new: ModelInterface, old: ModelInterface) -> list[str]:
     if old.takes == ARRAYS.takes:  # every model but a detector takes them
         if new.shape != old.shape:
             return [f"takes arrays of {_format_shape(new)} numbers instead of {_format_shape(old)}"]
-        now = new.x_range
-        before = old.x_range
-        if now is not None and (before is None or now[0] > before[0] or now[1] < before[1]):
-            return [f"takes only numbers from {now[0]:g} to {now[1]:g}"]
+        new_range = new.x_range
+        old_range = old.x_range
+        if new_range is not None and (old_range is None or new_range[0] > old_range[0] or new_range[1] < old_range[1]):
+            return [f"takes only numbers from {new_range[0]:g} to {new_range[1]:g}"]
     elif new.takes != old.takes:
         return [f"takes {find_served_kind(new).short_noun} instead of {find_served_kind(old).short_noun}"]
     elif refusals := find_served_settings(new).list_refusals(find_served_settings(old)):
@@ -100,6 +106,7 @@ def _list_others(names: Sequence[str], known: Sequence[str]) -> tuple[str, ...]:
 
 
 def _list_phrase(verb: str, nouns: tuple[str, str], names: Sequence[str]) -> list[str]:
+    """Return a list with one phrase about the `names`, or an empty one. `nouns` are the singular and the plural."""
     return [f"{verb} {nouns[len(names) > 1]} {listed(names)}"] if names else []
 
 

@@ -1,5 +1,9 @@
 """Decide whether a version's successor keeps the thresholds that an operator has chosen (ADR 53).
 
+A classifier's decision thresholds usually come from its task. If an operator replaces them, the version's lineage (the
+record of its origin) has those in use under `THRESHOLDS`, and the task's under `TASK_THRESHOLDS`. So the second key
+marks an operator's choice. A successor keeps that choice while the task's classes and thresholds stay the same.
+
 This module does not import NumPy.
 """
 
@@ -18,10 +22,10 @@ class KeptThresholds(NamedTuple):
 
 
 def choose_predecessor(base: Manifest | None, live: Manifest | None) -> Manifest | None:
-    """Return the version whose thresholds a training may keep: the `live` one if an operator has chosen them,
-    or else its `base`.
+    """Return the version whose thresholds a training may keep.
 
-    A base that is newer than the live version, and has an operator's thresholds too, shows the later choice.
+    That is the `live` version if an operator has chosen its thresholds, and otherwise the training's `base`. If both
+    have an operator's thresholds, the newer version shows the later choice.
     """
     if live is None or TASK_THRESHOLDS not in live.lineage:
         return base
@@ -31,17 +35,21 @@ def choose_predecessor(base: Manifest | None, live: Manifest | None) -> Manifest
 
 
 def keep_thresholds(base: Manifest, own: TaskSpec, spec: TaskSpec) -> KeptThresholds:
-    """Return what becomes of the thresholds of version `base`, whose spec is `own`,
-    in a new version of the task with this `spec`.
+    """Return the thresholds that a new version takes over from its predecessor, and notes for the operator.
+
+    Args:
+        base: the predecessor's manifest.
+        own: the predecessor's spec.
+        spec: the spec of the task as it is trained now.
     """
-    of_task = name_thresholds(spec.labels, spec.thresholds)
+    task_thresholds = name_thresholds(spec.labels, spec.thresholds)
     if TASK_THRESHOLDS not in base.lineage:
-        if own.labels != spec.labels or name_thresholds(own.labels, own.thresholds) in ({}, of_task):
+        if own.labels != spec.labels or name_thresholds(own.labels, own.thresholds) in ({}, task_thresholds):
             return KeptThresholds()
         return _drop_thresholds(base, "thresholds")
     if spec.kind != own.kind or own.labels != spec.labels:
         return _drop_thresholds(base, "classes")
-    if base.lineage[TASK_THRESHOLDS] != of_task:
+    if base.lineage[TASK_THRESHOLDS] != task_thresholds:
         return _drop_thresholds(base, "thresholds")
     note = (
         f"The new version keeps the thresholds that an operator has chosen for version {base.version}, "
@@ -62,7 +70,8 @@ def _drop_thresholds(base: Manifest, changed: str) -> KeptThresholds:
 def set_thresholds(spec: TaskSpec, thresholds: Thresholds | None) -> TaskSpec:
     """Return a version's spec with the `thresholds` that replace the task's, if any.
 
-    Equal ones are left out, for earlier devices.
+    Thresholds that are all equal choose the most likely class. They are stored as none, so that earlier devices can run
+    the version.
     """
     if thresholds is None:
         return spec
@@ -70,12 +79,10 @@ def set_thresholds(spec: TaskSpec, thresholds: Thresholds | None) -> TaskSpec:
 
 
 def make_threshold_lineage(spec: TaskSpec, thresholds: Thresholds | None) -> dict[str, Any]:
-    """Return the entries of a lineage for a version of the task with this `spec`,
-    whose own ones `thresholds` may replace.
-    """
-    of_task = name_thresholds(spec.labels, spec.thresholds)
-    in_use = of_task if thresholds is None else name_thresholds(spec.labels, thresholds)
+    """Return the lineage's entries about thresholds, for a version whose `thresholds` may replace those of `spec`."""
+    task_thresholds = name_thresholds(spec.labels, spec.thresholds)
+    in_use = task_thresholds if thresholds is None else name_thresholds(spec.labels, thresholds)
     entries = {THRESHOLDS: in_use} if in_use else {}
-    if in_use != of_task:
-        entries[TASK_THRESHOLDS] = of_task
+    if in_use != task_thresholds:
+        entries[TASK_THRESHOLDS] = task_thresholds
     return entries

@@ -9,8 +9,9 @@ from edgetrain.contracts.results import ResultsT, add_caveats
 
 
 def name_lacking_classes(results: ResultsT, labels: Sequence[str], untrained: Collection[str] = ()) -> ResultsT:
-    """Return results with a caveat about the `labels` without test examples,
-    and one about those that are `untrained`.
+    """Return the results with caveats about classes that have no test examples, or no training examples.
+
+    `labels` are all classes of the task, and `untrained` are those without training examples.
     """
     if " " in labels:  # an alphabet, of which no text has every character
         return results

@@ -1,4 +1,8 @@
-"""Compare a model of numbers with its best naive answer, in words."""
+"""Compare a model of numbers with its best naive answer, in words.
+
+A naive answer needs no model: it copies one of the inputs, for example the last reading of a series. A slowly changing
+series makes any model look good against a constant, so a model must beat these answers, too (ADR 53).
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -19,7 +23,7 @@ class NaiveComparison:
 
     @property
     def is_lost(self) -> bool:
-        """True if the model's error is at least that of the naive answer."""
+        """Whether the model loses: its error is at least that of the naive answer."""
         return self.own >= self.error
 
     def describe(self, named_metric: str) -> str:
@@ -42,5 +46,5 @@ def compare_with_naive(scores: Mapping[str, float], found: AnswerResults) -> Nai
     metric = choose_naive_metric(found.metric)
     if not found.naive or metric not in scores:
         return None
-    name = min(found.naive, key=lambda one: found.naive[one][metric])
+    name = min(found.naive, key=lambda answer: found.naive[answer][metric])
     return NaiveComparison(name, metric, found.naive[name][metric], scores[metric])

@@ -1,4 +1,9 @@
-"""Say in words what sites or devices have left out of their data, and what to do about it."""
+"""Say in words what sites or devices have left out of their data, and what to do about it.
+
+Owners skip examples that they cannot use: those without a label, unreadable ones, and those of classes that the task
+lacks. The server sees only their counts (`Omissions`). Lacking classes make the figures misleading, so they become a
+caveat and a warning. The other reasons become remarks.
+"""
 
 from edgetrain.common.text.figures import counted, format_percent, name_metric
 from edgetrain.common.text.names import listed
@@ -41,8 +46,9 @@ def list_omission_advice(omissions: Omissions | None, task: str) -> tuple[str, .
 
 
 def lead_with_lacking_classes(verdict: Verdict, results: ModelResults | None, task: str) -> Verdict:
-    """Return a verdict whose warning and advice begin with the classes that the task lacks,
-    which no other remedy can teach.
+    """Return the verdict with a warning and advice that begin with the classes that the task lacks, if any.
+
+    They come first because no other remedy can teach the model these classes.
     """
     if results is None or results.omissions is None or not (advice := list_omission_advice(results.omissions, task)):
         return verdict
@@ -60,8 +66,9 @@ def lead_with_lacking_classes(verdict: Verdict, results: ModelResults | None, ta
 
 
 def list_omission_remarks(results: ModelResults | None, task: str, *, is_noisy: bool) -> tuple[str, ...]:
-    """Return a sentence for each other reason for which owners have left out examples,
-    and one about counts that are unknown.
+    """Return a sentence for each reason, other than lacking classes, for which owners have left out examples.
+
+    Another sentence says if counts are unknown. `is_noisy` is whether sites have added noise to their results.
     """
     if results is None or results.tested_by not in ("devices", "sites"):
         return (describe_unknown_omissions("the sites"),) if is_noisy else ()

@@ -1,4 +1,8 @@
-"""Say in words whether the `model.onnx` of a trainer's version has the trainer's results."""
+"""Say in words whether the `model.onnx` of a trainer's version has the trainer's results.
+
+A user's trainer is measured in its own framework, but endpoints and devices run the ONNX file that it exports. The two
+can disagree, typically because the input is prepared differently. An `OnnxCheck` records their comparison.
+"""
 
 from collections.abc import Callable
 from typing import Final
@@ -29,12 +33,13 @@ def describe_difference(check: OnnxCheck | None) -> tuple[str, ...]:
         return ()
     figures = ""
     if (scores := check.scores) is not None:
-        served, own = format_apart(scores.metric, scores.served, scores.trainer)
+        served, trainer = format_apart(scores.metric, scores.served, scores.trainer)
         metric = name_metric(scores.metric)
         if scores.metric == "ap50":
             metric += " above the threshold"
         figures = (
-            f": on the same {counted(scores.examples, 'example')}, its {metric} is {served}, and the trainer's {own}"
+            f": on the same {counted(scores.examples, 'example')}, its {metric} is {served}, "
+            f"and the trainer's {trainer}"
         )
     remedy = "the exported graph prepares its input as the trainer does"
     if check.has_image_input:

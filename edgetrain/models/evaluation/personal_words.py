@@ -1,4 +1,8 @@
-"""Say which models the clients have kept in the local step."""
+"""Say in words which model each client ends up with after personalisation.
+
+In the *local step* (`edgetrain.models.personal`), each client compares the shared model with personal ones, and keeps
+the best.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import Final

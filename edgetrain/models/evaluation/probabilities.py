@@ -1,5 +1,7 @@
-"""Say in words which thresholds a classifier uses, what others would find,
-and what to do if its probabilities are clearly off.
+"""Write the sentences and tables about a classifier's probabilities.
+
+There are three topics: the decision thresholds in use; the *trades*, which are tables of the finds and false alarms
+that other thresholds would give for a rare class; and the warning about probabilities that are clearly miscalibrated.
 """
 
 import json
@@ -82,7 +84,8 @@ def list_trade_cells(trade: Trade, *, space: str = " ") -> list[list[str]]:
 def warn_of_miscalibration(verdict: Verdict, *, is_private: bool) -> Verdict:
     """Return the verdict with a warning and its remedy, if the probabilities are clearly off.
 
-    A model that has a warning already has to learn first, so it gets no second one, unless its task is the cause.
+    A model that already has a warning must learn better first, so it gets no second one, unless the task's
+    `class_weight` is the cause.
     """
     found = verdict.assessment
     if found is None or (fault := found.miscalibration) is None or (verdict.warning and not fault.has_class_weight):

@@ -1,4 +1,8 @@
-"""Tell the user which score decides between models, and how it has chosen a run's round."""
+"""Tell the user which score decides between models, and how it has chosen a run's round.
+
+A *score* is a metric by which one model can be called better than another. Precision or recall alone is not one,
+because a model that nearly always gives the same answer can make it perfect.
+"""
 
 from collections.abc import Iterable
 from typing import Final

@@ -33,6 +33,7 @@ def suggest_stronger_model(results: ModelResults | None) -> tuple[str, ...]:
 
 
 def _compare_prices(prices: Prices, model: str | None, action: str) -> tuple[str, ...]:
+    """Return the remark that compares `model` with the stronger one in size and speed, if both are in `prices`."""
     if model is None or model == STRONGER or model not in prices:
         return ()
     size, time = prices[STRONGER]

@@ -1,4 +1,8 @@
-"""Say how a version's thresholds differ from those of the version that it replaces, and how to keep those (ADR 53)."""
+"""Say how a version's thresholds differ from those of the version that it replaces, and how to keep those (ADR 53).
+
+A promotion would otherwise change silently how many examples of a rare class are found. The thresholds are read from
+each version's lineage, by class and with the lowest first.
+"""
 
 import math
 import shlex
@@ -36,7 +40,10 @@ def add_threshold_change(comparison: Comparison, new: Manifest, old: Manifest) -
 def list_promotion_remarks(
     thresholds: Named, version: int | None, live: Manifest | None, interface_change: InterfaceChange | None
 ) -> tuple[str, ...]:
-    """Return a sentence if a model that may go live by itself changes the `live` thresholds, or keeps an operator's."""
+    """Return a sentence about thresholds for a model that may go live without a person, if one is needed.
+
+    It says that the model changes the `live` version's thresholds, or that it keeps those that an operator has chosen.
+    """
     if live is None:
         return ()
     if (change := describe_threshold_change(thresholds, version, live, interface_change)) is not None:
@@ -47,11 +54,9 @@ def list_promotion_remarks(
 def describe_threshold_change(
     thresholds: Named, version: int | None, old: Manifest, interface_change: InterfaceChange | None
 ) -> str | None:
-    """Name the new `thresholds` beside those of the `old` version, with the command that keeps these.
+    """Describe how `thresholds` differ from those of the `old` version, with the command that keeps the old ones.
 
-    None: they are the same.
-
-    `version` is None for a model that is about to be published.
+    The result is None if they are the same. `version` is None for a model that is about to be published.
     """
     earlier: Named = old.lineage.get(THRESHOLDS, {})
     if earlier.keys() == thresholds.keys() and not _list_changed(earlier, thresholds):
@@ -60,12 +65,14 @@ def describe_threshold_change(
         interface_change.added_classes or interface_change.removed_classes
     )
     is_cut = MAX_NAMED_THRESHOLDS in (len(earlier), len(thresholds))
+    # The two sets cannot be matched class by class if the classes differ, or if a lineage names only some of them.
     if other_classes or is_cut or (earlier and thresholds and earlier.keys() != thresholds.keys()):
         return (
             f"The thresholds change from {_list_lowest(earlier)} in version {old.version} to "
             f"{_list_lowest(thresholds)}. "
             f"{_advise_keeping(old.task, version, {})}"
         )
+    # Answering the most likely class is the same as having equal thresholds.
     before = earlier or dict.fromkeys(thresholds, 1 / len(thresholds))
     after = thresholds or dict.fromkeys(earlier, 1 / len(earlier))
     names = _list_changed(before, after)
@@ -113,26 +120,28 @@ def _advise_keeping(task: str, version: int | None, kept: Named) -> str:
 
 
 def _have_same_weights(new: Manifest, old: Manifest) -> bool:
-    own, other = (
+    new_hashes, old_hashes = (
         {file.name: file.sha256 for file in version.files if file.name in (keys.WEIGHTS_FILE, keys.MODEL_FILE)}
         for version in (new, old)
     )
-    return bool(own) and own == other
+    return bool(new_hashes) and new_hashes == old_hashes
 
 
 def _describe_trade(comparison: Comparison, new: Manifest, old: Manifest) -> str:
     """Say what a version with the weights of the `old` one finds in its place, as far as both were measured."""
     sentences = [f"Version {new.version} has the weights of version {old.version}, with other thresholds."]
-    own = read_quality_of(new)
-    other = read_quality_of(old)
-    if isinstance(own, Assessment) and isinstance(other, Assessment):
-        names = [name for name, counts in own.classes.items() if other.classes.get(name, counts) != counts]
-        names.sort(key=lambda name: own.classes[name].examples)
-        is_binary = len(own.classes) == 2
+    new_results = read_quality_of(new)
+    old_results = read_quality_of(old)
+    if isinstance(new_results, Assessment) and isinstance(old_results, Assessment):
+        names = [
+            name for name, counts in new_results.classes.items() if old_results.classes.get(name, counts) != counts
+        ]
+        names.sort(key=lambda name: new_results.classes[name].examples)
+        is_binary = len(new_results.classes) == 2
         sentences += [
             (
-                f'Of "{name}", it finds {_describe_finds(own.classes[name])}, '
-                f"instead of {_describe_finds(other.classes[name])}."
+                f'Of "{name}", it finds {_describe_finds(new_results.classes[name])}, '
+                f"instead of {_describe_finds(old_results.classes[name])}."
             )
             for name in names[: 1 if is_binary else MAX_NAMED_CLASSES]
         ]

@@ -1,4 +1,11 @@
-"""The verdict on a model of any kind. Commands, reports and the API all use `verdict_of`."""
+"""The verdict on a model of any kind. Commands, reports and the API all use `verdict_of`.
+
+A verdict says in plain sentences how good a model is (ADR 53). It has a *summary* of the results; a *warning* and
+*advice* if something is wrong; *caveats*, which say why the figures may mislead; and *remarks*, which add useful facts.
+`assessments.py` and `detectors.py` write its core, and this module adds what applies to all models.
+
+A published version keeps its results in its manifest's *lineage*, so `verdict_on` needs no data.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import Final
@@ -68,12 +75,17 @@ def verdict_of(
     task: str = "TASK",
     thresholds: Mapping[str, float] | None = None,
 ) -> Verdict | None:
-    """Return the verdict on a model; without `quality`, as far as its metrics show it. None: it was not measured.
+    """Return the verdict on a model, or None if it was not measured.
 
-    `deviation` is that of the noise which sites have added to the metrics.
-    `learner` is the name of the one that has trained it.
-    `task` is named in the advice on what devices or sites have left out.
-    A classifier without `quality` may have `thresholds`.
+    Args:
+        metrics: its test metrics.
+        quality: its results in detail. Without them, the verdict says only what the metrics show.
+        is_federated: whether the advice speaks of rounds, and not of epochs.
+        is_private: whether it was trained with differential privacy.
+        deviation: the standard deviation of the noise that sites have added to the metrics.
+        learner: the name of the learner that has trained it, if any.
+        task: the task's name, for the advice on what devices or sites have left out.
+        thresholds: a classifier's thresholds by class, if there is no `quality` that has them.
     """
     remedy = PRIVATE_REMEDY if is_private else _name_remedy(learner, "rounds" if is_federated else "epochs")
     if isinstance(quality, Assessment):
@@ -137,16 +149,21 @@ def read_quality_of(manifest: Manifest) -> ModelResults | None:
 
 
 def read_published_result(manifest: Manifest, *, is_imported: bool = True) -> PublishedResult:
-    """Return what a later evaluation of a version is compared with.
+    """Return the published result with which a later evaluation of a version is compared.
 
-    Unless its test set `is_imported`, it may be new clients'.
+    `is_imported` is whether that evaluation uses the imported test set. Other examples may come from new clients, so
+    they are compared with the version's result for new clients, if it has one.
     """
-    found = read_quality_of(manifest)
-    if isinstance(found, Assessment) and (new := found.new_clients) is not None and not is_imported:
-        name = name_first_metric(new)
-        if name in new.scores:
-            return PublishedResult(metrics={new.metric: new.scores[name]}, intervals=new.intervals, is_from_folds=True)
-    intervals = found.intervals if isinstance(found, Assessment) else {}
+    results = read_quality_of(manifest)
+    if isinstance(results, Assessment) and (new_clients := results.new_clients) is not None and not is_imported:
+        name = name_first_metric(new_clients)
+        if name in new_clients.scores:
+            return PublishedResult(
+                metrics={new_clients.metric: new_clients.scores[name]},
+                intervals=new_clients.intervals,
+                is_from_folds=True,
+            )
+    intervals = results.intervals if isinstance(results, Assessment) else {}
     return PublishedResult(metrics=manifest.metrics, intervals=intervals, is_private=is_private(manifest))
 
 
@@ -185,13 +202,13 @@ def judge_training(scored: ScoredModel) -> Verdict | None:
 
 
 def find_rare_class(manifest: Manifest) -> str | None:
-    """Return a version's rare class, by its test examples, or else by the thresholds of its task.
+    """Return a version's rare class: by its test examples, or else by the lowest threshold of its task.
 
-    None: its own thresholds have to tell.
+    With None, the caller has to go by the version's own thresholds.
     """
-    found = read_quality_of(manifest)
-    if isinstance(found, Assessment) and found.rare_class is not None:
-        return found.rare_class
+    results = read_quality_of(manifest)
+    if isinstance(results, Assessment) and results.rare_class is not None:
+        return results.rare_class
     return next(iter(manifest.lineage.get(TASK_THRESHOLDS, {})), None)
 
 
@@ -204,7 +221,10 @@ def is_clearly_better(verdict: Verdict, metric: str, other: float, own: float) -
     """Return whether another value of a metric is better than the judged model's `own` by more than chance explains."""
     gain = metric_of(metric).worsening(own, other)
     interval = None if verdict.assessment is None else verdict.assessment.intervals.get(metric)
-    return gain > CLEAR_DIFFERENCE if interval is None else gain > 0 and not interval[0] <= other <= interval[1]
+    if interval is None:
+        return gain > CLEAR_DIFFERENCE
+    low, high = interval
+    return gain > 0 and not low <= other <= high
 
 
 def add_history(
@@ -217,20 +237,25 @@ def add_history(
     has_learner: bool = False,
     is_private: bool = False,
 ) -> Verdict | None:
-    """Add what a run's records show: its weakest client, and a round that was clearly better than the last.
+    """Add remarks from a run's records to a verdict: its weakest client, and a round that was clearly better.
 
-    `history` has the metrics of the rounds from the first to the published one,
-    and `spread` that one's metrics over the clients.
-    `choice` is set if validation examples have chosen the published round.
+    Args:
+        verdict: the verdict on the run's published model.
+        history: the metrics of each round, from the first to the published one.
+        spread: how the published round's metrics vary over the clients.
+        may_keep_best: whether the advice may suggest `--keep best`.
+        choice: is set if validation examples have chosen the published round.
+        has_learner: whether a learner trained the model, whose learning rate is set in the task's file.
+        is_private: whether the run has differential privacy.
     """
     if verdict is None or not history or not history[-1]:
         return verdict
     metric = main_metric(history[-1]) if verdict.assessment is None else verdict.assessment.metric
     remarks = [*verdict.remarks]
-    if (among := spread.get(metric)) is not None and among.clients > 1:
+    if (over_clients := spread.get(metric)) is not None and over_clients.clients > 1:
         remarks.append(
-            f"The weakest of {among.clients:,} clients is {among.worst_client}, "
-            f"with {format_metric(metric, among.worst)}."
+            f"The weakest of {over_clients.clients:,} clients is {over_clients.worst_client}, "
+            f"with {format_metric(metric, over_clients.worst)}."
         )
     if choice is not None:
         return verdict.model_copy(update={"remarks": (*remarks, *describe_choice(choice))})
@@ -238,7 +263,11 @@ def add_history(
         return verdict.model_copy(update={"remarks": tuple(remarks)})
     facts = metric_of(metric)
     last = history[-1][metric]
-    _, number = max((facts.worsening(last, one[metric]), at) for at, one in enumerate(history, 1) if metric in one)
+    _, number = max(
+        (facts.worsening(last, of_round[metric]), round_number)
+        for round_number, of_round in enumerate(history, 1)
+        if metric in of_round
+    )
     best = history[number - 1][metric]
     if is_clearly_better(verdict, metric, best, last):
         remedy = "`--keep best` publishes the best round, and a" if may_keep_best else "A"

@@ -1,4 +1,8 @@
-"""Judge whether an evaluation shows that a version has become worse (ADR 86)."""
+"""Judge whether an evaluation shows that a version has become worse (ADR 86).
+
+Schedules measure the live version on fresh examples from time to time. A result raises an alarm only if it is worse
+than expected by a fixed margin, plus what chance and privacy noise may explain.
+"""
 
 import math
 from typing import Final
@@ -31,7 +35,11 @@ def judge_worsening(
 ) -> tuple[bool, str]:
     """Return whether a result is alarming, and a sentence about it.
 
-    The margin allows for few examples, and for noise in both values.
+    Args:
+        evaluation: the new results.
+        metric: the score that is judged.
+        expected: the value that it should have, if one is known.
+        expected_deviation: the standard deviation of any privacy noise in `expected`.
     """
     value = evaluation.metrics[metric]
     facts = metric_of(metric)
@@ -39,9 +47,9 @@ def judge_worsening(
     deviation = math.hypot(evaluation.metrics_deviation or 0, expected_deviation)
     margin = compute_margin(metric, evaluation.examples, deviation)
     place = PLACES.get(evaluation.tested_by, "in the cloud")
-    said = f"The {name_metric(metric)} is {format_metric(metric, value)} on {evaluation.examples:,} examples {place}"
+    result = f"The {name_metric(metric)} is {format_metric(metric, value)} on {evaluation.examples:,} examples {place}"
     if expected is not None and is_worse(metric, value, expected, margin):
-        return True, f"{said}, clearly worse than the expected {format_metric(metric, expected)}."
+        return True, f"{result}, clearly worse than the expected {format_metric(metric, expected)}."
     # If all examples have one label, the constant answer is perfect, and says nothing about the model.
     perfect = 0 if facts.is_error else 1
     if (
@@ -50,5 +58,7 @@ def judge_worsening(
         and evaluation.verdict.is_poor
         and facts.is_reached(constant, value)
     ):
-        return True, f"{said}, no better than a constant answer's {format_metric(metric, constant)}."
-    return False, f"{said}." if expected is None else f"{said}; {format_metric(metric, expected)} was expected."
+        return True, f"{result}, no better than a constant answer's {format_metric(metric, constant)}."
+    if expected is None:
+        return False, f"{result}."
+    return False, f"{result}; {format_metric(metric, expected)} was expected."

@@ -1,4 +1,9 @@
-"""Make the yardsticks by which schedules judge versions, and carry them from one version to the next (ADR 86)."""
+"""Make the yardsticks by which schedules judge versions, and carry them from one version to the next (ADR 86).
+
+A *yardstick* is what a new version must reach to go live without a person: the metrics, how many examples of each class
+were found, and the amount of training data. Comparing only with the live version would let many small losses add up, so
+`raise_yardstick` keeps the best level that earlier versions have reached.
+"""
 
 from collections.abc import Mapping
 from math import sqrt
@@ -21,11 +26,13 @@ MIN_LASTING_FINDS: Final = 10
 
 def make_yardstick(metrics: Mapping[str, float], results: ModelResults | None, training: TrainingData) -> Yardstick:
     """Return the yardstick of one version."""
-    own = {name: value for name, value in metrics.items() if name not in BASELINES}
+    model_metrics = {name: value for name, value in metrics.items() if name not in BASELINES}
     if results is None:
-        return Yardstick(metrics=own, training=training)
+        return Yardstick(metrics=model_metrics, training=training)
     examples = results.examples if isinstance(results, Assessment) else results.test.pictures
-    return Yardstick(metrics=own, test_examples=examples, classes=count_finds(results.classes), training=training)
+    return Yardstick(
+        metrics=model_metrics, test_examples=examples, classes=count_finds(results.classes), training=training
+    )
 
 
 def count_finds(classes: Mapping[str, ClassCounts | BoxCounts]) -> dict[str, FoundExamples]:
@@ -94,4 +101,5 @@ def _discount_chance(yardstick: Yardstick) -> Yardstick:
 
 
 def _compute_sure_recall(found: FoundExamples) -> float:
+    """Return a class's recall, less what chance may have added on so few examples."""
     return found.recall - 1 / sqrt(found.examples)

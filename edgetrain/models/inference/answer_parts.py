@@ -1,4 +1,8 @@
-"""What a model's output means, for programs other than the predictor: one answer, or one for each of its heads."""
+"""Describe which numbers of a model's output form which answer, for programs other than the predictor.
+
+A model has one answer, or one for each of its *heads*: the named outputs of a model that predicts several things. The
+heads' numbers follow each other in one flat output.
+"""
 
 import math
 from collections.abc import Collection, Sequence
@@ -19,8 +23,17 @@ VALUES: Final = "values"
 
 @dataclass(frozen=True)
 class AnswerPart:
-    """The answer in `count` numbers of an example's flattened output, from `first` on.
-    A head's `prefix` is its name and `_`.
+    """One answer within an example's flattened output.
+
+    Attributes:
+        prefix: begins the names of its outputs: a head's name with `_`, or "" for a model without heads.
+        kind: the kind of task, such as "classification".
+        labels: the names of its classes or predicted numbers.
+        steps: the axes before the labels if each step of a sequence has an answer; otherwise empty.
+        thresholds: the version's decision threshold for each class, if it has any.
+        first: the position of its first number in the output.
+        count: how many numbers it has.
+        are_logits: whether these still need a softmax or a sigmoid.
     """
 
     prefix: str
@@ -34,7 +47,7 @@ class AnswerPart:
 
     @property
     def contents(self) -> tuple[str, ...]:
-        """What it consists of, in this order."""
+        """The names of the arrays that the answer consists of, in their order."""
         return {"regression": (VALUES,), "multilabel": (PROBABILITIES,)}.get(self.kind, (CLASSES, PROBABILITIES))
 
     @property
@@ -49,8 +62,12 @@ def list_answer_parts(spec: TaskSpec, model: FrozenModel) -> list[AnswerPart]:
     parts = []
     for head, place in locate_heads(spec.heads):
         # Heads of different kinds are trained as one row of numbers.
-        are_logits = not head.are_probabilities if spec.kind == "regression" else output == LOGITS
-        are_logits = are_logits and head.kind != "regression"
+        if head.kind == "regression":
+            are_logits = False
+        elif spec.kind == "regression":
+            are_logits = not head.are_probabilities
+        else:
+            are_logits = output == LOGITS
         prefix = f"{head.name}_"
         parts.append(AnswerPart(prefix, head.kind, head.labels, head.steps, None, place.start, head.size, are_logits))
     if parts:

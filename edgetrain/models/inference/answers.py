@@ -1,4 +1,8 @@
-"""A model's answers, and their form in JSON."""
+"""A model's answers, and their form in JSON.
+
+`convert_outputs` turns a model's raw outputs into probabilities or predicted numbers. `Answers` holds these for a
+batch, decides the classes, and writes the reply of `POST /predictions`. `parse_answers` reads such a reply.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -32,10 +36,17 @@ PROBABILITY_DECIMALS: Final = 7
 class Answers:
     """The answers for some instances, in their order.
 
-    `values` are probabilities or predicted numbers, [instances, *steps, labels]. A detector has `detections` instead,
-    and the best score of each class as its `values`. `lines` are the rows' numbers in their file, if they came
-    from one. Windows have their `spans`, and of several recordings the position of their own in `instances`. The last
-    `notes` describe the `outliers`. `counts` are the histograms of the input and the answers, if they were asked for.
+    Attributes:
+        interface: describes the version that answered.
+        values: probabilities or predicted numbers, [instances, *steps, labels]. For a detector, the best score of each
+            class.
+        detections: a detector's objects in each image.
+        notes: sentences for the caller. Those about reading the input come first, and those about `outliers` last.
+        lines: each row's line in its file, if the rows came from one.
+        spans: where each window lies in its recording.
+        instances: for each window, the position of its recording, if there were several.
+        outliers: the inputs that are far outside the training data.
+        counts: the histograms of the input and the answers, if they were asked for.
     """
 
     interface: ModelInterface
@@ -67,51 +78,58 @@ class Answers:
         return decide_classes(self.values, self.interface.thresholds)
 
     def choose_classes(self) -> list[Any]:
-        """Return the predicted class of each instance, nested as its steps are;
-        None where the model heard only silence.
-        """
+        """Return the name of each instance's predicted class, nested by step; None if the model heard only silence."""
         chosen = np.array(self.labels, object)[self.decide()]
         chosen[self.find_silence()] = None
         return [*chosen.tolist()]
 
     def find_silence(self) -> npt.NDArray[np.bool_]:
-        """Return for each instance and step whether the model heard only silence."""
+        """Return for each instance and step whether the model heard only silence.
+
+        Silence shows as the same probability for every class.
+        """
         if len(self.labels) > 1 and find_served_kind(self.interface).has_silence:
             return np.asarray(np.ptp(self.values.round(PROBABILITY_DECIMALS), axis=-1) == 0)
         return np.zeros(self.values.shape[:-1], bool)
 
     def split_heads(self) -> dict[str, "Answers"]:
         """Return the probabilities or numbers of each head by its name, as if it were a model of its own."""
-        found = {}
+        heads = {}
         for head, values in split_head_values(self.interface.heads or (), self.interface.kind, self.values):
-            own = {"kind": head.kind, "labels": head.labels, "steps": head.steps, "heads": None}
-            found[head.name] = Answers(self.interface.model_copy(update=own), values)
-        return found
+            head_fields = {"kind": head.kind, "labels": head.labels, "steps": head.steps, "heads": None}
+            heads[head.name] = Answers(self.interface.model_copy(update=head_fields), values)
+        return heads
 
     def to_documents(self) -> list[dict[str, Any]]:
         """Return each instance's answer as a JSON object in the form of `InstancePrediction`."""
         documents = self._format_answers()
         for name, answers in self.split_heads().items():
-            for document, own in zip(documents, answers.to_documents(), strict=True):
-                document.setdefault("heads", {})[name] = own
+            for document, head_document in zip(documents, answers.to_documents(), strict=True):
+                document.setdefault("heads", {})[name] = head_document
         if self.spans:
-            documents = [name_times(span) | one for span, one in zip(self.spans, documents, strict=True)]
+            documents = [name_times(span) | answer for span, answer in zip(self.spans, documents, strict=True)]
         if self.instances:
-            documents = [{"instance": at, **one} for at, one in zip(self.instances, documents, strict=True)]
+            documents = [
+                {"instance": position, **answer} for position, answer in zip(self.instances, documents, strict=True)
+            ]
         return documents
 
     def _format_answers(self) -> list[dict[str, Any]]:
         labels = self.labels
         kind = self.interface.kind
         if self.detections is not None:
-            return [{"objects": [_format_detection(labels, one) for one in found]} for found in self.detections]
+            return [
+                {"objects": [_format_detection(labels, detection) for detection in detections]}
+                for detections in self.detections
+            ]
         if kind == "regression":
+            # Going through text gives the shortest decimal of each float32: 0.1, and not 0.10000000149011612.
             shortest = self.values.astype(np.float32).astype(str).astype(np.float64)
             return [{"values": dict(zip(labels, row, strict=True))} for row in np.moveaxis(shortest, -1, 1).tolist()]
         by_label = np.moveaxis(self.values.round(PROBABILITY_DECIMALS), -1, 1).tolist()
         if kind == "multilabel":
             field = "labels"
-            chosen = [[labels[at] for at in np.flatnonzero(row >= MULTILABEL_THRESHOLD)] for row in self.values]
+            chosen = [[labels[index] for index in np.flatnonzero(row >= MULTILABEL_THRESHOLD)] for row in self.values]
         else:
             field = "steps" if self.interface.steps else "label"
             chosen = self.choose_classes()
@@ -122,11 +140,12 @@ class Answers:
 
     def reply(self) -> dict[str, Any]:
         """Return the body of the HTTP response, as a JSON object in the form of `PredictionsReply`."""
-        return {
-            "predictions": self.to_documents(),
-            **({} if self.lines is None else {"lines": [*self.lines]}),
-            **({"notes": [*self.notes]} if self.notes else {}),
-        }
+        body: dict[str, Any] = {"predictions": self.to_documents()}
+        if self.lines is not None:
+            body["lines"] = [*self.lines]
+        if self.notes:
+            body["notes"] = [*self.notes]
+        return body
 
 
 def join_answers(batches: Sequence[Answers]) -> Answers:
@@ -135,21 +154,28 @@ def join_answers(batches: Sequence[Answers]) -> Answers:
         return batches[0]
     return Answers(
         batches[0].interface,
-        np.concatenate([one.values for one in batches]),
-        notes=tuple(dict.fromkeys(note for one in batches for note in one.reading_notes)),
-        spans=tuple(span for one in batches for span in one.spans),
-        instances=tuple(at for one in batches for at in one.instances),
-        counts=reduce(add_counts, (one.counts for one in batches if one.counts), None),
-    ).note_outliers(join_outliers(found for one in batches for found in one.outliers))
+        np.concatenate([batch.values for batch in batches]),
+        notes=tuple(dict.fromkeys(note for batch in batches for note in batch.reading_notes)),
+        spans=tuple(span for batch in batches for span in batch.spans),
+        instances=tuple(position for batch in batches for position in batch.instances),
+        counts=reduce(add_counts, (batch.counts for batch in batches if batch.counts), None),
+    ).note_outliers(join_outliers(outliers for batch in batches for outliers in batch.outliers))
 
 
 def collect_detections(
     interface: ModelInterface, found: Sequence[Sequence[Detection]], min_score: float = 0, most: int | None = None
 ) -> Answers:
-    """Return a detector's answers: of each image's objects, which are sorted by score,
-    at `most` those that reach `min_score`.
+    """Return a detector's answers.
+
+    Args:
+        interface: describes the detector.
+        found: the objects in each image, sorted by falling score.
+        min_score: objects with a lower score are dropped.
+        most: how many objects of an image are kept at most; None keeps all.
     """
-    kept = tuple(tuple(one for one in own[:most] if one.score >= min_score) for own in found)
+    kept = tuple(
+        tuple(detection for detection in detections[:most] if detection.score >= min_score) for detections in found
+    )
     return Answers(interface, compute_best_scores(kept, len(interface.labels)), kept)
 
 
@@ -165,8 +191,9 @@ def convert_outputs(interface: ModelInterface, raw: npt.NDArray[Any], *, are_pro
 
 
 def split_head_values(heads: Sequence[Head], kind: Kind | None, values: Float64) -> Iterator[tuple[Head, Float64]]:
-    """Yield each head with its probabilities or numbers, [instances, *steps, labels],
-    from the `values` of a task of this kind.
+    """Yield each head with its probabilities or numbers, [instances, *steps, labels].
+
+    `values` has the numbers of all heads in one row for each instance, and `kind` is that of the whole task.
     """
     for head, place in locate_heads(heads):
         outputs = values[:, place].reshape(len(values), *head.steps, -1)
@@ -195,16 +222,18 @@ def parse_answers(
 
 
 def logits_to_probabilities(kind: Kind, logits: npt.NDArray[Any]) -> Float64:
-    """Apply a sigmoid for a multilabel task, and otherwise a softmax,
-    for which a single logit z counts as the pair (0, z).
+    """Apply a sigmoid for a multilabel task, and otherwise a softmax, in float64.
+
+    A classifier's single logit z counts as the pair (0, z). Both functions are written so that no large logit
+    overflows.
     """
     wide = logits.astype(np.float64)
     if kind == "multilabel":
         return np.asarray(np.exp(-np.logaddexp(0, -wide)))
     if wide.shape[-1] == 1:
         wide = np.concatenate([np.zeros_like(wide), wide], -1)
-    shares = np.exp(wide - wide.max(-1, keepdims=True))
-    return np.asarray(shares / shares.sum(-1, keepdims=True))
+    exponentials = np.exp(wide - wide.max(-1, keepdims=True))
+    return np.asarray(exponentials / exponentials.sum(-1, keepdims=True))
 
 
 def complete_probabilities(kind: Kind, given: npt.NDArray[Any]) -> Float64:

@@ -1,4 +1,9 @@
-"""Count a version's input and answers in histograms, and find input that is far outside its training data (ADR 84)."""
+"""Count a version's input and answers in histograms, and find input that is far outside its training data (ADR 84).
+
+`quantities.py` reduces each example to a few numbers, such as the value of a column or the confidence of the answer.
+Here, `HistogramCounter` counts these numbers, and `Monitor` also compares them with the version's *reference*: the
+histograms of its test examples. `outliers.py` has the bounds for that comparison, which are called *fences*.
+"""
 
 from collections.abc import Callable, Iterable, Sequence
 from itertools import accumulate
@@ -28,7 +33,11 @@ OTHER: Final = "(other)"
 
 
 class HistogramCounter:
-    """Counts as many quantities as the limits allow, in their order. `left_out` has the names of the others."""
+    """Counts quantities in histograms: as many as fit into the limits on a report, in their order.
+
+    The bins and categories of all histograms are numbered in one row of *cells*, so that one `bincount` counts them
+    all. `left_out` has the names of the quantities for which there was no room.
+    """
 
     def __init__(self, quantities: Sequence[Quantity]) -> None:
         self.left_out: list[str] = []
@@ -38,51 +47,60 @@ class HistogramCounter:
         self._cells: list[tuple[int, str, int | str]] = []
         room = limits.MAX_COUNTS_BYTES
         starts = list[int]()
-        for (subject, name), at in {one.key: at for at, one in enumerate(quantities)}.items():
-            one = quantities[at]
-            names = _name_categories(quantities[at].categories)
+        # Long names are shortened, so two quantities may have the same key. They get only one histogram.
+        for (subject, name), index in {quantity.key: index for index, quantity in enumerate(quantities)}.items():
+            quantity = quantities[index]
+            names = _name_categories(quantity.categories)
             size = FIELD_BYTES + len(name.encode()) + (sum(map(_count_bytes, {*names})) or BINS_BYTES)
             if size > room or len(starts) == limits.MAX_HISTOGRAMS:
                 self.left_out.append(name)
                 continue
             room -= size
             starts.append(len(self._cells))
-            self._places.append(at)
+            self._places.append(index)
             self._fields.append({"subject": subject, "name": name})
             if names:
                 self._cells += [(len(starts) - 1, "categories", category) for category in names]
             else:
-                self._fields[-1] |= {"centre": one.centre, "scale": one.scale}
+                self._fields[-1] |= {"centre": quantity.centre, "scale": quantity.scale}
                 self._cells += [(len(starts) - 1, "bins", key) for key in range(-limits.MAX_BIN, limits.MAX_BIN + 1)]
-        kept = [quantities[at] for at in self._places]
-        self._stepping = [at for at, one in enumerate(kept) if one.subject in INPUT_SUBJECTS and not one.categories]
-        self._stepping_places = [self._places[at] for at in self._stepping]
+        kept = [quantities[index] for index in self._places]
+        # Only the numbers of the input have steps: statistics of their changes from one example to the next.
+        self._stepping = [
+            index
+            for index, quantity in enumerate(kept)
+            if quantity.subject in INPUT_SUBJECTS and not quantity.categories
+        ]
+        self._stepping_places = [self._places[index] for index in self._stepping]
         self._starts = np.array(starts, int)
-        self._sizes = np.array([len(one.categories) for one in kept])
-        self._centres = np.array([one.centre for one in kept])
-        self._scales = np.array([one.scale or 1 for one in kept])
+        self._sizes = np.array([len(quantity.categories) for quantity in kept])
+        self._centres = np.array([quantity.centre for quantity in kept])
+        self._scales = np.array([quantity.scale or 1 for quantity in kept])
 
     def count(self, values: Array, series: Array | None = None) -> Counts:
-        """Return the histograms of values [examples, quantities].
+        """Return the histograms of `values` [examples, quantities].
 
-        With `series`, which has the same values after any example before them, the input's numbers get their steps.
+        `series` has the same rows, after the last row of the previous call if there was one. With it, the histograms of
+        the input's numbers also get their `Steps`.
         """
-        step = max(PIECE_NUMBERS // values.shape[1], 1)
+        rows_at_once = max(PIECE_NUMBERS // values.shape[1], 1)
         totals = np.zeros(len(self._cells), int)
-        for begin in range(0, len(values), step):
-            cells = self._find_cells(values[begin : begin + step, self._places].astype(float))
+        for begin in range(0, len(values), rows_at_once):
+            cells = self._find_cells(values[begin : begin + rows_at_once, self._places].astype(float))
             totals += np.bincount(cells.ravel(), minlength=len(totals))
         histograms = [{**fields, "bins": {}, "categories": {}} for fields in self._fields]
         filled = np.flatnonzero(totals > 0)
         for cell, total in zip(filled.tolist(), totals[filled].tolist(), strict=True):
-            at, field, key = self._cells[cell]
-            histograms[at][field][key] = histograms[at][field].get(key, 0) + total
+            index, field, key = self._cells[cell]
+            histograms[index][field][key] = histograms[index][field].get(key, 0) + total
         if series is not None:
-            for at, steps in zip(self._stepping, _measure_steps(series[:, self._stepping_places]), strict=True):
-                histograms[at]["steps"] = steps
+            for index, steps in zip(self._stepping, _measure_steps(series[:, self._stepping_places]), strict=True):
+                histograms[index]["steps"] = steps
         return Counts.model_validate({"answers": len(values), "histograms": histograms})
 
     def _find_cells(self, values: Array) -> Array:
+        """Return the cell of each value: its bin, or its category. An unknown category goes into the last one."""
+        # asinh makes the bins equally wide near the centre, and logarithmic far from it.
         bins = np.rint(RESOLUTION * np.arcsinh((values - self._centres) / self._scales))
         is_known = (values >= 0) & (values < self._sizes) & (values == np.rint(values))
         categories = np.where(is_known, values, self._sizes)
@@ -91,27 +109,29 @@ class HistogramCounter:
 
 
 class Monitor:
-    """Compares a version's input with its training data, and counts.
-    Its methods take the values that its `meter` has measured.
+    """Compares a version's input with its training data, and counts its input and answers.
+
+    Its methods take the values [examples, quantities] that its `meter` has measured.
     """
 
     def __init__(self, interface: ModelInterface, columns: Columns | None, reference: Reference | None) -> None:
         self.meter = InputMeter(interface, columns)
         histograms = reference.counts.histograms if reference else ()
         ranges = compute_ranges(reference.counts) if reference else {}
-        self._grids = {(one.subject, one.name): one for one in histograms if one.bins}
+        self._grids = {(grid.subject, grid.name): grid for grid in histograms if grid.bins}
         self._inputs = self._apply_grids(self.meter.quantities)
         is_log = interface.takes == LOGS.takes
         build = build_log_fence if is_log else build_fence
         # Magnitudes come last. A sensor's calibration shifts them too much for a comparison of histograms.
         self._counted = [one for one in self._inputs if not (is_log and one.name.startswith(MAGNITUDE_OF))]
-        # Of a column that a reference lacks, nothing is known: the task's scale may be that of a sample.
-        self._fences = [
-            build(one.name, one.centre, one.scale, ranges.get(shorten_name(one.name)))
-            if one.has_range and (reference is None or shorten_name(one.name) in ranges)
-            else Fence()
-            for one in self._inputs
-        ]
+        self._fences: list[Fence] = []
+        for quantity in self._inputs:
+            known_range = ranges.get(shorten_name(quantity.name))
+            # Nothing is known about a column that a reference lacks: the task's scale may be that of a sample.
+            if quantity.has_range and (reference is None or known_range is not None):
+                self._fences.append(build(quantity.name, quantity.centre, quantity.scale, known_range))
+            else:
+                self._fences.append(Fence())
         self._lows, self._highs = (np.array([fence[side] for fence in self._fences]) for side in (0, 1))
         self._may_be_flag = np.array([*map(_may_be_flag, self._inputs)], bool)
         #: Whether any input can get a note.
@@ -129,6 +149,7 @@ class Monitor:
         is_far = (values < self._lows) | (values > self._highs)
         if not is_far.any():
             return ()
+        # The rare value of a yes/no column is many standard deviations from its mean, but is not an outlier.
         is_far &= ~(self._may_be_flag & ((values == 0) | (values == 1)))
         return tuple(
             Outliers(one.name, fence.remark, name_row(int(rows.argmax())), int(rows.sum()))
@@ -197,16 +218,25 @@ def _measure_steps(series: Array) -> list[dict[str, float]]:
 
 
 def _may_be_flag(quantity: Quantity) -> bool:
-    """Return whether a deviation is at least half that of zeros and ones with this mean. Both may have noise."""
+    """Return whether a column may have only zeros and ones, judged by its mean and standard deviation.
+
+    Such a column has the variance `mean * (1 - mean)`. Half the deviation is enough, because both figures may have
+    noise.
+    """
     mean = quantity.centre
     return 0 <= mean <= 1 and 4 * (quantity.scale or 0) ** 2 >= mean * (1 - mean)
 
 
 def _name_categories(categories: Sequence[str]) -> list[str]:
-    """Return the name under which each category is counted, and last that of any other value; none for a number."""
+    """Return the name under which each category is counted, followed by the name for unknown values.
+
+    A number has no categories, and gets an empty list.
+    """
     names = [*map(shorten_name, categories)]
+    if not names:
+        return []
     sizes = zip(names, accumulate(map(_count_bytes, names)), strict=True)
-    return names and [*(name if size <= MAX_CATEGORIES_BYTES else OTHER for name, size in sizes), UNKNOWN]
+    return [*(name if size <= MAX_CATEGORIES_BYTES else OTHER for name, size in sizes), UNKNOWN]
 
 
 def _count_bytes(category: str) -> int:

@@ -1,5 +1,6 @@
 """Describe a version's interface: the input that it takes, and the form of its answers.
 
+The API shows the interface to callers, and the predictor checks their input against it.
 This module does not import NumPy.
 """
 
@@ -58,6 +59,8 @@ def describe_interface(spec: TaskSpec | DetectorSpec) -> ModelInterface:
         ink=_find_ink_levels(spec) if kind is ARRAYS else None,
         input=None if declared is None else declared.to_json(),
         example={entry["name"]: _make_example_value(entry) for entry in entries} or settings.make_example(),
+        # A request is bounded by its rows, by the size of its input, by the size of its reply, and by the inputs that
+        # its texts become.
         most_instances=min(
             limits.PREDICTION_ROWS,
             max(settings.count_most_examples(spec.x.shape), 1),
@@ -108,9 +111,9 @@ def _find_ink_levels(spec: TaskSpec) -> tuple[float, float] | None:
     Other tasks get None: their characters have margins.
     """
     known = spec.preprocessing
-    return (
-        (known["background"], known["ink"]) if spec.task == "digits" and {"background", "ink"} <= known.keys() else None
-    )
+    if spec.task == "digits" and {"background", "ink"} <= known.keys():
+        return known["background"], known["ink"]
+    return None
 
 
 def _describe_detector(spec: TaskSpec | DetectorSpec, shape: tuple[int, ...]) -> ModelInterface:
@@ -168,6 +171,7 @@ def _count_answers_per_reply(
 
 def _count_answer_bytes(labels: Sequence[str], steps: Sequence[int]) -> int:
     """Return the most bytes of one answer in JSON."""
-    names = [len(json.dumps(label)) + 2 for label in labels]
-    step = NUMBER_BYTES * len(names) + (max(names, default=0) if steps else sum(names))
-    return FIELD_BYTES + sum(names) + math.prod(steps) * step
+    name_bytes = [len(json.dumps(label)) + 2 for label in labels]
+    # A step has a number for each label, and names what was chosen: one class, or without steps up to all labels.
+    step_bytes = NUMBER_BYTES * len(name_bytes) + (max(name_bytes, default=0) if steps else sum(name_bytes))
+    return FIELD_BYTES + sum(name_bytes) + math.prod(steps) * step_bytes

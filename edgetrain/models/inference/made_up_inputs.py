@@ -1,6 +1,7 @@
 """Make a version's `self_test.json` from a made-up input.
 
-This needs only the model, not the predictor's input readers.
+The file has an input and the model's answer to it. Every machine that loads the version must get the same answer,
+within a tolerance (`self_test.py`). Making it needs only the model, not the predictor's input readers.
 """
 
 import math
@@ -70,10 +71,13 @@ def encode_self_test(found: tuple[Array, Array], output: str, size: int, share: 
 def find_finite_answer(
     model: FrozenModel | OnnxModel, output: str, bounds: Sequence[float] | None
 ) -> tuple[Array, Array] | None:
-    """Try made-up inputs within `bounds` (low, high); return the first for which `output` is finite,
-    with that output, or None.
+    """Return a made-up input for which the model's `output` is finite, and that output; None if none is found.
+
+    The input has `MAX_TEST_NUMBERS` numbers within `bounds` (low, high), which are repeated to fill an example. Numbers
+    that span the bounds are tried first, then fractions of 1, ones, and zeros.
     """
     low, high = bounds or (-math.inf, math.inf)
+    # Multiplying modulo a prime shuffles the numbers, without a random generator.
     fractions = (np.arange(MAX_TEST_NUMBERS) * 97 % MAX_TEST_NUMBERS + 1) / 256
     spread = [low + (high - low) * fractions] if high - low <= MAX_RANGE_WIDTH else []
     for made_up in (*spread, fractions, np.ones(MAX_TEST_NUMBERS), np.zeros(MAX_TEST_NUMBERS)):

@@ -1,4 +1,8 @@
-"""Detect objects with the `model.onnx` of a trainer's version."""
+"""Detect objects with the `model.onnx` of a trainer's version.
+
+A trainer is a user's own training code, for example in PyTorch. The graph that it exports may have any of the output
+formats in `models/detection/output_formats.py`, which are all read into the same candidate boxes.
+"""
 
 from pathlib import Path
 
@@ -68,8 +72,7 @@ class OnnxDetector(OnnxModel):
         return select_detections(self.find_candidates(rgb), threshold, max_detections or limits.MAX_DETECTIONS)
 
     def find_candidates(self, example: Array) -> Candidates:
-        """Return all boxes that the graph outputs for an example,
-        before the score threshold and our non-maximum suppression.
+        """Return all boxes that the graph outputs, before the score threshold and our non-maximum suppression.
 
         Raises:
             ProgramInvalid: the graph fails, or its outputs do not fit their format or the labels.

@@ -1,4 +1,8 @@
-"""Run the `model.onnx` of a trainer's version under ONNX Runtime, on one example at a time."""
+"""Run the `model.onnx` of a trainer's version under ONNX Runtime, on one example at a time.
+
+A trainer is a user's own training code, for example in PyTorch. Its versions have no `model.tflite`, so the predictor
+uses `OnnxModel` in place of `FrozenModel`. Users export the graph themselves, so its input and output are checked here.
+"""
 
 import re
 from collections.abc import Sequence
@@ -133,38 +137,41 @@ class OnnxModel:
             levels = (0, 1) if self._type.kind == "b" else (np.iinfo(self._type).min, np.iinfo(self._type).max)
             low = max(levels[0], 1 - MAX_EXACT_INTEGER)
             high = min(levels[1], MAX_EXACT_INTEGER - 1)
-            if (wrong := (example != np.rint(example)) | (example < low) | (example > high)).any():
-                at = int(wrong.argmax())
+            if (is_wrong := (example != np.rint(example)) | (example < low) | (example > high)).any():
+                position = int(is_wrong.argmax())
                 raise DataInvalid(
-                    f"number {at} is {example.flat[at]:g}: expected a whole number from {low:,} to {high:,}"
+                    f"number {position} is {example.flat[position]:g}: expected a whole number from {low:,} to {high:,}"
                 )
         with np.errstate(over="ignore"):  # the answer is then not finite
             return example.astype(self._type, copy=False)
 
 
 def _find_example_shape(sides: list[int | str | None], wanted: tuple[int, ...] | None) -> tuple[int, ...]:
-    """Return the shape of an example for a graph with the input shape `sides`,
-    checked against `wanted` if that is given.
+    """Return the shape of an example for a graph, or raise `ProgramInvalid` if the graph does not fit.
 
-    In `sides`, a dynamic axis is a name or None.
+    Args:
+        sides: the shape of the graph's input, with the batch first. A dynamic axis is a name or None.
+        wanted: the shape of the task's examples, if it is known.
     """
     takes = f"{keys.ONNX_FILE} takes {sides}"
-    own = sides[1:]
+    example_sides = sides[1:]
     if not sides or (isinstance(sides[0], int) and sides[0] != 1):
         raise ProgramInvalid(
             f"{takes}: expected a batch of one or of any size as first axis; export it with one example"
         )
-    fixed = tuple(side for side in own if isinstance(side, int))
+    fixed = tuple(side for side in example_sides if isinstance(side, int))
     if wanted is None:
-        if len(fixed) != len(own):
+        if len(fixed) != len(example_sides):
             raise ProgramInvalid(f"{takes}: expected a fixed length of each axis but the first; pad the examples")
         return fixed
-    if len(own) == len(wanted) and all(
-        side == size or not isinstance(side, int) for side, size in zip(own, wanted, strict=True)
+    if len(example_sides) == len(wanted) and all(
+        side == size or not isinstance(side, int) for side, size in zip(example_sides, wanted, strict=True)
     ):
         return wanted
     # Axes of length 1 do not change the order of the numbers.
-    if len(fixed) == len(own) and [side for side in fixed if side != 1] == [side for side in wanted if side != 1]:
+    if len(fixed) == len(example_sides) and [side for side in fixed if side != 1] == [
+        side for side in wanted if side != 1
+    ]:
         return fixed
     raise ProgramInvalid(
         f"{takes}: expected a batch of examples {[*wanted]}, as train gets them; "

@@ -1,4 +1,10 @@
-"""Notes on input that is far outside the training data. web/src/prediction/outliers.ts has the same rule and words."""
+"""Find bounds for a model's plausible input, and write notes on input that is far outside them.
+
+Each number of the input gets a *fence*: a lower and an upper bound, from its mean, its standard deviation and its range
+in the version's reference (the histograms of its test examples). `counting.Monitor` applies the fences.
+
+web/src/prediction/outliers.ts has the same rule and words.
+"""
 
 import math
 from collections.abc import Iterable, Sequence
@@ -52,18 +58,18 @@ class Outliers(NamedTuple):
 def compute_ranges(counts: Counts) -> dict[str, tuple[float, float]]:
     """Return the range of each number of the input, by its histogram's name.
 
-    The counts have no small groups, so it shows no extreme.
+    The histograms have no small groups, and the ranges are rounded, so a range reveals no single example's value.
     """
     ranges = {}
-    for one in counts.histograms:
-        if one.subject not in INPUT_SUBJECTS:
+    for histogram in counts.histograms:
+        if histogram.subject not in INPUT_SUBJECTS:
             continue
-        if one.bins and one.scale is None:  # a constant
-            ranges[one.name] = round_outwards(one.centre, one.centre)
-        elif one.bins:
-            ranges[one.name] = round_outwards(*compute_span(one))
-        elif one.categories.keys() <= {*FLAGS, UNKNOWN, RARE}:
-            ranges[one.name] = (0.0, 1.0)
+        if histogram.bins and histogram.scale is None:  # a constant
+            ranges[histogram.name] = round_outwards(histogram.centre, histogram.centre)
+        elif histogram.bins:
+            ranges[histogram.name] = round_outwards(*compute_span(histogram))
+        elif histogram.categories.keys() <= {*FLAGS, UNKNOWN, RARE}:
+            ranges[histogram.name] = (0.0, 1.0)
     return ranges
 
 
@@ -80,7 +86,15 @@ def build_fence(
 ) -> Fence:
     """Return the bounds of a number's plausible values.
 
-    `known` is its range in the version's reference. In the remark, the `advice` follows that range.
+    An outlier must be both many standard deviations from the mean and well outside the known range. Deviations alone
+    would flag a long tail, and the range alone would flag ordinary values after a small test set.
+
+    Args:
+        name: the column or summary, for the note.
+        mean: its mean.
+        deviation: its standard deviation, if known.
+        known: its range in the version's reference, if known.
+        advice: words that follow the known range in the note.
     """
     remark = f"{shortened(name)} is far outside"
     if known is not None:
@@ -116,6 +130,7 @@ def build_log_fence(name: str, mean: float, deviation: float | None, known: tupl
     if not name.startswith(MEAN_OF) or abs(mean) <= (deviation or 0):
         return build_fence(name, mean, deviation, known)
     fence = build_fence(name, mean, deviation, known, "; check the unit and the sign")
+    # The mean is clearly on one side of zero, so a value well on the other side suggests a flipped sign.
     if mean > 0:
         return Fence(max(fence.low, min(low, -mean / 2)), fence.high, fence.remark)
     return Fence(fence.low, min(fence.high, max(high, -mean / 2)), fence.remark)
@@ -131,9 +146,9 @@ def round_outwards(low: float, high: float) -> tuple[float, float]:
 def join_outliers(found: Iterable[Outliers]) -> tuple[Outliers, ...]:
     """Add up the outliers of an input's batches, by name."""
     joined: dict[str, Outliers] = {}
-    for one in found:
-        earlier = joined.get(one.name)
-        joined[one.name] = one if earlier is None else earlier._replace(rows=earlier.rows + one.rows)
+    for outliers in found:
+        earlier = joined.get(outliers.name)
+        joined[outliers.name] = outliers if earlier is None else earlier._replace(rows=earlier.rows + outliers.rows)
     return tuple(joined.values())
 
 

@@ -1,4 +1,12 @@
-"""The predictor: a published version that answers raw input, which it encodes as its training did."""
+"""The predictor: a published version that answers raw input, which it encodes as its training did.
+
+Endpoints, devices and `edgetrain predict` all use this class. A prediction has four steps:
+
+1. The `encoder` of the model's kind of input turns rows, images or recordings into batches of examples.
+2. The model runs: `model.tflite` under LiteRT, or `model.onnx` if the task has its own trainer.
+3. Its raw outputs become probabilities, numbers or detections (`answers.py`).
+4. The `monitor` notes input that is far outside the training data, and counts histograms if asked to.
+"""
 
 import math
 from collections.abc import Iterator
@@ -49,11 +57,15 @@ class Predictor:
     def __init__(
         self, folder: Path, threads: int = 1, delegate: str | None = None, *, in_batches: bool = False
     ) -> None:
-        """Load `model.tflite`, with `detector.json` if the folder has it, or else with `task.json`;
-        for a trainer, `model.onnx`.
+        """Load a version.
 
-        `delegate` is a LiteRT delegate that runs `model.tflite` on an accelerator.
-        With `in_batches`, a table's model answers many rows at once, for which the folder has to stay.
+        Args:
+            folder: has `model.tflite` with `detector.json` or `task.json`; for a trainer's version, `model.onnx` with
+                `onnx.json` and `task.json`.
+            threads: how many threads the model may use.
+            delegate: a LiteRT delegate that runs `model.tflite` on an accelerator.
+            in_batches: whether a table's model answers many rows at once. The folder must then exist for as long as the
+                predictor is used.
 
         Raises:
             ProgramInvalid: a file is missing or invalid; the message names it.
@@ -113,10 +125,13 @@ class Predictor:
     ) -> Answers:
         """Return the answers for a table's rows, an array of examples, images, or the windows of recordings.
 
-        `min_score` and `max_detections` override a detector's defaults.
-        `words` spells a table-reading option in error messages.
-        With `count`, the answers have their `counts`.
-        A detector's are those at its own threshold, whatever the caller has chosen.
+        Args:
+            inputs: the raw input, as the functions in `reading.py` return it.
+            min_score: overrides a detector's score threshold.
+            max_detections: overrides how many objects a detector reports for an image.
+            words: spells the name of a table-reading option in error messages.
+            count: whether the answers get their `counts`, the histograms for monitoring. A detector's are counted at
+                its own threshold, whatever the caller has chosen.
 
         Raises:
             InputInvalid: the model does not take such input, or an instance is invalid.
@@ -148,7 +163,7 @@ class Predictor:
 
     @cached_property
     def monitor(self) -> Monitor:
-        """What finds outliers in the model's input, and counts."""
+        """The monitor that finds outliers in the model's input, and counts its histograms."""
         return Monitor(self.interface, self.form.columns if self.form else None, self.reference)
 
     def answer_examples(
@@ -164,23 +179,23 @@ class Predictor:
         detector = self.detector
         if not (count or monitor.has_fences):
             return self._run_model(examples, min_score, max_detections)
-        x = MeasuredExamples(monitor.meter, examples.x)
+        measured = MeasuredExamples(monitor.meter, examples.x)
         if not isinstance(examples.x, np.ndarray):  # they are measured while the model has them decoded
-            examples = replace(examples, x=x)
+            examples = replace(examples, x=measured)
         if detector is None or not count or (min_score, max_detections) == (None, None):
-            answers = usual = self._run_model(examples, min_score, max_detections)
+            answers = counted_answers = self._run_model(examples, min_score, max_detections)
         else:  # a box never suppresses one with a higher score, so one search serves both thresholds
-            wanted = detector.min_score if min_score is None else min_score
-            most = max_detections and max(max_detections, limits.MAX_DETECTIONS)
-            found = self._run_model(examples, min(wanted, detector.min_score), most).detections or ()
-            answers = collect_detections(self.interface, found, wanted, max_detections)
-            usual = collect_detections(self.interface, found, detector.min_score)
-        values = x.collect_values()
+            callers_score = detector.min_score if min_score is None else min_score
+            most = max(max_detections, limits.MAX_DETECTIONS) if max_detections else max_detections
+            found = self._run_model(examples, min(callers_score, detector.min_score), most).detections or ()
+            answers = collect_detections(self.interface, found, callers_score, max_detections)
+            counted_answers = collect_detections(self.interface, found, detector.min_score)
+        values = measured.collect_values()
         if outliers := monitor.find_outliers(values, examples.name_row):
             answers = answers.note_outliers(outliers)
         if not count:
             return answers
-        return replace(answers, counts=monitor.count(values, monitor.meter.remove_level(usual, examples.x)))
+        return replace(answers, counts=monitor.count(values, monitor.meter.remove_level(counted_answers, examples.x)))
 
     def _run_model(self, examples: EncodedInputs, min_score: float | None, max_detections: int | None) -> Answers:
         if self.detector is None:
@@ -199,6 +214,7 @@ class Predictor:
         return 0 if self._onnx is None else self._onnx.largest_tensor
 
     def _compute_outputs(self, examples: EncodedInputs) -> Array:
+        """Return the model's raw outputs: from batches if these can be used, and otherwise one example at a time."""
         x = examples.x
         outputs = []
         if self._batches is not None and isinstance(x, np.ndarray) and (together := self._batches.run(x)) is not None:
@@ -211,16 +227,17 @@ class Predictor:
         return np.stack(outputs)
 
     def _compute_answers(self, examples: EncodedInputs) -> Answers:
-        """Run a model that is not a detector on each example,
-        and convert its outputs into probabilities or predicted numbers.
-        """
+        """Run a model that is not a detector, and convert its outputs into probabilities or predicted numbers."""
         interface = self.interface
         onnx = self._onnx
         x = examples.x
         raw = self._compute_outputs(examples)
-        raw = (np.moveaxis(raw, 1, -1) if onnx and onnx.classes_first else raw).reshape(len(x), *interface.steps, -1)
-        if not (finite := np.isfinite(raw).reshape(len(x), -1).all(1)).all():
-            row = int(finite.argmin())
+        if onnx and onnx.classes_first:
+            raw = np.moveaxis(raw, 1, -1)
+        raw = raw.reshape(len(x), *interface.steps, -1)
+        is_finite = np.isfinite(raw).reshape(len(x), -1).all(1)
+        if not is_finite.all():
+            row = int(is_finite.argmin())
             if np.abs(x[row]).max() > MAX_PLAUSIBLE_INPUT:
                 raise InputInvalid(f"{examples.name_row(row)} has a number that is too large for the model")
             raise ModelDiverged(f"the model's answer for {examples.name_row(row)} is not finite")
@@ -250,10 +267,10 @@ def open_encoder(interface: ModelInterface, form: Form | None = None) -> InputEn
 
     `form` describes the task's columns, if it takes rows.
     """
+    # A model with levels for paper and ink (the task `digits`) is trained on arrays, but also takes images.
     kind = find_served_kind(interface) if interface.ink is None else IMAGES
-    if (
-        kind.has_recordings
-    ):  # their decoder is imported with the first file: functions that only run a self-test lack it
+    if kind.has_recordings:
+        # This encoder imports its decoder with the first file, because functions that only run a self-test lack it.
         return RecordingEncoder(interface, form)
     encoder: type[InputEncoder] = kind.load_module("encode").Encoder
     return encoder(interface, form)

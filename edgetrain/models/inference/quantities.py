@@ -1,5 +1,8 @@
-"""The quantities by which a version is monitored, and their values for each example:
-of its input, and of its answer (ADR 84).
+"""Reduce each example and each answer to the few numbers by which a version is monitored (ADR 84).
+
+Such a number is a *quantity*, and each gets a histogram in `counting.py`. The input's quantities are a table's columns,
+or else summaries that its kind of input defines. An answer's quantities are its class or predicted numbers, and its
+confidence.
 """
 
 import math
@@ -29,8 +32,10 @@ PIECE_NUMBERS: Final = 2**18
 
 
 class Quantity(NamedTuple):
-    """A number of each example, or a position among `categories`.
-    `centre` and `scale` are its mean and deviation, if known.
+    """A value that each example has: a number, or a position among `categories`.
+
+    `subject` says what it describes, such as a column or the answer. `centre` and `scale` are its mean and standard
+    deviation, if known.
     """
 
     subject: Subject
@@ -74,8 +79,10 @@ class InputMeter:
         return np.concatenate([self._measure_piece(x[begin : begin + step]) for begin in range(0, len(x), step)])
 
     def remove_level(self, answers: Answers, x: Array | LazyExamples) -> Answers:
-        """Return the answers for `x` as they are counted: forecasts as relative steps from the last reading,
-        and others unchanged.
+        """Return the answers for `x` as they are counted.
+
+        A forecast is counted as its relative step from the last reading, and not by its level. Other answers are
+        unchanged.
         """
         if self._columns is not None or not self._settings.is_forecast:
             return answers
@@ -88,15 +95,16 @@ class InputMeter:
             return np.array([*self._summarize(self._settings, x).values()], float).T
         x = x.reshape(len(x), -1)
         values = x[:, [inputs.start for _, inputs, _ in self._places]].astype(np.float32, copy=False)
-        for at, (_, inputs, column) in enumerate(self._places):
+        for index, (_, inputs, column) in enumerate(self._places):
             if isinstance(column, Category):
-                values[:, at] = np.where(x[:, inputs].any(1), x[:, inputs].argmax(1), -1)
+                values[:, index] = np.where(x[:, inputs].any(1), x[:, inputs].argmax(1), -1)
             elif isinstance(column, Text):
-                values[:, at] = np.count_nonzero(x[:, inputs], axis=1)
+                values[:, index] = np.count_nonzero(x[:, inputs], axis=1)
         return values
 
     @cached_property
     def _places(self) -> list[tuple[Quantity, slice, Column | None]]:
+        """Each quantity of a table, with its slice of an example's inputs, and its column (None for a gap marker)."""
         return [*_place_columns(self._columns.columns if self._columns else ())]
 
 
@@ -108,26 +116,27 @@ def measure_answers(answers: Answers) -> tuple[list[Quantity], Array]:
     values = answers.values
     labels = answers.labels
     kind = answers.interface.kind
-    first = labels[: limits.MAX_COUNTED_LABELS]
+    counted_labels = labels[: limits.MAX_COUNTED_LABELS]
     best = answers.decide()
     if kind == "regression":
         means = values.reshape(len(values), -1, len(labels)).mean(1)  # over the steps
-        return [Quantity("answer", label) for label in first], means[:, : len(first)]
+        return [Quantity("answer", label) for label in counted_labels], means[:, : len(counted_labels)]
     if answers.detections is not None:
         objects = np.array([*map(len, answers.detections)])
         quantities = [Quantity("answer", "", (NONE, *labels)), Quantity("answer", "objects")]
         measured = [np.where(objects, best + 1, 0), objects]
     elif kind == "multilabel":
-        quantities = [Quantity("answer", label, NO_AND_YES) for label in first]
-        measured = [values[:, : len(first)] >= MULTILABEL_THRESHOLD]
+        quantities = [Quantity("answer", label, NO_AND_YES) for label in counted_labels]
+        measured = [values[:, : len(counted_labels)] >= MULTILABEL_THRESHOLD]
     elif answers.interface.steps:
-        quantities = [Quantity("answer", f"percent of {label}") for label in first]
-        measured = [100 * (best.reshape(len(best), -1) == at).mean(1) for at in range(len(first))]
+        quantities = [Quantity("answer", f"percent of {label}") for label in counted_labels]
+        measured = [100 * (best.reshape(len(best), -1) == index).mean(1) for index in range(len(counted_labels))]
     else:
         quantities = [Quantity("answer", "", (NONE, *labels))]
         measured = [np.where(answers.find_silence(), 0, best + 1)]
-    highest = values.max(-1).reshape(len(values), -1).mean(1).clip(MIN_DOUBT, 1 - MIN_DOUBT)
-    return [*quantities, Quantity("confidence")], np.column_stack([*measured, np.log(highest / (1 - highest))])
+    confidence = values.max(-1).reshape(len(values), -1).mean(1).clip(MIN_DOUBT, 1 - MIN_DOUBT)
+    # The confidence is counted as its logit.
+    return [*quantities, Quantity("confidence")], np.column_stack([*measured, np.log(confidence / (1 - confidence))])
 
 
 def _place_columns(columns: Sequence[Column]) -> Iterator[tuple[Quantity, slice, Column | None]]:
@@ -150,9 +159,10 @@ def _place_columns(columns: Sequence[Column]) -> Iterator[tuple[Quantity, slice,
 
 
 def _describe_number(column: Number) -> Quantity:
-    """Return a column's quantity.
+    """Return the quantity of a column of numbers.
 
-    A deviation of 1 is the default, and tells nothing. That of a flag follows from its mean.
+    A standard deviation of 1 is the default, so it counts as unknown. A flag (a column of zeros and ones) is recognised
+    by its variance, which is `mean * (1 - mean)`.
     """
     mean = column.mean
     deviation = abs(column.deviation)

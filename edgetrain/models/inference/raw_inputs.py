@@ -1,4 +1,8 @@
-"""Record in a version's `task.json` the form of its training data, so that raw input can be read in the same way."""
+"""Record in a version's `task.json` the form of its training data, so that raw input can be read in the same way.
+
+A task may not know the names of its columns, or whether its examples came from image files. Only the imported data
+set's index does, so these facts are added when a version is published.
+"""
 
 from typing import Any
 
@@ -15,9 +19,7 @@ from edgetrain.models.inference.outliers import compute_ranges
 
 
 def add_column_names(spec: TaskSpec, index: DataIndex | None) -> dict[str, Any]:
-    """Return a copy of the task's `preprocessing` with the names of the data set's input columns and label
-    column, if known.
-    """
+    """Return a copy of the task's `preprocessing` with the data set's input columns and label column, if known."""
     preprocessing = dict(spec.preprocessing)
     columns = () if index is None else index.columns
     if columns and all(columns) and len(set(columns)) == len(columns):
@@ -28,8 +30,9 @@ def add_column_names(spec: TaskSpec, index: DataIndex | None) -> dict[str, Any]:
 
 
 def make_from_arrays_entry(spec: TaskSpec, index: DataIndex | None) -> dict[str, bool]:
-    """Return the `preprocessing` entry which records that image-shaped examples were imported as
-    arrays; otherwise {}.
+    """Return the `preprocessing` entry which records that image-shaped examples were imported as arrays, or {}.
+
+    Without it, their shape would make the version take image files.
     """
     are_arrays = index is not None and index.dataset_id != AT_SITES and index.source.get("kind") != "pictures"
     marked = spec.model_copy(update={"preprocessing": spec.preprocessing | {FROM_ARRAYS: True}})
@@ -44,15 +47,20 @@ def complete_spec(spec: TaskSpec, index: DataIndex) -> TaskSpec:
 
 
 def name_reference_columns(reference: Reference, spec: TaskSpec) -> Reference:
-    """Return a training job's reference with the names of the columns that `complete_spec` has added,
-    in place of their positions.
+    """Return a training job's reference with the names of the columns in place of their positions.
+
+    The job counted its test examples before `complete_spec` added these names.
     """
     if TABLE_COLUMNS not in spec.preprocessing:
         return reference
-    columns = {name_input(at): name for at, name in enumerate(Columns.of_json(spec.preprocessing[TABLE_COLUMNS]).names)}
+    columns = {
+        name_input(index): name for index, name in enumerate(Columns.of_json(spec.preprocessing[TABLE_COLUMNS]).names)
+    }
     histograms = [*reference.counts.histograms]
-    for at, one in enumerate(histograms):
-        if one.subject == "input" and one.name in columns:
-            histograms[at] = one.model_copy(update={"subject": "column", "name": shorten_name(columns[one.name])})
+    for index, histogram in enumerate(histograms):
+        if histogram.subject == "input" and histogram.name in columns:
+            histograms[index] = histogram.model_copy(
+                update={"subject": "column", "name": shorten_name(columns[histogram.name])}
+            )
     counts = reference.counts.model_copy(update={"histograms": tuple(histograms)})
     return Reference(counts=counts, ranges=compute_ranges(counts))

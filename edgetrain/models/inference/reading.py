@@ -1,4 +1,8 @@
-"""Read a predictor's input from a request, from parsed JSON, and from files. All functions raise `InputInvalid`."""
+"""Read a predictor's input from a request, from parsed JSON, and from files. All functions raise `InputInvalid`.
+
+These functions only parse: the result is a table, an array, image files or recordings, which `Predictor.predict` then
+encodes. Only `read_body` enforces the limits on a request's size.
+"""
 
 import io
 from collections.abc import Mapping, Sequence
@@ -62,19 +66,19 @@ def read_body(
     header = Message()
     interface = predictor.interface
     header["Content-Type"] = media_type or "none/none"
-    kind = header.get_content_type()
+    content_type = header.get_content_type()
     charset = find_charset(media_type)
     bounds.check_bytes(body)
     encoder = open_encoder(interface, predictor.form)
     origin = InputOrigin("the body", reading or Reading(), options or {})
     inputs: Inputs
-    if kind in IMAGES.media_types:
+    if content_type in IMAGES.media_types:
         inputs = [body]
-    elif kind == NPY:
+    elif content_type == NPY:
         bounds.check_array(interface, body)
         inputs = ensure_batch_axis(interface, load_array(io.BytesIO(body), "the body"))
         bounds.check_count(interface, len(inputs), "arrays")
-    elif kind == JSON:
+    elif content_type == JSON:
         with as_input_invalid():
             text = decode(body, "the body", charset)
         bounds.check_nesting(text)
@@ -83,8 +87,10 @@ def read_body(
         inputs = read_instances(predictor, instances)
         if isinstance(inputs, Table):
             inputs = replace(inputs, separator=separator or ",")
-    elif kind in (CSV, *list_media_types()):
-        inputs = encoder.read_body(body, kind, replace(origin, reading=replace(reading or Reading(), encoding=charset)))
+    elif content_type in (CSV, *list_media_types()):
+        inputs = encoder.read_body(
+            body, content_type, replace(origin, reading=replace(reading or Reading(), encoding=charset))
+        )
     else:
         raise InputInvalid(
             f"the content type is {shortened(media_type) or 'missing'}: expected {describe_media_types()}",
@@ -95,7 +101,7 @@ def read_body(
     has_reading = origin.reading != Reading() or separator is not None
     if has_reading and not all(takes_option(encoder, inputs, name) for name in QUERY_READING):
         raise InputInvalid(f"{', '.join(QUERY_READING)} and separator are for the rows of a table: leave them out")
-    return encoder.limit_request(encoder.apply_options(inputs, origin) if kind in (JSON, NPY) else inputs)
+    return encoder.limit_request(encoder.apply_options(inputs, origin) if content_type in (JSON, NPY) else inputs)
 
 
 def takes_option(encoder: InputEncoder, inputs: Inputs, name: str) -> bool:
@@ -148,9 +154,13 @@ def read_input_file(
 ) -> Inputs:
     """Read a file as a model's input. Unlike `read_file`, it needs no loaded model.
 
-    `form` describes the task's columns, if it takes rows.
-    `reading` has the caller's options for a table, and `options` for a log.
-    If it `is_streamed`, a table is read only while it is encoded.
+    Args:
+        interface: describes the model's input.
+        form: describes the task's columns, if it takes rows.
+        path: a file of the model's kind of input, an array file, or JSON.
+        reading: the caller's options for a table's numbers and dates.
+        options: the caller's options for a log.
+        is_streamed: whether a table is read only while it is encoded, and not at once.
     """
     ending = path.suffix.lower()
     encoder = open_encoder(interface, form)

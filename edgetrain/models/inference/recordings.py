@@ -1,5 +1,7 @@
-"""Read recordings for a prediction: files such as logs and sounds,
-which their kind cuts into any number of examples.
+"""Read recordings, such as logs and sounds, for a prediction.
+
+A row or an image is one example, but a recording is cut into any number of windows. Its kind of input does the cutting
+(`encode_file`), and this module adapts that to the predictor's `InputEncoder`.
 """
 
 import io
@@ -41,12 +43,16 @@ MIN_KEY_SHARE: Final = 1 / 8
 
 
 class RecordingEncoder(InputEncoder):
-    """Gives the examples of a kind's `encode_file`."""
+    """The encoder for all kinds of input whose files are cut into windows."""
 
     def group_files(self, files: Sequence[Path]) -> list[list[Path]]:
         """Return the kind's own files, then arrays and JSON, and last its text files."""
-        own = {*self.kind.endings}
-        return [select_endings(files, *own - {TEXT}), *super().group_files(files), select_endings(files, *own & {TEXT})]
+        endings = {*self.kind.endings}
+        return [
+            select_endings(files, *endings - {TEXT}),
+            *super().group_files(files),
+            select_endings(files, *endings & {TEXT}),
+        ]
 
     def read_file(self, path: Path, origin: InputOrigin, /) -> Inputs:
         """Return the file as a recording."""
@@ -55,17 +61,17 @@ class RecordingEncoder(InputEncoder):
     def join_files(self, read: Sequence[NamedInputs], remarks: Remarks, /) -> Sequence[NamedInputs]:
         """Make one recording of the files of several sensors, and leave out a logger's side files."""
         recordings = {name: inputs.items[0] for name, inputs in read if isinstance(inputs, Recordings)}
-        files = {name: one.content for name, one in recordings.items() if isinstance(one.content, Path)}
+        files = {name: item.content for name, item in recordings.items() if isinstance(item.content, Path)}
         if not self.kind.reads_tables or len(files) < max(2, len(read)):
             return read
         origin = next(iter(recordings.values())).origin
-        top = os.path.commonpath([path.absolute().parent for path in files.values()])
-        below = {path.absolute().relative_to(top).as_posix(): path for path in files.values()}
+        common_folder = os.path.commonpath([path.absolute().parent for path in files.values()])
+        by_relative_path = {path.absolute().relative_to(common_folder).as_posix(): path for path in files.values()}
         group = self.kind.load_module("encode").group_recordings
         joined: list[NamedInputs] = []
-        for own in group(find_served_settings(self.interface), below, origin, remarks).values():
-            first, *others = own.values()
-            recording = Recording(own if others else first, replace(origin, where=str(first)))
+        for sensor_files in group(find_served_settings(self.interface), by_relative_path, origin, remarks).values():
+            first, *others = sensor_files.values()
+            recording = Recording(sensor_files if others else first, replace(origin, where=str(first)))
             joined.append((" + ".join([str(first), *(path.name for path in others)]), Recordings([recording])))
         return joined
 
@@ -103,11 +109,9 @@ class RecordingEncoder(InputEncoder):
     def apply_options(self, inputs: Inputs, origin: InputOrigin, /) -> Inputs:
         """Return rows as one recording that is read with the caller's options."""
         inputs = super().apply_options(inputs, origin)
-        return (
-            Recordings([Recording(inputs, replace(origin, where=inputs.where))])
-            if isinstance(inputs, Table)
-            else inputs
-        )
+        if isinstance(inputs, Table):
+            return Recordings([Recording(inputs, replace(origin, where=inputs.where))])
+        return inputs
 
     def limit_request(self, inputs: Inputs, /) -> Inputs:
         """Cut the recordings before the model runs, and stop as soon as they give too many windows or take too long."""
@@ -126,7 +130,8 @@ class RecordingEncoder(InputEncoder):
                     code=TOO_LARGE,
                 )
             batches.append(batch)
-            if (count := count + len(batch)) > most:
+            count += len(batch)
+            if count > most:
                 raise InputInvalid(
                     f"the body has more than {most:,} windows: send it in several requests, or use `edgetrain predict`",
                     code=TOO_LARGE,
@@ -145,9 +150,10 @@ class RecordingEncoder(InputEncoder):
         if not isinstance(inputs, Recordings):
             yield from super().encode_raw(inputs, words)
             return
-        for at, recording in enumerate(inputs.items):
+        for position, recording in enumerate(inputs.items):
             batches = self._cut(recording)
             notes = dict[str, None]()
+            # Each batch is held back until the next one arrives, so that the last can carry all notes.
             held = None
             while (batch := _read_next(batches, words)) is not None:
                 notes |= dict.fromkeys(batch.notes)
@@ -155,7 +161,7 @@ class RecordingEncoder(InputEncoder):
                     if held is not None:
                         yield held
                     held = EncodedInputs(
-                        batch.x, spans=batch.spans, instances=(at,) * len(batch.x) if len(inputs) > 1 else ()
+                        batch.x, spans=batch.spans, instances=(position,) * len(batch.x) if len(inputs) > 1 else ()
                     )
             if held is None:
                 expected = find_served_settings(self.interface).describe()
@@ -165,6 +171,7 @@ class RecordingEncoder(InputEncoder):
             yield replace(held, notes=tuple(notes))
 
     def _cut(self, recording: Recording) -> Iterator[ExampleBatch]:
+        """Yield the batches of windows that the kind of input cuts from a table, from several files, or from one."""
         content = recording.content
         origin = recording.origin
         settings = find_served_settings(self.interface)

@@ -1,4 +1,8 @@
-"""Build a version's `reference.json`: the histograms and ranges of its test examples (ADR 84)."""
+"""Build a version's `reference.json`: the histograms and ranges of its test examples (ADR 84).
+
+Devices and endpoints compare their input with this reference, to notice input that the training did not cover. It is
+published with the version, so it must reveal no single example: small groups are hidden, and figures are rounded.
+"""
 
 import math
 from collections.abc import Callable
@@ -55,9 +59,7 @@ def sample_reference(
 
 
 def build_reference(spec: TaskSpec, x: Array, answers: Answers | None) -> Reference | None:
-    """Return the reference of examples and their answers, without small groups or exact values;
-    None if they are too few.
-    """
+    """Return the reference of examples and their answers; None if they are too few."""
     if len(x) < limits.MIN_COUNTED_ANSWERS:
         return None
     table = spec.preprocessing.get(TABLE_COLUMNS)
@@ -65,20 +67,24 @@ def build_reference(spec: TaskSpec, x: Array, answers: Answers | None) -> Refere
     quantities = meter.quantities
     values = meter.measure(x).astype(float)
     if answers is not None:
-        first, answered = measure_answers(meter.remove_level(answers, x))
-        quantities = [*first, *quantities]
+        answer_quantities, answered = measure_answers(meter.remove_level(answers, x))
+        quantities = [*answer_quantities, *quantities]
         values = np.hstack([answered, values])
     # A trainer's examples may have NaN, which no predictor accepts.
     values = values[np.isfinite(values).all(1)]
     if not quantities or len(values) < limits.MIN_COUNTED_ANSWERS:
         return None
-    grids = [_fit_grid(one, own) for one, own in zip(quantities, values.T, strict=True)]
+    grids = [_fit_grid(quantity, column) for quantity, column in zip(quantities, values.T, strict=True)]
     counts = hide_small_groups(HistogramCounter(grids).count(values), limits.MIN_GROUP)
     return Reference(counts=counts, ranges=compute_ranges(counts))
 
 
 def _fit_grid(quantity: Quantity, values: Array) -> Quantity:
-    """Return a quantity with the rounded mean and deviation of its values, unless those of the task fit them."""
+    """Return a quantity with the centre and scale on which its histogram's bins are laid out.
+
+    The task's mean and deviation are kept if they fit the `values`. Otherwise the values' own are used, rounded to two
+    digits of the deviation, so that a new unit which the model has learned is not reported as a fault.
+    """
     if quantity.scale is not None:
         is_far = np.abs(values - quantity.centre) > limits.OUTLIER_DEVIATIONS * quantity.scale
         if quantity.categories:  # a flag, whose gaps are filled with its mean
@@ -92,4 +98,5 @@ def _fit_grid(quantity: Quantity, values: Array) -> Quantity:
     if deviation <= ROUNDING * abs(mean):
         return Quantity(quantity.subject, quantity.name, centre=float(f"{mean:.6g}"))
     digits = 1 - math.floor(math.log10(deviation))
+    # Adding 0.0 turns -0.0 into 0.0.
     return Quantity(quantity.subject, quantity.name, (), round(mean, digits) + 0.0, round(deviation, digits))

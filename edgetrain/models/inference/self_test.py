@@ -55,19 +55,17 @@ def load_tested(folder: Path, golden: GoldenTest | None, threads: int = 1, deleg
 
 
 def _check_answer(model: FrozenModel | OnnxModel, test: SelfTest) -> None:
-    """Run the model on the self-test's input, and raise `SelfTestFailed` unless it gives the recorded answer within
-    the tolerance.
-    """
+    """Raise `SelfTestFailed` unless the model gives the test's recorded answer, within its tolerance."""
     if test.output not in model.outputs:
         raise SelfTestFailed(f"the self-test failed: the model has no output {test.output!r}")
     answer = model.run(np.resize(np.array(test.input), model.shape), test.output).ravel()[:: test.every]
     if len(answer) != len(test.answer):
         raise SelfTestFailed(f"the self-test failed: the answer has {len(answer)} numbers: expected {len(test.answer)}")
-    if not (close := np.abs(answer - test.answer) <= test.tolerance).all():
-        at = int(close.argmin())
+    if not (is_close := np.abs(answer - test.answer) <= test.tolerance).all():
+        position = int(is_close.argmin())
         raise SelfTestFailed(
-            f"the self-test failed: number {at * test.every} of the answer is {answer[at]:.6g}: "
-            f"expected {test.answer[at]:g}"
+            f"the self-test failed: number {position * test.every} of the answer is {answer[position]:.6g}: "
+            f"expected {test.answer[position]:g}"
         )
 
 
@@ -81,6 +79,7 @@ def _read_image(file: Path) -> Array:
 def _check_detections(detector: Detector, rgb: Array, golden: GoldenTest) -> None:
     """Fail if an expected object is not found in the test image, or an unexpected one is found with a clear score."""
     rows = [detection.row() for detection in detector.detect(rgb)]
+    # An object whose score is just above the threshold here may have been just below it on another machine.
     certain = [row for row in rows if row[1] >= detector.spec.min_score + golden.score_tolerance]
     missing = [
         row for row in golden.detections if not any(_is_same_object(row, detection, golden) for detection in rows)

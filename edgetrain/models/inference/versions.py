@@ -1,5 +1,8 @@
 """Decide whether a published version can be run, and which of its files are needed.
 
+The version of a task with its own trainer runs as `model.onnx`. That file is attached after the version was published,
+so the stored manifest does not list it: `add_attached_onnx` completes the manifest.
+
 This module does not import NumPy.
 """
 
@@ -45,7 +48,8 @@ def add_attached_onnx(manifest: Manifest, get: Callable[[str], bytes]) -> Manife
     found = read_attached_onnx(manifest.task, manifest.version, get) if manifest.has_trainer else None
     if found is None:
         return manifest
-    return manifest.model_copy(update={"files": (*manifest.files, *found[0].files, found[1])})
+    onnx_spec, spec_entry = found
+    return manifest.model_copy(update={"files": (*manifest.files, *onnx_spec.files, spec_entry)})
 
 
 def add_attached_files(manifest: bytes, get: Callable[[str], bytes]) -> bytes:
@@ -66,9 +70,8 @@ def add_attached_files(manifest: bytes, get: Callable[[str], bytes]) -> bytes:
 
 def is_detector(manifest: Manifest) -> bool:
     """Return whether a version finds objects in images."""
-    return {keys.MODEL_FILE, keys.DETECTOR_FILE} <= _collect_file_names(
-        manifest
-    ) or manifest.trainer_min_score is not None
+    has_detector_files = {keys.MODEL_FILE, keys.DETECTOR_FILE} <= _collect_file_names(manifest)
+    return has_detector_files or manifest.trainer_min_score is not None
 
 
 def list_needed_files(manifest: Manifest) -> list[str]:

@@ -1,6 +1,6 @@
-"""Arrays that begin at a cache line.
+"""Allocate arrays that begin at the start of a cache line.
 
-NumPy's large arrays begin 16 bytes after one, so each vector of the engine in C would touch two.
+NumPy's large arrays begin 16 bytes after one, so each vector that the engine in C loads would touch two lines.
 """
 
 from collections.abc import Sequence
@@ -24,7 +24,7 @@ def aligned_zeros(shape: tuple[int, ...], dtype: npt.DTypeLike) -> npt.NDArray[A
 
 def allocate_tensors(shapes: Sequence[tuple[int, ...]]) -> list[npt.NDArray[np.float32]]:
     """Return aligned zeros of each shape, from one allocation."""
-    line = LINE_BYTES // 4
-    *begins, total = accumulate((line * (prod(shape) // line + 1) for shape in shapes), initial=0)
+    floats_per_line = LINE_BYTES // 4
+    *begins, total = accumulate((floats_per_line * (prod(shape) // floats_per_line + 1) for shape in shapes), initial=0)
     whole = aligned_zeros((total,), np.float32)
     return [whole[begin : begin + prod(shape)].reshape(shape) for begin, shape in zip(begins, shapes, strict=True)]

@@ -1,4 +1,8 @@
-"""Train a model on one owner's examples, round by round, without a server."""
+"""Train a model on one owner's examples, round by round, without a server.
+
+The result shows what an owner could reach without the federation (ADR 72), and is a candidate for its personal model
+(`edgetrain.models.personal`). Training follows the run's settings, but without privacy noise.
+"""
 
 import time
 from collections.abc import Callable, Mapping, Sequence
@@ -38,13 +42,22 @@ def train_alone(
     clock: Callable[[], float] = time.time,
     stops_early: bool = False,
 ) -> tuple[Tensors, int]:
-    """Train from the `first` weights without noise.
+    """Train on one owner's examples without noise. Return the weights, and the number of finished rounds.
 
-    Return the weights, and how many rounds were finished before `until`.
-
-    If it `stops_early`, a learner on few examples leaves out the rounds that hardly lower its loss.
+    Args:
+        program: the task's program.
+        first: the weights to start from.
+        x: the owner's examples.
+        y: their labels, by name.
+        settings: the run's client settings. DP-SGD is replaced by plain batches of the same mean size.
+        rounds: how many rounds to train.
+        seed: the run's seed.
+        client: the owner's name, which seeds the shuffling together with `seed`.
+        until: the time of `clock` at which training stops. An unfinished round is discarded.
+        clock: returns the current time.
+        stops_early: whether a learner on few examples leaves out the rounds that hardly lower its loss.
     """
-    own = drop_auxiliary_tensors(first)
+    weights = drop_auxiliary_tensors(first)
     done = 0
     if isinstance(program, TrainingProgram) and program.spec.learner is not None:
 
@@ -52,28 +65,26 @@ def train_alone(
             return until is not None and clock() > until
 
         may_stop = stops_early and len(x) <= MAX_FEW_EXAMPLES
-        return _learn_alone(program, own, as_array(x), y, rounds, seed, is_late, stops_early=may_stop)
+        return _learn_alone(program, weights, as_array(x), y, rounds, seed, is_late, stops_early=may_stop)
     if settings.example_privacy is not None:
         size = max(1, round(settings.example_privacy.sampling_rate * len(x)))
         settings = settings.model_copy(update={"example_privacy": None, "batch_size": size})
-    # In the run, its moments last, too.
-    optimizer = (
-        program.optimizer_for(settings)
-        if settings.shared_moments and not isinstance(program, SelfTrainingProgram)
-        else None
-    )
+    optimizer = None
+    if settings.shared_moments and not isinstance(program, SelfTrainingProgram):
+        # The run carries the optimiser's moments from round to round, so one optimiser serves all rounds here.
+        optimizer = program.optimizer_for(settings)
     for number in range(1, rounds + 1):
         rate = settings.learning_rate * compute_rate_factor(settings.schedule, number, rounds)
-        of_round = settings.model_copy(update={"learning_rate": rate, "schedule": None})
+        round_settings = settings.model_copy(update={"learning_rate": rate, "schedule": None})
         draws = make_client_rng(seed, number, client)
         outcome = program.train(
-            own, x, y, of_round, draws, deadline=until, optimizer=optimizer, clock=clock, round_number=number
+            weights, x, y, round_settings, draws, deadline=until, optimizer=optimizer, clock=clock, round_number=number
         )
         if outcome.stopped:
             break
-        own = outcome.weights
+        weights = outcome.weights
         done = number
-    return own, done
+    return weights, done
 
 
 def _learn_alone(
@@ -87,20 +98,23 @@ def _learn_alone(
     *,
     stops_early: bool,
 ) -> tuple[Tensors, int]:
-    held = CachingLearner(program.spec)
+    """Do the work of `train_alone` for a learner, such as boosted trees, which builds its model from sums."""
+    caching = CachingLearner(program.spec)
     done = 0
-    held.learner.is_exact = False  # this model is only compared with a run's
-    held.learner.has_same_examples = stops_early  # otherwise the rounds are those of a run
+    caching.learner.is_exact = False  # this model is only compared with a run's
+    caching.learner.has_same_examples = stops_early  # otherwise the rounds are those of a run
     losses: list[float] = []
     for step in (Step(number, seed) for number in range(1, rounds + 1)):
-        if (found := sum_examples(program, model, x, y, step, data_id="own", held=held, is_late=is_late)) is None:
+        if (
+            batch_sums := sum_examples(program, model, x, y, step, data_id="own", held=caching, is_late=is_late)
+        ) is None:
             break
-        model = held.learner.compute_next_model(model, found.sums, step)
+        model = caching.learner.compute_next_model(model, batch_sums.sums, step)
         done = step.round
-        if found.loss is not None:
-            losses.append(found.loss)
-        if held.learner.has_finished(model, step) or (stops_early and _has_converged(losses)):
-            done = rounds  # the others would change nothing
+        if batch_sums.loss is not None:
+            losses.append(batch_sums.loss)
+        if caching.learner.has_finished(model, step) or (stops_early and _has_converged(losses)):
+            done = rounds  # the remaining rounds would change nothing
             break
     return drop_auxiliary_tensors(model), done
 

@@ -6,8 +6,8 @@ after a gradual warm-up (section 2.2): with eta the rate of the small batch, the
 
     eta + (k eta - eta) min(1, t / T)                         T: the steps of the warm-up, five epochs in the paper
 
-With Adam and RMSprop the rate is multiplied by the square root of k (S. Malladi, K. Lyu, A.
-Panigrahi, S. Arora: "On the SDEs and Scaling Rules for Adaptive Gradient Algorithms", NeurIPS 2022).
+With Adam and RMSprop the rate is multiplied by the square root of k (S. Malladi, K. Lyu, A. Panigrahi, S. Arora:
+"On the SDEs and Scaling Rules for Adaptive Gradient Algorithms", NeurIPS 2022).
 """
 
 import time
@@ -48,9 +48,7 @@ class Point:
 
 @dataclass(frozen=True)
 class Plan:
-    """Batches of `batch_size`, and a learning rate that rises from `first_rate` to `learning_rate` over
-    `warm_up_epochs`.
-    """
+    """A batch size, and a learning rate that rises from `first_rate` to `learning_rate` over `warm_up_epochs`."""
 
     batch_size: int
     learning_rate: float
@@ -91,11 +89,18 @@ def train_centrally(
     *,
     clock: Callable[[], float] = time.perf_counter,
 ) -> Iterator[Point]:
-    """Train from `base` on batches that `rng` shuffles in each epoch; yield a point for `base`,
-    then one at each of `marks`.
+    """Train on all examples, and yield the test metrics: first those of `base`, then those at each of `marks`.
 
-    `marks` are increasing numbers of examples: a point follows the first step that has reached such a number.
-    Of `settings` only the optimiser and the clipping norm are used.
+    Args:
+        program: the task's training program.
+        base: the weights to start from.
+        train: the training examples.
+        test: the test examples.
+        settings: only their optimiser and clipping norm are used.
+        plan: the batch size and the learning rates.
+        marks: increasing numbers of examples. The model is evaluated after the first step that reaches each.
+        rng: shuffles the examples in each epoch.
+        clock: measures the time of the training steps.
 
     Raises:
         DataInvalid: examples or `base` do not match the program's spec.
@@ -107,7 +112,7 @@ def train_centrally(
     trained = 0
     optimizer = program.optimizer_for(settings)
     steps = _planned(len(train.x), plan, rng)
-    own = settings.model_copy(update={"proximal_mu": 0.0})
+    without_proximal = settings.model_copy(update={"proximal_mu": 0.0})
     yield Point(0.0, 0.0, evaluate(program, weights, test.x, test.y))
     for mark in marks:
         due = []
@@ -115,18 +120,18 @@ def train_centrally(
             due.append(next(steps))
             trained += len(due[-1][0])
         began = clock()
-        weights = program.train_on(weights, train.x, train.y, own, due, optimizer=optimizer, draws=rng).weights
+        weights = program.train_on(
+            weights, train.x, train.y, without_proximal, due, optimizer=optimizer, draws=rng
+        ).weights
         seconds += clock() - began
         yield Point(trained / len(train.x), seconds, evaluate(program, weights, test.x, test.y))
 
 
 def marks_of(examples: int, epochs: float) -> tuple[int, ...]:
-    """Return the numbers of examples after which to evaluate a model: each quarter of the first epoch,
-    each epoch, and the end.
-    """
+    """Return after how many examples to evaluate: each quarter of the first epoch, each epoch, and at the end."""
     end = ceil(examples * epochs)
-    looks = (ceil(examples * quarters / 4) for quarters in (1, 2, 3, *range(4, 4 * ceil(epochs), 4)))
-    return (*(look for look in looks if look < end), end)
+    marks = (ceil(examples * quarters / 4) for quarters in (1, 2, 3, *range(4, 4 * ceil(epochs), 4)))
+    return (*(mark for mark in marks if mark < end), end)
 
 
 def _planned(examples: int, plan: Plan, rng: np.random.Generator) -> Iterator[tuple[Rows, float]]:

@@ -1,4 +1,11 @@
-"""Run a strategy's client side on a training program, and check what it hands over."""
+"""Run a strategy's client side on a training program, and check what it returns.
+
+Some strategies, such as SCAFFOLD, change how a client trains. Their method `client` gets a `Work` object with the
+global weights, the client's stored state and a function `train`, and returns the client's update. A user may have
+written that method, so everything that it passes back is checked here, with messages that name its file.
+
+Tensors that travel with the weights but are not part of the model, such as control variates, are called *auxiliary*.
+"""
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
@@ -41,16 +48,25 @@ def run_client_side(
     state: ClientState,
     run: RunTraining,
 ) -> ClientSideResult:
-    """Let the client side train from `base`, the round's global model with its auxiliary tensors.
+    """Run the client side of a strategy for one client and one round.
+
+    Args:
+        client_side: the strategy's methods.
+        spec: the task's spec.
+        base: the round's global model, with its auxiliary tensors.
+        assignment: names the client, and has the round's terms.
+        examples: the client's number of training examples.
+        state: what the strategy stored for this client after its last round. It is not changed.
+        run: trains on the client's examples.
 
     Raises:
-        StrategyInvalid: it fails, or hands over something that does not fit the model.
+        StrategyInvalid: the client side fails, or returns something that does not fit the model.
     """
     terms = assignment.terms
     base = _read_only(base)
     weights = drop_auxiliary_tensors(base)
-    described = terms.settings.strategy
-    most = 1 if described is None else described.trainings
+    strategy = terms.settings.strategy
+    max_trainings = 1 if strategy is None else strategy.trainings
     losses = list[float | None]()
 
     def train(
@@ -60,24 +76,24 @@ def run_client_side(
         pull: float | None = None,
         moments: Tensors | None = None,
     ) -> Trained:
-        if len(losses) >= most:
+        if len(losses) >= max_trainings:
             raise StrategyInvalid(
-                f"train is called {most + 1} times: expected `trainings = {most + 1}` or more in the strategy's class"
+                f"train is called {max_trainings + 1} times: "
+                f"expected `trainings = {max_trainings + 1}` or more in the strategy's class"
             )
         if pull is not None and not 0 <= pull < np.inf:
             raise StrategyInvalid(f"pull is {pull}: expected 0 or more")
         settings = terms.settings if pull is None else terms.settings.model_copy(update={"proximal_mu": float(pull)})
         first = weights if start is None else _fitted("start", start, spec.weights)
         constant = None if correction is None else _fitted("correction", correction, spec.learned, may_lack=True)
-        adam = (
-            None
-            if moments is None
-            else _continued(moments, spec, settings, (terms.round - 1) * steps_of(examples, settings))
-        )
+        adam = None
+        if moments is not None:
+            earlier_steps = (terms.round - 1) * steps_of(examples, settings)
+            adam = _continued(moments, spec, settings, earlier_steps)
+        # The proximal term pulls towards the global weights, also if training starts from others.
         anchor = weights if settings.proximal_mu and start is not None else None
-        outcome = run(
-            first, settings, adam, None if constant is None and anchor is None else Correction(constant, anchor)
-        )
+        has_correction = constant is not None or anchor is not None
+        outcome = run(first, settings, adam, Correction(constant, anchor) if has_correction else None)
         losses.append(outcome.loss)
         roots = {} if adam is None else dict(zip(learned, adam.roots(), strict=True))
         return Trained(first, outcome.weights, outcome.steps, settings, roots)
@@ -89,12 +105,12 @@ def run_client_side(
         else base[group + AUXILIARY + ONLY]
         for group, shape in terms.settings.auxiliary_groups.items()
     }
-    own = {name: values.copy() for name, values in state.items()}
-    work = Work(terms.round, assignment.client, examples, terms.settings, weights, learned, received, own, train)
+    state_copy = {name: values.copy() for name, values in state.items()}
+    work = Work(terms.round, assignment.client, examples, terms.settings, weights, learned, received, state_copy, train)
     delta = _fitted(f"{client_side.file}: the result of client", client_side.client(work), spec.weights)
-    further = spec.exchanged(terms.settings).weights[len(spec.weights) :]
-    sent = _fitted(f"{client_side.file}: what client sends", work.sent, further, may_lack=True)
-    delta |= {tensor.name: sent.get(tensor.name, np.zeros(tensor.shape, np.float32)) for tensor in further}
+    auxiliary_specs = spec.exchanged(terms.settings).weights[len(spec.weights) :]
+    sent = _fitted(f"{client_side.file}: what client sends", work.sent, auxiliary_specs, may_lack=True)
+    delta |= {tensor.name: sent.get(tensor.name, np.zeros(tensor.shape, np.float32)) for tensor in auxiliary_specs}
     return ClientSideResult(
         delta, losses[0] if losses else None, _checked_state(client_side.file, work.state, terms.settings)
     )
@@ -116,6 +132,7 @@ def own_weights(client_side: ClientSide, spec: TaskSpec, model: Tensors, state: 
 
 
 def _continued(moments: Tensors, spec: TaskSpec, settings: ClientSettings, earlier: int) -> Adam:
+    """Return an Adam that continues from the roots of its second moments, as if it had taken `earlier` steps."""
     if settings.optimizer not in ("adam", "adamw"):
         raise StrategyInvalid(f"moments are given, and the optimizer is {settings.optimizer}: expected adam or adamw")
     adam = Adam((tensor.shape for tensor in spec.learned), settings.of_optimizer)
@@ -124,7 +141,10 @@ def _continued(moments: Tensors, spec: TaskSpec, settings: ClientSettings, earli
 
 
 def _fitted(what: str, given: Any, tensors: Sequence[TensorSpec], *, may_lack: bool = False) -> dict[str, Float32]:
-    """Return arrays by name as float32, in the order of `tensors`."""
+    """Check that `given` has arrays for these `tensors`, and return them as float32 in that order.
+
+    `what` names the value in the message of `StrategyInvalid`. With `may_lack`, tensors may be missing.
+    """
     if not isinstance(given, Mapping):
         raise StrategyInvalid(
             f"{what} is {describe_array(given)}: expected a dict of arrays by the names of the weights"
@@ -148,6 +168,7 @@ def _fitted(what: str, given: Any, tensors: Sequence[TensorSpec], *, may_lack: b
 
 
 def _checked_state(file: str, state: Any, settings: ClientSettings) -> ClientState:
+    """Return a copy of the state that a client side has left, or raise `StrategyInvalid` if it cannot be stored."""
     if not isinstance(state, Mapping):
         raise StrategyInvalid(f"{file}: work.state is {describe_array(state)}: expected a dict of arrays")
     if state and not settings.has_state:

@@ -1,4 +1,8 @@
-"""Detect objects in images with LiteRT, in this process."""
+"""Detect objects in images with LiteRT, in this process.
+
+The model returns a box and class logits for each of its anchors. `detector.json` describes how pixels are scaled for
+it, and how these outputs are decoded (`edgetrain.models.detection.detections`).
+"""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -36,12 +40,12 @@ class Detector:
         self.spec = _read_spec(folder / keys.DETECTOR_FILE)
         self.labels = self.spec.labels
         self.min_score = self.spec.min_score
-        wanted = self.spec.input
+        input_spec = self.spec.input
         self.model = FrozenModel(folder / keys.MODEL_FILE, threads, delegate=delegate)
         self._interpreter = self.model.interpreter
         #: Pixel value -> the model's input value.
-        self._levels = self.model.encoded(np.arange(LEVELS) * wanted.scale + wanted.offset)
-        self._anchors = ssd_anchors(self.spec.decoder.anchors, wanted.height, wanted.width)
+        self._levels = self.model.encoded(np.arange(LEVELS) * input_spec.scale + input_spec.offset)
+        self._anchors = ssd_anchors(self.spec.decoder.anchors, input_spec.height, input_spec.width)
         self._input = self._check(folder / keys.MODEL_FILE)
 
     def detect(
@@ -62,15 +66,15 @@ class Detector:
         return detections_of(outputs, self._anchors, self.spec, min_score=min_score, max_detections=max_detections)
 
     def _scaled(self, rgb: Rgb) -> Rgb:
-        wanted = self.spec.input
-        if rgb.shape[:2] == (wanted.height, wanted.width):
+        input_spec = self.spec.input
+        if rgb.shape[:2] == (input_spec.height, input_spec.width):
             return rgb
         from edgetrain.inputs.images.decoding import resize  # imports Pillow, which takes time
 
-        return resize(rgb, wanted.height, wanted.width)
+        return resize(rgb, input_spec.height, input_spec.width)
 
     def _check(self, file: Path) -> Callable[[], Any]:
-        """Check the model's inputs and outputs against the spec; return a view of the input."""
+        """Check the model's inputs and outputs against the spec. Return a function that gives a view of the input."""
         decoder = self.spec.decoder
         labels = len(self.spec.labels)
         count = len(self._anchors)

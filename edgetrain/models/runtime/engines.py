@@ -1,5 +1,7 @@
-"""Choose the engine for a program's steps: LiteRT, which runs every program everywhere, or the engine in C,
-for programs with a plan.
+"""Choose the engine that runs a training program's steps, and define what an engine provides.
+
+LiteRT runs every program on every machine. Our own engine in C is faster, but needs its compiled library, and a *plan*:
+a list of the model's operators, which the build writes into `task.json` if it supports them all (ADR 23).
 """
 
 import os
@@ -24,7 +26,7 @@ NAMES: Final = ("litert", "native")
 
 
 class Engine(Protocol):
-    """A network's memory and its computations."""
+    """Holds a network's weights and gradients, and computes steps. A weight's `place` is its position in the spec."""
 
     @property
     def name(self) -> EngineName: ...
@@ -71,7 +73,7 @@ class Engine(Protocol):
     def private_step(
         self, batch: Batch, noisy: NoisyGradients, learning_rate: float, draws: np.random.Generator
     ) -> None:
-        """Do the same by DP-SGD. No example affects the gradient of another."""
+        """Change the weights for a batch by DP-SGD. No example affects the gradient of another."""
         ...
 
     def infer(self, weights: Sequence[Float32], x: Array) -> Float32:

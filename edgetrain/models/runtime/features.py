@@ -1,5 +1,10 @@
-"""Provide what a program's steps take for examples: the output of its frozen layers, which is computed once,
-or the examples.
+"""Compute and cache *features*: the output of a model's frozen first layers, on which the other layers train.
+
+Frozen layers, such as a pretrained backbone, give the same output for an example in every epoch and round, and often
+take most of the time. So they run once for each example. If a model has none, the examples themselves are returned.
+
+*Rounded* features are multiples of `FEATURE_STEP`, and are stored in one byte each. Processes on one machine can also
+share features through a folder (`saved_features.py`).
 """
 
 import hashlib
@@ -57,12 +62,11 @@ class _Examples(NamedTuple):
 
 
 class Features:
-    """A cache for the features of the latest examples: in memory while they are few,
-    then in a temporary file without a name.
+    """A cache for the features of the latest examples: in memory while they are few, then in a temporary file.
 
-    An example is known by its content, so only new ones are computed, when they are first needed. When the cache
-    is full, those that were not asked for the longest are overwritten. If those of one call do not fit, the rest is
-    computed on each access, and `take_notes` says so. Storing loses nothing, so no result depends on the cache.
+    An example is identified by its content, so only new ones are computed, when they are first needed. When the cache
+    is full, the least recently used are overwritten. If those of one call do not fit, the rest is computed on each
+    access, and `take_notes` says so. Storing loses nothing, so no result depends on the cache.
     """
 
     def __init__(
@@ -72,10 +76,13 @@ class Features:
         most_bytes: int = limits.STORED_FEATURES_BYTES,
         shared: SharedCache | None = None,
     ) -> None:
-        """Use the signature `infer_features` of `interpreters`, if `spec` has features,
-        and keep at most `most_bytes` of them.
+        """Open an empty cache.
 
-        Small and rounded features are also read from the `shared` cache, and saved there.
+        Args:
+            interpreters: run the program's signature `infer_features`. They are unused if `spec` has no features.
+            spec: the task's spec.
+            most_bytes: the cache's size, unless the variable `SIZE_VARIABLE` sets another.
+            shared: a cache that other processes use, too. Only small or rounded features are kept there.
 
         Raises:
             UsageError: the variable `SIZE_VARIABLE` is not a size.
@@ -114,7 +121,10 @@ class Features:
         return self.uncached(images)
 
     def of(self, x: Array, *, mirrored: bool = False) -> Seen:
-        """Return the inputs of steps for x [examples, ...]. `mirrored`: flipped images are needed, too."""
+        """Return a function that gives the inputs of a step for any rows of `x` [examples, ...].
+
+        With `mirrored`, it also accepts row `len(x) + i`, which is image `i` flipped horizontally.
+        """
         if self._spec.features is None:
             if mirrored:
                 return partial(images_of, x)
@@ -172,6 +182,7 @@ class Features:
         return self._saved is not None and self._saved.touch(key)
 
     def _read(self, examples: _Examples, rows: Rows) -> Float32:
+        """Return the features of some rows: from the cache if they are there, and otherwise newly computed."""
         features = aligned_zeros((len(rows), self._spec.seen.size), np.float32)  # TensorFlow would copy other arrays
         missing: dict[bytes, list[int]] = {}  # a key -> its numbers among `rows`
         for number, row in enumerate(rows.tolist()):
@@ -184,8 +195,8 @@ class Features:
             else:
                 features[number] = np.frombuffer(body, "<f4")
         waiting = iter(missing.values())
-        while some := list(islice(waiting, self.at_once)):
-            for numbers, fresh in zip(some, self._fresh(examples, [rows[first] for first, *_ in some]), strict=True):
+        while group := list(islice(waiting, self.at_once)):
+            for numbers, fresh in zip(group, self._fresh(examples, [rows[first] for first, *_ in group]), strict=True):
                 features[numbers] = fresh.ravel()
         return features.reshape(len(rows), *self._spec.seen.shape)
 
@@ -195,7 +206,8 @@ class Features:
             self._file.seek(self._places[key] * self._row_bytes)
             return self._file.read(self._row_bytes)
         body = None if self._saved is None else self._saved.read(key, self._row_bytes)
-        if body is not None and self._row_bytes <= limits.SAVED_EXAMPLE_BYTES:  # opening their file takes longest
+        if body is not None and self._row_bytes <= limits.SAVED_EXAMPLE_BYTES:
+            # For small features, opening their file takes longer than reading it, so keep a copy in our own cache.
             self._store(key, body, needed)
         return body
 
@@ -307,9 +319,7 @@ def _read_limit(default: int) -> int:
 
 
 def _room() -> int:
-    """Return how many bytes of features fit into a temporary file,
-    or into memory if the machine has no folder for one.
-    """
+    """Return how many bytes of features fit into a temporary file, or into memory if there is no folder for one."""
     try:
         free = shutil.disk_usage(tempfile.gettempdir()).free
     except FileNotFoundError:

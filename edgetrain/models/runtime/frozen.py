@@ -1,4 +1,9 @@
-"""Run a frozen model in this process, and measure it on examples."""
+"""Measure a published version on labelled examples, in this process.
+
+A *frozen* model is the version's `model.tflite`: it has its weights inside, and can only infer. The version may have
+other classes than the examples' task, for example when it is compared with its successor. Its answers are then moved to
+the task's classes before they are scored.
+"""
 
 import math
 import time
@@ -57,17 +62,23 @@ def measure(
     deadline: float = math.inf,
     stored_x: Array | None = None,
 ) -> Measured:
-    """Measure the `model.tflite` in `folder` on examples in its task's format, by the metrics that `spec` names.
+    """Measure the `model.tflite` in `folder` by the metrics that `spec` names.
 
-    For `clients` and `owners` see `assess_answers`. If the model has other `classes` than `spec`, these are
-    its own, each with its position in `spec` or None. The task's own metrics are then left out:
-    they are functions of other classes.
-    The thresholds of `spec` are the model's, in the order of its own classes.
-    If `x` was converted for a model with other inputs, `stored_x` has the examples as `spec` describes them.
+    Args:
+        folder: has the version's files.
+        spec: describes the examples. Its thresholds are the model's, in the order of the model's own classes.
+        x: the examples, as the model takes them.
+        y: their labels.
+        clients: see `assess_answers`.
+        classes: the model's classes if they differ from those of `spec`, each with its position in `spec` or None. The
+            task's own metrics are then left out, because they are functions of other classes.
+        owners: see `assess_answers`.
+        deadline: a time of `time.monotonic` by which all examples must be answered.
+        stored_x: if `x` was converted for a model with other inputs, the examples as `spec` describes them.
 
     Raises:
         ProgramInvalid: it is not a model of this task.
-        TimeoutError: examples are left at `deadline`, a time of `time.monotonic`.
+        TimeoutError: examples are left at `deadline`.
     """
     if spec.kind == "detection":
         detector = Detector(folder)
@@ -83,17 +94,19 @@ def measure(
         answers = row_batches.RowBatches(folder, spec, loaded, loaded.output(LOGITS)).run(x)
     if answers is None:
         answers = answers_of(model, _yield_until(x, deadline), LOGITS)
-    wanted = len(classes or spec.labels)
-    if answers.shape[-1] != wanted and not is_single_logit(spec.kind, wanted, answers.shape[-1]):
-        raise ProgramInvalid(f"the model answers with {list(answers.shape[1:])} numbers: expected {wanted}")
-    own = None
+    class_count = len(classes or spec.labels)
+    if answers.shape[-1] != class_count and not is_single_logit(spec.kind, class_count, answers.shape[-1]):
+        raise ProgramInvalid(f"the model answers with {list(answers.shape[1:])} numbers: expected {class_count}")
+    measure_custom = None
     counted = None
     if spec.own_metrics or spec.masked:
         program = TrainingProgram((folder / keys.PROGRAM_FILE).read_bytes(), spec)
-        own = program.measure
+        measure_custom = program.measure
         counted = program.counted(x)
     inputs = x if stored_x is None else stored_x
-    return measure_answers(spec, answers, y, clients, classes, x=inputs, owners=owners, own=own, counted=counted)
+    return measure_answers(
+        spec, answers, y, clients, classes, x=inputs, owners=owners, own=measure_custom, counted=counted
+    )
 
 
 def _yield_until(x: Array, deadline: float) -> Iterator[Array]:
@@ -137,20 +150,25 @@ def measure_answers(
 
     See `measure`, and `scores_of` for the task's `own` metrics and for `counted`.
     """
-    further = [name for name, place in (classes or {}).items() if place is None]
-    places = [len(spec.labels) + further.index(name) if at is None else at for name, at in (classes or {}).items()]
+    # Classes that only the model has are placed after those of the task.
+    extra_classes = [name for name, place in (classes or {}).items() if place is None]
+    places = [
+        len(spec.labels) + extra_classes.index(name) if place is None else place
+        for name, place in (classes or {}).items()
+    ]
     kept = slice(None) if counted is None else counted
     is_binary = spec.kind == "classification" and len(spec.labels) == 2
     if classes:
         own = None
-        answers = move_answers(spec.kind, answers, places, len(spec.labels) + len(further))
+        answers = move_answers(spec.kind, answers, places, len(spec.labels) + len(extra_classes))
         if spec.kind == "classification":
-            spec = spec.model_copy(update={"labels": (*spec.labels, *further)})
+            spec = spec.model_copy(update={"labels": (*spec.labels, *extra_classes)})
             spec = spec.with_thresholds(move_thresholds(spec.thresholds, places, len(spec.labels)))
         answers = answers[..., : len(spec.labels)]
     scored_spec = spec
     scored = answers
-    if is_binary and further:
+    if is_binary and extra_classes:
+        # The metrics of a binary task need exactly two classes.
         scored_spec = spec.with_thresholds(spec.thresholds and spec.thresholds[:2])
         scored = reduce_to_two(answers, y, spec.thresholds)
     metrics = scores_of(scored_spec, scored, y, own, counted)
@@ -163,8 +181,7 @@ def measure_answers(
 
 
 def answers_of(model: bytes, x: Iterable[Array], preferred: str | None = None) -> Array:
-    """Return the output of a `model.tflite` for each example: the `preferred` one if it has that,
-    otherwise the Keras model's.
+    """Return a `model.tflite`'s output for each example: the `preferred` one if it exists, else the Keras model's.
 
     Raises:
         ProgramInvalid: it is not a model for such examples.

@@ -1,4 +1,8 @@
-"""Run a version's `model.tflite` under LiteRT."""
+"""Run a version's `model.tflite` under LiteRT.
+
+The file is *frozen*: its weights are constants, so it can only infer. Besides the Keras model's output, it may have the
+output `logits`. A quantised file takes and returns integers, which `FrozenModel` converts from and to floats.
+"""
 
 import ctypes
 from collections.abc import Iterator
@@ -67,12 +71,16 @@ class FrozenModel:
         wanted = self.interpreter.get_input_details()[0]
         self._input = wanted
         self.shape = tuple(int(side) for side in wanted["shape"][1:])
-        self.outputs: dict[str, int] = {one["name"]: one["index"] for one in self.interpreter.get_output_details()}
-        self._levels = {one["name"]: one["quantization"] for one in self.interpreter.get_output_details()}
+        self.outputs: dict[str, int] = {
+            detail["name"]: detail["index"] for detail in self.interpreter.get_output_details()
+        }
+        self._levels = {detail["name"]: detail["quantization"] for detail in self.interpreter.get_output_details()}
 
     def output(self, preferred: str | None = None) -> str:
         """Return the name of the `preferred` output if the model has it, otherwise that of the Keras model's."""
-        return preferred if preferred in self.outputs else min(self.outputs, key=lambda name: name == LOGITS)
+        if preferred in self.outputs:
+            return preferred
+        return min(self.outputs, key=lambda name: name == LOGITS)  # the first that is not the logits, if there is one
 
     def count_numbers(self, output: str) -> int:
         """Return how many numbers an output has for one example."""
@@ -85,7 +93,10 @@ class FrozenModel:
         return max(int(np.prod(one["shape"], dtype=np.int64) * np.dtype(one["dtype"]).itemsize) for one in tensors)
 
     def count_widened_weights(self) -> int:
-        """Return how many weights the file has in int8, although the model computes in float32."""
+        """Return how many weights the file has in int8, although the model computes in float32.
+
+        LiteRT holds such weights as float32, so they take more memory than the file's size suggests.
+        """
         if self._input["dtype"] != np.float32:
             return 0
         return sum(
@@ -133,7 +144,7 @@ class FrozenModel:
     def read(self, output: str, *, lowest: float | None = None) -> Array:
         """Return an output of the last run.
 
-        Integers become the numbers that they stand for, and their lowest level `lowest`, if given.
+        A quantised output is converted to floats. If `lowest` is given, it replaces the output's lowest level.
         """
         return self._decode(self.interpreter.get_tensor(self.outputs[output])[0], output, lowest)
 

@@ -40,8 +40,9 @@ class _Calls:
 
 
 class Interpreters:
-    """At most `threads` interpreters of one program. All but the `first` are loaded when they are needed.
-    No thread outlives a call.
+    """Up to `threads` LiteRT interpreters of one program, each with one thread.
+
+    All but the `first` are loaded when they are needed. No thread outlives a call.
     """
 
     def __init__(self, load: Callable[[], Any], threads: int = 1, *, size: int = 0) -> None:
@@ -79,8 +80,10 @@ class Interpreters:
             DataInvalid: see `known_causes`.
         """
         waiting = iter(arguments)
-        while some := list(islice(waiting, self.at_once(signature))):
-            yield from self.run(signature, [partial(_call, self[i], signature, one) for i, one in enumerate(some)])
+        while group := list(islice(waiting, self.at_once(signature))):
+            yield from self.run(
+                signature, [partial(_call, self[i], signature, inputs) for i, inputs in enumerate(group)]
+            )
 
     def run(self, signature: str, calls: Sequence[Callable[[], Result]]) -> list[Result]:
         """Return the results of calls of a signature, which run at once: each has to use another interpreter.
@@ -95,16 +98,17 @@ class Interpreters:
                 return [self._measured(self._calls[signature], calls[0]), *(other.result() for other in others)]
 
     def _measured(self, calls: _Calls, call: Callable[[], Result]) -> Result:
+        """Run a call, and record its time. The first call's memory also shows how many interpreters would fit."""
         before = 0 if calls.fitting else used_memory()
         began = time.thread_time()
         result = call()
         seconds = time.thread_time() - began
-        calls.seconds = calls.seconds + seconds
+        calls.seconds += seconds
         calls.shortest = min(calls.shortest, seconds)
         if not calls.fitting:
             used = used_memory()
-            each = max(0, used - before) + self._size + 1
-            calls.fitting = 1 + max(0, int(MEMORY_SHARE * usable_memory()) - used) // each
+            bytes_per_interpreter = max(0, used - before) + self._size + 1
+            calls.fitting = 1 + max(0, int(MEMORY_SHARE * usable_memory()) - used) // bytes_per_interpreter
         return result
 
 
@@ -117,6 +121,7 @@ def padded(examples: Array, size: int) -> npt.NDArray[np.float32]:
 
 def _call(interpreter: Any, signature: str, arguments: dict[str, Array]) -> dict[str, Array]:
     """Call a signature.
+
     Its runner ends with the call, because one that stays alive prevents LiteRT from running in place.
     """
     results: dict[str, Array] = interpreter.get_signature_runner(signature)(**arguments)

@@ -1,4 +1,9 @@
-"""Run a task's learner on a client's examples, and measure a model that is no network (docs/adr/0074)."""
+"""Run a task's learner on a client's examples (docs/adr/0074).
+
+A *learner*, such as boosted trees or a solved linear layer, needs no gradient steps. In each round a client only adds
+up integers over its examples (`sum_examples`), and the server computes the next model from the total of all clients. A
+model that is not a network at all gets a `StandaloneProgram`, so that it can be evaluated like any other.
+"""
 
 import threading
 from collections.abc import Callable, Iterator, Mapping
@@ -78,8 +83,10 @@ class StandaloneProgram(TrainingProgram):
 
 
 class CachingLearner:
-    """A learner with its batches' caches. When they are full, further batches get none:
-    each round would evict all in turn.
+    """A learner with a cache for each batch, in which it keeps intermediate results between rounds.
+
+    When the caches are full, further batches get none. Evicting would not help, because each round reads all batches in
+    turn.
     """
 
     def __init__(self, spec: TaskSpec) -> None:
@@ -104,6 +111,7 @@ class CachingLearner:
                 self._bytes += size
 
 
+#: Each program's default learner. It is dropped together with its program.
 _OF_PROGRAMS: Final = WeakKeyDictionary[TrainingProgram, CachingLearner]()
 
 
@@ -118,11 +126,17 @@ def sum_examples(
     held: CachingLearner | None = None,
     is_late: Callable[[], bool] = lambda: False,
 ) -> BatchSums | None:
-    """Return the sums of all examples, or None as soon as it `is_late`.
+    """Return the learner's sums over all examples, and their mean loss; None if time ran out.
 
-    With `data_id`, their checksum, the learner gets a cache.
-
-    The cache lasts as long as `held`, or without it as long as the program.
+    Args:
+        program: the task's program, which computes features and weighs labels.
+        model: the round's global model.
+        x: the examples.
+        y: their labels, by name.
+        step: the round and the run's seed.
+        data_id: the examples' checksum. Without it, nothing is cached for later rounds.
+        held: the learner and its caches. By default one is used that lasts as long as the program.
+        is_late: is asked after each batch, and ends the work if it returns True.
 
     Raises:
         DataInvalid: the examples or the model do not match the program.

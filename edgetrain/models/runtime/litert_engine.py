@@ -1,4 +1,9 @@
-"""Run a program's steps in LiteRT."""
+"""Run a training program's steps in LiteRT.
+
+The program's signature `gradients` takes the weights as arguments (`signatures.py`). They stay in LiteRT's own input
+tensors, where NumPy updates them through views, so that a step copies no weights. LiteRT refuses to run while such a
+view exists. That is why views are fetched anew for each use, and deleted afterwards.
+"""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -68,8 +73,10 @@ class _Gradients:
 
 
 class LiteRTEngine:
-    """See `edgetrain.models.runtime.engines.Engine`.
-    Threads share the calls of the program, so a step of one call uses one thread.
+    """The `Engine` (see `engines.py`) that runs every program.
+
+    A batch that is larger than the program's is divided into several calls, which threads share. So a step that needs
+    only one call uses only one thread.
     """
 
     name: Final = "litert"
@@ -145,13 +152,15 @@ class LiteRTEngine:
         sums = [np.zeros(tensor.shape, np.float32) for tensor in spec.weights]
         parts = batch.parts(spec.program_batch)
         rate = rule.scale(learning_rate)
-        for count, own, pairs in self._each(parts, lambda count: rate * (count / batch.size), draws):
+        for count, part_loss, pairs in self._each(parts, lambda count: rate * (count / batch.size), draws):
             share = count / batch.size
-            loss += share * own
+            loss += share * part_loss
             for total, tensor, (_, gradient) in zip(sums, spec.weights, pairs, strict=True):
-                np.add(
-                    total, np.float32(share) * gradient() if tensor.name in spec.statistics else gradient(), out=total
-                )
+                # A gradient has the part's share through the learning rate, but a statistic's change ignores that rate.
+                if tensor.name in spec.statistics:
+                    np.add(total, np.float32(share) * gradient(), out=total)
+                else:
+                    np.add(total, gradient(), out=total)
         rule.apply(self.weight, sums, learning_rate)
         return loss
 
@@ -181,15 +190,16 @@ class LiteRTEngine:
     def _each(
         self, parts: Iterable[Part], rate_of: Callable[[int], float], draws: np.random.Generator
     ) -> Iterator[tuple[int, float, Pairs]]:
-        """Yield each part's number of examples, loss and gradients, which are valid until the next.
+        """Compute the gradients of several parts of a batch, in as many threads as are worthwhile.
 
-        The weights must not change meanwhile.
+        Yield each part's number of examples, its loss, and its gradients, which are valid until the next is asked for.
+        The weights must not change meanwhile. Parts are taken, and their random numbers drawn, one after the other, so
+        that the result does not depend on the threads.
 
         `rate_of` returns the learning rate for a number of examples.
-        Parts are taken, and their numbers drawn, one after the other.
         """
         waiting = iter(parts)
-        with_weights = 1
+        with_weights = 1  # how many interpreters have the current weights
         while True:
             counts = []
             for number, (x, y) in enumerate(islice(waiting, self._interpreters.at_once(signatures.GRADIENTS))):
@@ -207,5 +217,5 @@ class LiteRTEngine:
         """Copy the weights into another interpreter."""
         if number == len(self._signatures):
             self._signatures.append(_Gradients(self._interpreters[number], self._spec))
-        for (theirs, _), (ours, _) in zip(self._signatures[number].pairs, self._pairs, strict=True):
-            theirs()[...] = ours()
+        for (target, _), (source, _) in zip(self._signatures[number].pairs, self._pairs, strict=True):
+            target()[...] = source()

@@ -1,4 +1,8 @@
-"""Load a training program into LiteRT, and check it against its `task.json`."""
+"""Load a training program into LiteRT, and check it against its `task.json`.
+
+A training program is a LiteRT file with several functions, its *signatures*, which `signatures.py` describes. It
+arrives as a download, so its tensors are checked before any step relies on their shapes.
+"""
 
 from collections.abc import Mapping, Sequence
 from functools import partial
@@ -29,13 +33,14 @@ def load(program: bytes, threads: int = 1) -> Interpreters:
 def check_signatures(interpreter: Any, spec: TaskSpec) -> tuple[int, tuple[int, ...]]:
     """Check the signatures against `spec`. Return `infer`'s batch size and the shape of one example's output."""
     present = sorted(interpreter.get_signature_list())
-    own = [signatures.MEASURE] if spec.own_metrics else []
-    front = [signatures.INFER_FEATURES] if spec.features else []
-    bounds = [signatures.PROJECT] if spec.constrained else []
+    measuring = [signatures.MEASURE] if spec.own_metrics else []
+    features = [signatures.INFER_FEATURES] if spec.features else []
+    projection = [signatures.PROJECT] if spec.constrained else []
     padding = [signatures.UNMASKED] if spec.masked else []
-    wanted = [signatures.GRADIENTS, signatures.INFER, *front, *own, *bounds, signatures.TRAIN, *padding]
-    if present != wanted:
-        raise ProgramInvalid(f"the program has the signatures {present}: expected {wanted}")
+    # In alphabetical order, like `present`.
+    expected = [signatures.GRADIENTS, signatures.INFER, *features, *measuring, *projection, signatures.TRAIN, *padding]
+    if present != expected:
+        raise ProgramInvalid(f"the program has the signatures {present}: expected {expected}")
     for name in (signatures.GRADIENTS, signatures.TRAIN):
         runner = interpreter.get_signature_runner(name)
         signatures.check_tensors(f"arguments of {name}", runner.get_input_details(), signatures.step_inputs(spec))
@@ -56,11 +61,9 @@ def check_signatures(interpreter: Any, spec: TaskSpec) -> tuple[int, tuple[int, 
     outputs = runner.get_output_details()
     batch = _extent(inputs.get(signatures.X), 0)
     signatures.check_tensors("arguments of infer", inputs, signatures.infer_inputs(spec, batch))
-    answer = (
-        tuple(int(extent) for extent in outputs[signatures.LOGITS]["shape"][1:])
-        if signatures.LOGITS in outputs
-        else (0,)
-    )
+    answer: tuple[int, ...] = (0,)
+    if signatures.LOGITS in outputs:
+        answer = tuple(int(extent) for extent in outputs[signatures.LOGITS]["shape"][1:])
     classes = classes_of(spec, answer)
     if spec.labels and classes != len(spec.labels):
         raise ProgramInvalid(f"the program has {classes} classes, but task.json has {len(spec.labels)}")

@@ -59,9 +59,11 @@ def with_statistics_of(
 
     batch = rows[: program.spec.program_batch]
     zeros = {name: np.zeros_like(weights[name]) for name in names}
+    # A step on one batch gives (1 - m) b from s = 0, and m s more from a large s. The difference reveals m.
     near = step(zeros, batch)
     far = {name: np.full_like(weights[name], FAR * max(1.0, float(np.abs(near[name]).max()))) for name in names}
     moved = step(far, batch)
+    # From s = 0, a step on all rows gives (1 - m) times their mean.
     all_batches = step(zeros, rows)
     computed = {}
     for name in names:

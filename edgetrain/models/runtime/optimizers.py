@@ -1,8 +1,7 @@
 """The clients' optimisers, with the equations of Keras's.
 
-With `weight_decay`, each of them first shrinks the weights: w <- w - w weight_decay lr. That makes Adam AdamW (I.
-Loshchilov, F. Hutter:
-"Decoupled Weight Decay Regularization", ICLR 2019).
+With `weight_decay`, each of them first shrinks the weights: w <- w - w weight_decay lr. That turns Adam into
+AdamW (I. Loshchilov, F. Hutter: "Decoupled Weight Decay Regularization", ICLR 2019).
 """
 
 from abc import ABC, abstractmethod
@@ -18,10 +17,10 @@ from edgetrain.models.runtime.aligned import allocate_tensors
 
 
 class Optimizer(ABC):
-    """An optimiser with its state: for each tensor the `first` moment or velocity, and the `second` moment,
-    if it has them.
+    """An optimiser with its state.
 
-    The engine in C changes the state itself, and calls only `next_rate`.
+    If it needs them, it has a `first` moment (or velocity) and a `second` moment for each tensor. The engine in C
+    changes this state itself, and calls only `next_rate`.
     """
 
     name: ClassVar[str]
@@ -55,10 +54,10 @@ class Optimizer(ABC):
 
 def optimizer_of(shapes: Iterable[tuple[int, ...]], settings: ClientSettings) -> Optimizer | None:
     """Return the optimiser before its first step, or None for SGD without momentum, which has no state."""
-    own = settings.of_optimizer
+    optimizer_settings = settings.of_optimizer
     if settings.optimizer == "sgd":
-        return Momentum(shapes, own) if own["momentum"] else None
-    return RmsProp(shapes, own) if settings.optimizer == "rmsprop" else Adam(shapes, own)
+        return Momentum(shapes, optimizer_settings) if optimizer_settings["momentum"] else None
+    return RmsProp(shapes, optimizer_settings) if settings.optimizer == "rmsprop" else Adam(shapes, optimizer_settings)
 
 
 class Momentum(Optimizer):
@@ -79,6 +78,7 @@ class Momentum(Optimizer):
 
 class RmsProp(Momentum):
     """RMSprop: v <- beta_2 v + (1 - beta_2) g^2.
+
     Then g / sqrt(v + epsilon) takes the place of the gradient in `Momentum`.
     """
 
@@ -93,8 +93,9 @@ class RmsProp(Momentum):
 
 
 class Adam(Optimizer):
-    """D. P. Kingma, J. Ba: "Adam: A Method for Stochastic Optimization" (ICLR 2015),
-    algorithm 1 with the order of section 2.
+    """Adam: algorithm 1 of the paper, with the order of computation of its section 2.
+
+    D. P. Kingma, J. Ba: "Adam: A Method for Stochastic Optimization" (ICLR 2015).
 
     With g the gradient of step t = 1, 2, ...:
 
@@ -107,9 +108,9 @@ class Adam(Optimizer):
     name = "adam"
 
     def __init__(self, shapes: Iterable[tuple[int, ...]], settings: Mapping[str, float] = OPTIMIZERS["adam"]) -> None:
-        self._beta_1, self._beta_2, self._epsilon = (
-            settings[name] for name in ("beta_1", "beta_2", "optimizer_epsilon")
-        )
+        self._beta_1 = settings["beta_1"]
+        self._beta_2 = settings["beta_2"]
+        self._epsilon = settings["optimizer_epsilon"]
         super().__init__(shapes, settings)
         self._steps = self._earlier = 0
 

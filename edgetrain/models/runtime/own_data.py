@@ -1,6 +1,8 @@
-"""The object that a trainer's `read` has returned, in the place of a client's inputs (docs/own_trainer.md).
+"""Stand in for the data that a user's trainer reads itself (docs/own_trainer.md).
 
-We never look into it.
+A trainer may define `read`, which turns a folder into any object with a length, such as a PyTorch data set. We never
+look into that object. `OwnData` takes the place of the array `x` throughout our code: it remembers how to read the
+object again, and which of its items are meant.
 """
 
 import json
@@ -43,11 +45,18 @@ class Uncounted:
 
 @dataclass(frozen=True, eq=False)
 class OwnData:
-    """A reference to the object of `count` items that a `reading` returns, or for the items with these `numbers`.
+    """A reference to the object that a trainer's `read` returns, or to some of its items.
 
-    It is sized and indexed like `x`, and its `y` is empty. The object itself
-    is read again for each call of the trainer, and lives only that long (`edgetrain.models.runtime.trainers.modules`).
-    `kind` is the name of its class; if that `is_loader`, the items are batches.
+    It is sized and indexed like `x`, and its `y` is empty. The object itself is read again for each call of the
+    trainer, and lives only that long (`edgetrain.models.runtime.trainers.modules`).
+
+    Attributes:
+        reading: the arguments of `read`.
+        count: the object's length.
+        kind: the name of its class.
+        is_divisible: whether a subset of its items can be taken.
+        is_loader: whether it is PyTorch's `DataLoader`, whose items are batches.
+        numbers: the positions of the items that are meant; None means all.
     """
 
     reading: Reading
@@ -61,7 +70,8 @@ class OwnData:
 
     @classmethod
     def of(cls, reading: Reading, whole: Any) -> Self:
-        """Describe an object.
+        """Describe the object `whole` that a `reading` has returned.
+
         It is divisible if it is indexed by number, which PyTorch's `IterableDataset` only seems to be.
         """
         kind = type(whole)
@@ -95,7 +105,7 @@ class OwnData:
         return replace(self, numbers=(np.arange(self.count) if self.numbers is None else self.numbers)[rows])
 
     def given(self, whole: Any) -> Any:
-        """Return what the trainer's functions get of the object."""
+        """Return the chosen items of the object `whole`, in the form in which the trainer's functions get them."""
         if (numbers := self.numbers) is None:
             return whole
         if type(whole) in (list, tuple):
@@ -126,9 +136,7 @@ def as_array(x: Inputs) -> npt.NDArray[Any]:
 
 
 class Subset:
-    """The items of `dataset` with these `indices`, each fetched when it is asked for,
-    as by PyTorch's class of this name.
-    """
+    """The items of `dataset` with these `indices`, each fetched when it is asked for, like PyTorch's `Subset`."""
 
     def __init__(self, dataset: Any, indices: Numbers) -> None:
         self._dataset = dataset
@@ -152,6 +160,7 @@ class Subset:
 
 
 def _only_items(wanted: str) -> str:
+    """Return the message for a trainer that asks a `Subset` for something other than its items."""
     return (
         f"data is a part of what read has returned, with len(data) and data[number], but without {wanted}. "
         "To get your object whole, give read the parameter `split`, or the folder the subfolders train and test; "

@@ -44,14 +44,15 @@ def secret_draws() -> np.random.Generator:
 
 def poisson_batches(examples: int, sampling_rate: float, steps: int) -> Iterator[Int64]:
     """Yield the row numbers of each batch. A batch may be empty, and is a step all the same."""
-    most = np.uint64(int(sampling_rate * 2**64) - 1)
+    threshold = np.uint64(int(sampling_rate * 2**64) - 1)
     for _ in range(steps):
-        yield np.flatnonzero(np.frombuffer(secrets.token_bytes(8 * examples), np.uint64) <= most)
+        yield np.flatnonzero(np.frombuffer(secrets.token_bytes(8 * examples), np.uint64) <= threshold)
 
 
 class NoisyGradients:
-    """The gradients of one client's steps, for a model with these weights.
-    A program's gradients are divided by `gradient_unit`.
+    """Computes the clipped and noisy gradients of one client's steps, for a model with these `weights`.
+
+    `examples` is the n of the formula above. A program's gradients are divided by `gradient_unit`.
     """
 
     def __init__(
@@ -96,11 +97,18 @@ def compute_noisy_mean(
     size: int,
     rows_at_once: int,
 ) -> Float32:
-    """Return the mean of the examples' terms, which have `size` numbers.
+    """Return the private mean of a vector that each example has: its *terms*.
 
-    Each batch reveals as much as a step of DP-SGD on it.
+    Each batch reveals as much as a step of DP-SGD on it. An example's terms are clipped to the norm 1, whatever the
+    clip norm of gradients is.
 
-    `compute_terms` takes row numbers. Its rows are clipped to the norm 1, whatever the clip norm of gradients is.
+    Args:
+        privacy: the sampling rate and the noise multiplier.
+        batches: the row numbers of each Poisson batch.
+        examples: the n by which, times the sampling rate, a sum is divided.
+        compute_terms: returns the terms [rows, size] for row numbers.
+        size: how many terms an example has.
+        rows_at_once: for how many rows `compute_terms` is called at most.
     """
     noise = SecretNoise(privacy.noise_multiplier * UNITS)
     total = aligned_zeros((size,), np.int64)

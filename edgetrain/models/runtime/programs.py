@@ -1,5 +1,7 @@
-"""The two kinds of a task's program: one that was built from Keras,
-and a user's own trainer (`edgetrain.models.runtime.trainers`).
+"""The two kinds of program that train and evaluate a task's model, and checks that apply to both.
+
+A `TrainingProgram` was compiled from a Keras model. A `SelfTrainingProgram` wraps a user's own training code
+(`edgetrain.models.runtime.trainers`). Code that accepts either takes a `Program`.
 """
 
 import time
@@ -92,7 +94,9 @@ def apply_thresholds(spec: TaskSpec, thresholds: Thresholds | None) -> TaskSpec:
 
 
 def check_named(spec: TaskSpec, terms: RoundTerms) -> None:
-    """Check, before a program is loaded, that it has the code that the terms name. Owners allow code by the terms.
+    """Check, before a program is loaded, that it has the trainer and the learner that the round's terms name.
+
+    Owners approve code by what the terms say, so a program with other code must never run.
 
     Raises:
         ProgramInvalid: it has other code or another learner, or the terms name none.

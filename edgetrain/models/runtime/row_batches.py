@@ -1,6 +1,7 @@
-"""Answer many rows at once, with the bits that `model.tflite` gives for each.
+"""Answer many rows of a table at once, with exactly the numbers that `model.tflite` gives for each single row.
 
-If a sample of them shows otherwise, it answers all.
+Batches are faster, but might round differently, or might not work for a model. So a sample of each call's rows is
+compared with the model's own answers. After any difference or error, the caller goes back to one row at a time.
 """
 
 import logging
@@ -45,7 +46,7 @@ class RowBatches:
         size = FOREST_ROWS if self._spec.is_standalone else NETWORK_ROWS
         try:
             with quiet():  # LiteRT prints why it cannot change a shape
-                outputs = np.concatenate([self._run_batch(x[at : at + size]) for at in range(0, len(x), size)])
+                outputs = np.concatenate([self._run_batch(x[begin : begin + size]) for begin in range(0, len(x), size)])
             checked = np.linspace(0, len(x) - 1, CHECKED_ROWS).astype(int)
             single = [self._model.run(x[row], self._output) for row in checked]
             self._is_usable = len(outputs) == len(x) and np.array_equal(outputs[checked], single)
@@ -56,6 +57,7 @@ class RowBatches:
 
     @cached_property
     def _run_batch(self) -> Callable[[Array], Array]:
+        """The function that answers a batch: a second interpreter for a network, and the learner for trees."""
         if not self._spec.is_standalone:
             return partial(FrozenModel(self._folder / keys.MODEL_FILE).run_batch, output=self._output)
         from edgetrain.federated.learners.trees.learner import TreesLearner

@@ -1,4 +1,8 @@
-"""Keep a program's features in a folder, where other processes, later simulations and local trainings find them."""
+"""Keep a program's features in a folder, where other processes, later simulations and local trainings find them.
+
+Features are the output of a model's frozen layers (`features.py`). The cache has a subfolder for each set of frozen
+layers. All subfolders share one size limit, and the least recently used files are deleted first.
+"""
 
 import hashlib
 import os
@@ -19,7 +23,8 @@ DISK_SHARE: Final = 0.5
 
 
 class SavedFeatures:
-    """One file for each example, named by its hash.
+    """The saved features of one set of frozen layers: a file for each example, named by the example's hash.
+
     This is only a cache: what cannot be read or written is computed again.
     """
 
@@ -33,9 +38,7 @@ class SavedFeatures:
 
     @classmethod
     def open(cls, cache: Path, identity: bytes, most_bytes: int) -> Self | None:
-        """Return the features of the frozen layers with this `identity` in a cache that all share,
-        or None if it is not writable.
-        """
+        """Open the subfolder of `cache` for the frozen layers with this `identity`; None if it is not writable."""
         folder = cache / hashlib.sha256(identity).hexdigest()
         try:
             cache.mkdir(mode=0o700, parents=True, exist_ok=True)  # features show much of the users' data
@@ -80,7 +83,7 @@ class SavedFeatures:
     def _make_room(self, wanted: int) -> int:
         """Delete the files that were used longest ago, but none used since `open`, until `wanted` bytes fit.
 
-        Return how many of them do.
+        Return how many of these bytes then fit.
         """
         files = []
         for file in self._folder.parent.glob("*/*"):

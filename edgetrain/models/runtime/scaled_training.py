@@ -1,5 +1,8 @@
-"""A client's round in a private run with scaling: first noisy moments of its examples,
-later DP-SGD on standardised ones.
+"""A client's round in a private run that standardises its examples first.
+
+Means and deviations of the clients' data would help training, but a private run may not read them exactly. So its first
+`scaling.rounds` rounds estimate them from noisy sums, and the estimate travels with the model as an auxiliary tensor.
+The later rounds run DP-SGD on examples that are standardised by this estimate.
 """
 
 from collections.abc import Callable, Mapping

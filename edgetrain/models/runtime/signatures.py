@@ -156,18 +156,20 @@ def check_classes(name: str, labels: Array, classes: int) -> None:
 
 
 def check_objects(name: str, objects: Array, classes: int) -> None:
-    """Check rows of objects (`edgetrain.models.detection.centres`):
-    a class or -1, a box with an area inside the image, 0 or 1.
+    """Check a detector's labels (see `edgetrain.models.detection.centres`).
+
+    A row has a class, a box with an area inside the image, and 0 or 1 for whether it is a crowd. Padding has the class
+    -1.
 
     Raises:
         DataInvalid: a row is invalid; the message names it.
     """
     label, xmin, ymin, xmax, ymax, crowd = np.moveaxis(objects, -1, 0)
     with np.errstate(invalid="ignore"):  # NaN fails every comparison
-        whole = (xmin >= 0) & (ymin >= 0) & (xmax <= 1) & (ymax <= 1) & (xmin < xmax) & (ymin < ymax)
-        good = (label == -1) | (_are_classes(label, classes) & whole & ((crowd == 0) | (crowd == 1)))
-    if not good.all():
-        example, row = (int(index[0]) for index in np.nonzero(~good))
+        has_valid_box = (xmin >= 0) & (ymin >= 0) & (xmax <= 1) & (ymax <= 1) & (xmin < xmax) & (ymin < ymax)
+        is_valid = (label == -1) | (_are_classes(label, classes) & has_valid_box & ((crowd == 0) | (crowd == 1)))
+    if not is_valid.all():
+        example, row = (int(index[0]) for index in np.nonzero(~is_valid))
         raise DataInvalid(
             f"{name}: object {row} of example {example} is {objects[example, row].tolist()}: "
             f"expected a class from 0 to {classes - 1}, a box with an area inside of the image, and 0 or 1"

@@ -44,7 +44,8 @@ Part = tuple[npt.NDArray[Any], Mapping[str, npt.NDArray[Any]]]
 @dataclass(frozen=True)
 class Correction:
     """What a strategy adds to each gradient: `constant + proximal_mu (w - anchor)`.
-    The anchor is by default the starting weights.
+
+    By default the anchor is the weights from which the training starts.
     """
 
     constant: Mapping[str, Float32] | None = None
@@ -71,9 +72,9 @@ class Batch:
         return Batch(self.size, lambda which: (x[which], {name: values[which] for name, values in y.items()}))
 
     def convert(self, conversion: Callable[[Part], Part], at_once: int) -> "Batch":
-        """Return the batch with converted examples.
+        """Return a batch whose examples pass through `conversion` when they are asked for.
 
-        It converts `at_once` of them, a multiple of the size of every part.
+        They are converted in blocks of `at_once`, which must be a multiple of the size of every part.
         """
 
         @lru_cache(maxsize=1)
@@ -91,8 +92,9 @@ class Batch:
 
 @dataclass(frozen=True)
 class Rule:
-    """The settings of a weight update. `learned` has the indices of the trainable weights;
-    the others are statistics.
+    """How a step's gradients change the weights.
+
+    `learned` has the positions of the trainable weights. The others are statistics, such as moving means.
     """
 
     learned: Sequence[int] = ()
@@ -109,14 +111,14 @@ class Rule:
         return not (self.optimizer or self.weight_decay or self.proximal_mu or self.clip_norm or self.constants)
 
     def arrays(self) -> dict[tuple[int, str], Float32]:
-        """Return the arrays that a step uses beside the weights, by their weight's position and their name."""
-        found = {(i, "constant"): constant for i, constant in self.constants.items()}
+        """Return the arrays that a step needs besides the weights, by their weight's position and their name."""
+        arrays = {(i, "constant"): constant for i, constant in self.constants.items()}
         if self.proximal_mu:
-            found |= {(i, "anchor"): self.anchor[i] for i in self.learned}
+            arrays |= {(i, "anchor"): self.anchor[i] for i in self.learned}
         for name in ("first", "second"):
             if moments := getattr(self.optimizer, name, ()):
-                found |= {(i, name): moment for i, moment in zip(self.learned, moments, strict=True)}
-        return found
+                arrays |= {(i, name): moment for i, moment in zip(self.learned, moments, strict=True)}
+        return arrays
 
     def scale(self, learning_rate: float) -> float:
         """Return the factor of the gradients for `apply`: an optimiser applies the learning rate itself."""
@@ -140,12 +142,13 @@ class Rule:
             if self.weight_decay and i in self.learned:
                 w -= w * np.float32(self.weight_decay * learning_rate)
             np.subtract(w, total, out=w)
-            del w
+            del w  # LiteRT refuses to run while a view of its memory exists
 
 
 class EvenBatches(ClientSettings):
     """Settings with which each pass is shuffled, and divided evenly into batches of at least `least` examples.
-    They are never sent.
+
+    They exist only within a client, and are never sent.
     """
 
     least: int
@@ -158,8 +161,9 @@ class EvenBatches(ClientSettings):
 
 
 class DeclaredSize(ClientSettings):
-    """Settings with which DP-SGD divides its sums as if there were so many `examples`, whatever their number.
-    They are never sent.
+    """Settings with which DP-SGD divides its sums by a declared number of `examples`, and not by their true number.
+
+    They exist only within a client, and are never sent.
     """
 
     examples: int

@@ -1,4 +1,8 @@
-"""Provide what a program's steps take for new views of a client's images (`ClientSettings.views`)."""
+"""Supply a detector's training steps with newly augmented images (`ClientSettings.views`).
+
+A *view* is a randomly changed copy of an image with its boxes. No view is used twice, so its features (the output of
+the frozen layers) cannot be cached, and are computed as the steps need them.
+"""
 
 from collections.abc import Iterable, Iterator
 from itertools import chain, islice
@@ -30,6 +34,7 @@ class Viewed:
         return np.stack(x), np.stack(objects)
 
     def _all(self) -> Iterator[tuple[Array, Array]]:
-        while some := [self._views.of(row, self._rng) for row in islice(self._rows, self._features.at_once)]:
-            images, objects = stacked(some)
+        """Yield the features and the objects of one view for each planned row."""
+        while group := [self._views.of(row, self._rng) for row in islice(self._rows, self._features.at_once)]:
+            images, objects = stacked(group)
             yield from zip(self._features.compute_views(images), objects, strict=True)

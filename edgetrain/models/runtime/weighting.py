@@ -26,8 +26,9 @@ class Weighting:
         return np.asarray(self.weights[rows] / np.float32(share or 1), np.float32)
 
     def of_each(self, rows: Array) -> Float32:
-        """Return the weights of examples, each scaled as if it were a batch alone:
-        in DP-SGD no example may affect another.
+        """Return the weights of some examples, each scaled as if it were the only one in its batch.
+
+        In DP-SGD, no example may affect the gradient of another.
         """
         if self.counted is None:
             return self.of(rows)
@@ -42,7 +43,15 @@ def weighting_of(
     class_weight: ClassWeight | None = None,
     sample_weight: Array | None = None,
 ) -> Weighting:
-    """Return the weighting of a client's labels. `sample_weight` is [examples] or [examples, *steps]."""
+    """Return the weighting of a client's labels.
+
+    Args:
+        labels: the labels, [examples, *steps].
+        steps: the shape of an example's labels if each step of a sequence has one; otherwise empty.
+        counted: False for each label that is padding; None if there is no padding.
+        class_weight: a weight for each class, or "balanced".
+        sample_weight: a weight for each example, [examples] or [examples, *steps].
+    """
     weights = np.ones((len(labels), *steps), np.float32) if counted is None else counted.astype(np.float32)
     if class_weight is not None:
         classes = labels.astype(np.int64)

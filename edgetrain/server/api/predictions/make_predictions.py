@@ -1,4 +1,8 @@
-"""`POST /predictions`: pass the body to the task's endpoint, and its answer to the caller. Neither is parsed here."""
+"""`POST /predictions`: pass the body to the task's endpoint, and its answer to the caller. Neither is parsed here.
+
+This function only checks the body's size and content type, and turns the query into options for the endpoint. The
+endpoint's container (`training_jobs/serve/`) reads the input and runs the model.
+"""
 
 import re
 from typing import Final
@@ -43,16 +47,22 @@ def make_predictions(endpoints: Endpoints, request: Request) -> Response:
             "send fewer rows at once, a smaller image or a shorter recording",
             code="input_too_large",
         )
-    kind = _media_type(request)
+    content_type = _media_type(request)
     if not body:
         raise RequestRefused("the body is empty: expected JSON, a CSV file, an image or a sound", code="input_invalid")
-    notation = query.model_dump(include={*QUERY_READING, "separator", "count"}, exclude_none=True)
+    reading_options = query.model_dump(include={*QUERY_READING, "separator", "count"}, exclude_none=True)
     if query.rate is not None:
-        notation["rate"] = repr(query.rate)
+        reading_options["rate"] = repr(query.rate)
     if query.time_column is not None:
-        notation["time_column"] = quote(query.time_column, safe="")
+        # The options travel in a header as `name=value;...`, and a column's name may contain any character.
+        reading_options["time_column"] = quote(query.time_column, safe="")
     reply = endpoints.predict(
-        query.task, body, kind, min_score=query.min_score, max_detections=query.max_detections, notation=notation
+        query.task,
+        body,
+        content_type,
+        min_score=query.min_score,
+        max_detections=query.max_detections,
+        notation=reading_options,
     )
     version = {} if reply.version is None else {MODEL_VERSION: reply.version}
     return Response(200, reply.body, {"Cache-Control": NO_STORE, **version})
@@ -66,15 +76,16 @@ def _media_type(request: Request) -> str:
     """
     if request.headers.get("content-encoding", "identity").strip().lower() != "identity":
         raise _unsupported("the body is compressed: expected an uncompressed body without Content-Encoding")
-    sent = request.headers.get("content-type", "")
-    kind = sent.partition(";")[0].strip().lower()
-    if (passed_on := TYPES.get(kind) or _find_known_type(kind)) is None:
-        raise _unsupported(f"the content type is {shown(sent)}: expected {describe_media_types()}")
-    if kind in {JSON, CSV} and (at := request.body.find(REPLACED)) >= 0:
-        line = request.body.count(b"\n", 0, at) + 1
-        remedy = f", or the file with Content-Type: {BINARY}" if kind == CSV else ""
+    header = request.headers.get("content-type", "")
+    sent_type = header.partition(";")[0].strip().lower()
+    passed_on = TYPES.get(sent_type) or _find_known_type(sent_type)
+    if passed_on is None:
+        raise _unsupported(f"the content type is {shown(header)}: expected {describe_media_types()}")
+    if sent_type in {JSON, CSV} and (offset := request.body.find(REPLACED)) >= 0:
+        line = request.body.count(b"\n", 0, offset) + 1
+        remedy = f", or the file with Content-Type: {BINARY}" if sent_type == CSV else ""
         raise RequestRefused(f"line {line} of the body is not UTF-8: send UTF-8{remedy}", code="input_invalid")
-    if kind == BINARY and (image := media_type(request.body)):
+    if sent_type == BINARY and (image := media_type(request.body)):
         return image
     if (charset := charset_of(request)) is not None and not CHARSET.fullmatch(charset):
         raise _unsupported(f"the charset is {shown(charset)}: expected a name such as utf-8 or windows-1252")
@@ -82,13 +93,17 @@ def _media_type(request: Request) -> str:
 
 
 def _find_known_type(sent: str) -> str | None:
-    """Return the content type under which a kind of input takes a file.
-    Sound has many, and its decoder finds or names the format.
+    """Return the content type under which some kind of input accepts a file of the type `sent`, or None.
+
+    Sound has many content types, so every `audio/*` is accepted. The decoder then detects the format from the content,
+    or names it in an error.
     """
     known = list_media_types()
     if sent in known:
         return sent
-    return next((one for one in known if one.startswith("audio/") and sent.startswith("audio/")), None)
+    return next(
+        (known_type for known_type in known if known_type.startswith("audio/") and sent.startswith("audio/")), None
+    )
 
 
 def _unsupported(message: str) -> RequestRefused:

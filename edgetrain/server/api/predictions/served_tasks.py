@@ -1,4 +1,7 @@
-"""`GET /predictions` and `GET /predictions/{task}`: list the tasks that answer, and describe the input of one."""
+"""`GET /predictions` and `GET /predictions/{task}`: list the tasks that answer, and describe the input of one.
+
+Both read only the published descriptions of the versions, and call no endpoint.
+"""
 
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -19,7 +22,12 @@ AT_ONCE: Final = 8
 
 
 def list_served_tasks(catalogue: Catalogue, first_versions: Mapping[str, int | None], request: Request) -> Response:
-    """Return the tasks that have a live version. `first_versions`: see `Catalogue.labelled`.
+    """Return the tasks that have a live version.
+
+    Args:
+        catalogue: reads the published versions and each task's pointer to its live one.
+        first_versions: for each task with its own endpoint, the version that it serves before any promotion, or None.
+        request: the HTTP request.
 
     Raises:
         RequestRefused: the query has parameters.
@@ -54,6 +62,7 @@ def get_served_task(catalogue: Catalogue, first_versions: Mapping[str, int | Non
         )
     served = _described(catalogue, task, version)
     is_web_app = request.headers.get("sec-fetch-site") == "same-origin"
+    # A page that was loaded before an upgrade would ignore the thresholds. Newer pages announce that they apply them.
     if served.thresholds is not None and is_web_app and THRESHOLDS not in features:
         raise RequestRefused(
             f"version {version} of task {task} decides by thresholds, which this page is too old for: reload the page",
@@ -63,5 +72,6 @@ def get_served_task(catalogue: Catalogue, first_versions: Mapping[str, int | Non
 
 
 def _described(catalogue: Catalogue, task: str, version: int) -> ServedTask:
+    """Return a version's interface, with its number and the columns that its task ignores."""
     ignored = list_ignored_columns(catalogue.description(task, version))
     return ServedTask(**{**dict(catalogue.interface(task, version)), "task": task}, version=version, ignored=ignored)
