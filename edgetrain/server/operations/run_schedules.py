@@ -18,7 +18,7 @@ from edgetrain.server.operations.schedules.comparing import compare_with_live, f
 from edgetrain.server.operations.schedules.fates import follow_release, pause_after_rejection
 from edgetrain.server.operations.schedules.planning import make_attempt, plan_attempt
 from edgetrain.server.operations.schedules.releasing import is_served, promote_version, roll_out_version
-from edgetrain.server.operations.schedules.services import CentralServices, Services, Stores
+from edgetrain.server.operations.schedules.services import CentralServices, RetrainingStores, Services
 from edgetrain.server.operations.schedules.training import follow_run, follow_training
 from edgetrain.server.state.live_version import find_live_version, read_manifest
 from edgetrain.server.state.schedule_attention import update_attention
@@ -46,7 +46,7 @@ def run_schedules(services: Services, event: Mapping[str, Any], now: datetime) -
     failures.raise_first()
 
 
-def _read_schedules(stores: Stores, task: str | None, failures: Failures) -> list[TaskSchedule]:
+def _read_schedules(stores: RetrainingStores, task: str | None, failures: Failures) -> list[TaskSchedule]:
     schedules = []
     for key, body in stores.schedules.read_unparsed(task).items():
         with failures.collect(key):
@@ -188,14 +188,14 @@ def _take_step(services: Services, schedule: TaskSchedule, attempt: Attempt) -> 
     return promote_version(services, attempt, new.version)
 
 
-def _is_decided(stores: Stores, problem: Attempt | None) -> bool:
+def _is_decided(stores: RetrainingStores, problem: Attempt | None) -> bool:
     """Return whether a version that was left to a person has gone live, or a later one."""
     if problem is None or problem.outcome != "needs_person" or problem.version is None:
         return False
     return (find_live_version(stores.models, stores.devices, problem.task) or 0) >= problem.version
 
 
-def _store(stores: Stores, schedule: TaskSchedule, changed: TaskSchedule) -> TaskSchedule | None:
+def _store(stores: RetrainingStores, schedule: TaskSchedule, changed: TaskSchedule) -> TaskSchedule | None:
     """Replace a schedule's row, after showing what needs attention. Return None if another process was faster."""
     if schedule not in stores.schedules.schedules(schedule.task):
         return None

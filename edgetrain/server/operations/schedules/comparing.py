@@ -16,14 +16,14 @@ from edgetrain.server.comparison.judging import judge_pair, read_track_record
 from edgetrain.server.comparison.measuring import Evaluation, Results, VersionPair, measure_pair, read_result
 from edgetrain.server.operations.schedules.budgets import estimate_evaluation
 from edgetrain.server.operations.schedules.evidence import read_terms
-from edgetrain.server.operations.schedules.services import Stores, drive_execution, explain_failure
+from edgetrain.server.operations.schedules.services import RetrainingStores, drive_execution, explain_failure
 from edgetrain.server.operations.schedules.training import advise_rollout, end_failed
 from edgetrain.server.state.run_history import read_run_record
 from edgetrain.server.validation.inputs import parse_input
 from edgetrain.storage.base import find_record
 
 
-def follow_evaluation(stores: Stores, attempt: Attempt) -> Attempt:
+def follow_evaluation(stores: RetrainingStores, attempt: Attempt) -> Attempt:
     """Start the run of a schedule that only measures, and end the attempt with its result."""
     if (execution := drive_execution(stores.executions, attempt.id, attempt.input)) is None:
         return attempt
@@ -35,7 +35,7 @@ def follow_evaluation(stores: Stores, attempt: Attempt) -> Attempt:
     return attempt.explain(describe_missing(result.missing_devices)).end("measured", score)
 
 
-def compare_with_live(stores: Stores, schedule: TaskSchedule, attempt: Attempt, new: Manifest) -> Attempt:
+def compare_with_live(stores: RetrainingStores, schedule: TaskSchedule, attempt: Attempt, new: Manifest) -> Attempt:
     """Take the next step of the comparison. An evaluation is charged in the attempt's row before it starts."""
 
     def find_result(evaluation: Evaluation) -> ReportedRound | str | None:
@@ -58,7 +58,7 @@ def compare_with_live(stores: Stores, schedule: TaskSchedule, attempt: Attempt, 
 
 
 def _conclude(
-    stores: Stores, schedule: TaskSchedule, attempt: Attempt, pair: VersionPair, results: Results | str
+    stores: RetrainingStores, schedule: TaskSchedule, attempt: Attempt, pair: VersionPair, results: Results | str
 ) -> Attempt:
     """Ask the gate, and return the attempt in the phase that releases its version, or ended."""
     terms = read_terms(stores, schedule, attempt)
@@ -95,7 +95,7 @@ def _conclude(
     return attempt.replace(phase=phase, yardstick=raise_yardstick(terms, track_record.own)).explain(why)
 
 
-def _list_missing_devices(stores: Stores, pair: VersionPair, results: Results | str) -> list[str]:
+def _list_missing_devices(stores: RetrainingStores, pair: VersionPair, results: Results | str) -> list[str]:
     """Return the names of the devices that the new version's last round or the comparison has lacked."""
     key = keys.evaluated_round(pair.run.run_id, pair.new.lineage.get("round", 0))
     last = find_record(stores.runs, key, EvaluatedRound)

@@ -3,11 +3,11 @@
 from edgetrain.contracts.schedules import Attempt, TaskSchedule
 from edgetrain.contracts.yardsticks import ReleaseTerms
 from edgetrain.server.comparison.evidence import read_live_terms
-from edgetrain.server.operations.schedules.services import Stores
+from edgetrain.server.operations.schedules.services import RetrainingStores
 from edgetrain.server.state.live_version import read_manifest
 
 
-def read_terms(stores: Stores, schedule: TaskSchedule, attempt: Attempt) -> ReleaseTerms:
+def read_terms(stores: RetrainingStores, schedule: TaskSchedule, attempt: Attempt) -> ReleaseTerms:
     """Return what an attempt's version has to reach.
 
     A live version that a person has chosen has no `earlier` yardstick.

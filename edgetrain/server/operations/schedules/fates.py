@@ -5,13 +5,13 @@ from datetime import datetime
 from edgetrain.contracts import Rollout
 from edgetrain.contracts.schedules import Attempt, TaskSchedule, format_time
 from edgetrain.server.operations.schedules.releasing import end_overtaken, promote_version, start_promotion
-from edgetrain.server.operations.schedules.services import EdgeServices, Stores, explain_failure
+from edgetrain.server.operations.schedules.services import EdgeServices, RetrainingStores, explain_failure
 from edgetrain.server.state.live_version import read_served_pointer
 from edgetrain.server.state.rejections import warn_if_still_served
 
 
 def pause_after_rejection(
-    stores: Stores, schedule: TaskSchedule, rollout: Rollout | None, now: datetime
+    stores: RetrainingStores, schedule: TaskSchedule, rollout: Rollout | None, now: datetime
 ) -> TaskSchedule:
     """Return the schedule, paused once for each halt or rollback since it was set.
 

@@ -12,7 +12,7 @@ from edgetrain.contracts import DataIndex, ProgramPointer, TrainingInput
 from edgetrain.contracts.schedules import Attempt, ScheduleEntry, TaskSchedule
 from edgetrain.models.evaluation.verdicts import is_private
 from edgetrain.server.operations.schedules import budgets
-from edgetrain.server.operations.schedules.services import Stores
+from edgetrain.server.operations.schedules.services import RetrainingStores
 from edgetrain.server.state.current_task import find_index, read_program
 from edgetrain.server.state.fleet.default_devices import add_task_devices
 from edgetrain.server.state.live_version import choose_base, find_live_version, read_manifest
@@ -41,7 +41,9 @@ def make_attempt(schedule: TaskSchedule, due_at: str) -> Attempt:
     )
 
 
-def plan_attempt(stores: Stores, schedule: TaskSchedule, attempt: Attempt, instance_type: str | None) -> Attempt:
+def plan_attempt(
+    stores: RetrainingStores, schedule: TaskSchedule, attempt: Attempt, instance_type: str | None
+) -> Attempt:
     """Return the attempt with its input and what it reserves, or ended if it starts nothing.
 
     `instance_type` is the deployment's, for a central training.
@@ -76,7 +78,7 @@ def plan_attempt(stores: Stores, schedule: TaskSchedule, attempt: Attempt, insta
     return _plan_run(stores, entry, attempt, [one for one in earlier if one.due_at >= schedule.set_at])
 
 
-def _hash_data(stores: Stores, schedule: TaskSchedule, attempt: Attempt) -> str | None:
+def _hash_data(stores: RetrainingStores, schedule: TaskSchedule, attempt: Attempt) -> str | None:
     """Return a hash of all that the schedule would train with,
     or None if only owners or StartTraining know a part of it.
     """
@@ -97,13 +99,13 @@ def _hash_data(stores: Stores, schedule: TaskSchedule, attempt: Attempt) -> str 
     return hashlib.sha256(json.dumps(state, sort_keys=True).encode()).hexdigest()
 
 
-def _is_only_rolled_out(stores: Stores, attempt: Attempt) -> bool:
+def _is_only_rolled_out(stores: RetrainingStores, attempt: Attempt) -> bool:
     """Return whether the live version was never promoted, so that a central training would not compare with it."""
     served = find_live(stores.models, attempt.task)
     return attempt.live_version is not None and (served is None or served.version != attempt.live_version)
 
 
-def _plan_run(stores: Stores, entry: ScheduleEntry, attempt: Attempt, alike: Sequence[Attempt]) -> Attempt:
+def _plan_run(stores: RetrainingStores, entry: ScheduleEntry, attempt: Attempt, alike: Sequence[Attempt]) -> Attempt:
     """Plan a federated run. `alike` are the earlier attempts with the same options."""
     index = find_index(stores.data, attempt.task) or DataIndex.without_data(attempt.task)
     spec = read_program(stores.models, index)[1]
@@ -137,7 +139,7 @@ def _plan_run(stores: Stores, entry: ScheduleEntry, attempt: Attempt, alike: Seq
     return attempt.replace(input=given, place=place, dollars=needed, round_dollars=a_round, epsilon=epsilon, why=remark)
 
 
-def _plan_evaluation(stores: Stores, entry: ScheduleEntry, attempt: Attempt) -> Attempt:
+def _plan_evaluation(stores: RetrainingStores, entry: ScheduleEntry, attempt: Attempt) -> Attempt:
     named = entry.schedule.input.get("base_version", "live")
     version = attempt.live_version if named == "live" else named
     if version is None:
@@ -157,7 +159,7 @@ def _plan_evaluation(stores: Stores, entry: ScheduleEntry, attempt: Attempt) -> 
     return attempt.replace(input=given, phase="comparing", version=version, dollars=needed)
 
 
-def _plan_training(stores: Stores, entry: ScheduleEntry, attempt: Attempt, instance_type: str) -> Attempt:
+def _plan_training(stores: RetrainingStores, entry: ScheduleEntry, attempt: Attempt, instance_type: str) -> Attempt:
     if _is_only_rolled_out(stores, attempt):
         return attempt.end(
             "needs_person",

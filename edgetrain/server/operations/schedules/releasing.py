@@ -5,7 +5,7 @@ from edgetrain.contracts import Manifest, ServedPointer, VersionPromotion
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.schedules import Attempt
 from edgetrain.errors import ObjectNotFound
-from edgetrain.server.operations.schedules.services import EdgeServices, Stores, explain_failure
+from edgetrain.server.operations.schedules.services import EdgeServices, RetrainingStores, explain_failure
 from edgetrain.server.state.live_version import find_live_version, read_served_pointer
 from edgetrain.server.state.schedules import is_rollout_allowed
 
@@ -42,7 +42,7 @@ def start_promotion(services: EdgeServices, name: str, task: str, version: int, 
         services.promotions.start(name, promotion.model_dump_json())
 
 
-def note_promotion(stores: Stores, attempt: Attempt) -> Attempt:
+def note_promotion(stores: RetrainingStores, attempt: Attempt) -> Attempt:
     """Return an attempt in the phase after its own promotion, with the time that tells this from a person's."""
     pointer = read_served_pointer(stores.models, attempt.task)
     if pointer is None or pointer.version != attempt.version:
@@ -50,7 +50,7 @@ def note_promotion(stores: Stores, attempt: Attempt) -> Attempt:
     return attempt.replace(phase="rolling_out", promoted_at=pointer.promoted_at)
 
 
-def is_served(stores: Stores, attempt: Attempt) -> bool:
+def is_served(stores: RetrainingStores, attempt: Attempt) -> bool:
     """Return whether the API serves an attempt's version."""
     pointer = read_served_pointer(stores.models, attempt.task)
     return pointer is not None and pointer.version == attempt.version

@@ -19,7 +19,7 @@ from edgetrain.storage.base import ObjectStore
 from edgetrain.storage.executions import Execution, Executions
 
 
-class Stores(Protocol):
+class RetrainingStores(Protocol):
     """The deployment's stores. `executions` are those of the state machine that trains."""
 
     @property
@@ -55,7 +55,7 @@ class RollOut(Protocol):
 class EdgeServices:
     """The services of the function in the stack Edge. `roll_out` is None if no function may sign."""
 
-    stores: Stores
+    stores: RetrainingStores
     promotions: Executions
     roll_out: RollOut | None
     architecture: Literal["federated"] = "federated"
@@ -65,7 +65,7 @@ class EdgeServices:
 class CentralServices:
     """The services of the function in the stack Central. `deployed_input` is that of the setting `-c retrain`."""
 
-    stores: Stores
+    stores: RetrainingStores
     jobs: Jobs
     instance_type: str
     deployed_input: Mapping[str, Any] | None = None

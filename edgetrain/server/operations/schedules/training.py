@@ -13,7 +13,12 @@ from edgetrain.models.evaluation.yardsticks import count_imported, make_yardstic
 from edgetrain.server.operations.schedules import budgets
 from edgetrain.server.operations.schedules.evidence import read_terms
 from edgetrain.server.operations.schedules.releasing import end_overtaken, note_promotion
-from edgetrain.server.operations.schedules.services import CentralServices, Stores, drive_execution, explain_failure
+from edgetrain.server.operations.schedules.services import (
+    CentralServices,
+    RetrainingStores,
+    drive_execution,
+    explain_failure,
+)
 from edgetrain.server.reports import prices
 from edgetrain.server.state.run_history import find_row, read_run_record
 from edgetrain.server.state.schedules import get_epsilon
@@ -36,7 +41,7 @@ def advise_rollout(schedule: TaskSchedule, version: int | None) -> str:
     return f". Devices get it only by `{command} {format_stage_options(schedule.rollout)}`"
 
 
-def follow_run(stores: Stores, attempt: Attempt) -> Attempt:
+def follow_run(stores: RetrainingStores, attempt: Attempt) -> Attempt:
     """Start the attempt's run. Once that has ended, return the attempt in its next phase."""
     if (execution := drive_execution(stores.executions, attempt.id, attempt.input)) is None:
         return attempt
@@ -53,7 +58,7 @@ def follow_run(stores: Stores, attempt: Attempt) -> Attempt:
     return attempt.end(row.promotion.obstacle or "worse", row.promotion.why)
 
 
-def _charge_run(stores: Stores, attempt: Attempt, row: RunRow, execution: Execution) -> Attempt:
+def _charge_run(stores: RetrainingStores, attempt: Attempt, row: RunRow, execution: Execution) -> Attempt:
     """Replace what an attempt has reserved by what its run has spent.
 
     A failed run is charged for its open round, too.
