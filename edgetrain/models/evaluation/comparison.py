@@ -9,12 +9,12 @@ from typing import Final
 
 from edgetrain.common.text.figures import format_apart, name_metric
 from edgetrain.common.text.names import listed
+from edgetrain.common.text.warning_label import WARNING, has_label
 from edgetrain.contracts import AT_SITES, Manifest, metric_of
 from edgetrain.contracts.metrics import TEST_PART, choose_shared_score
 from edgetrain.contracts.probabilities import TEST_DATASET
 from edgetrain.contracts.verdicts import Comparison, InterfaceChange, Verdict
 from edgetrain.models.evaluation.omissions import list_omission_advice
-from edgetrain.models.evaluation.onnx_checks import is_warning
 from edgetrain.models.evaluation.score_notes import ADD_SCORE, explain_score
 from edgetrain.models.evaluation.verdicts import append_caveats, is_private, read_quality_of, verdict_on
 
@@ -179,9 +179,10 @@ def warn_about(
     verdict = append_caveats(verdict_on(manifest), onnx_caveats)
     warnings = [] if verdict is None or verdict.warning is None else [verdict.warning]
     if comparison is not None and comparison.is_worse:
-        warnings.append(comparison.summary if warnings else f"Warning: v{comparison.summary.removeprefix('V')}")
+        summary = comparison.summary
+        warnings.append(summary if warnings else f"{WARNING}{summary[0].lower()}{summary[1:]}")
     if verdict is not None and verdict.caveats:
-        is_announced = warnings or is_warning(verdict.caveats[0])
+        is_announced = warnings or has_label(verdict.caveats[0])
         warnings += [
             *([] if is_announced else [HAS_CAVEATS]),
             *(caveat for caveat in verdict.caveats if caveat not in " ".join(warnings)),

@@ -11,6 +11,7 @@ from pydantic import ValidationError
 
 from edgetrain import keys
 from edgetrain.common.text.figures import counted, format_apart, name_metric
+from edgetrain.common.text.warning_label import WARNING
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.onnx_checks import OnnxCheck
 from edgetrain.errors import DataInvalid, ObjectNotFound
@@ -19,12 +20,7 @@ UNMEASURED: Final = (
     f"The served {keys.ONNX_FILE} has not been measured on labelled examples, so it may differ from the trainer: try "
     "`edgetrain evaluate FILE.py --data DIR`."
 )
-DIFFERS: Final = f"Warning: the served {keys.ONNX_FILE} differs from the trainer"
-
-
-def is_warning(caveat: str) -> bool:
-    """Return whether a caveat is that of `describe_difference`, which needs no introduction."""
-    return caveat.startswith(DIFFERS)
+DIFFERS: Final = f"{WARNING}the served {keys.ONNX_FILE} differs from the trainer"
 
 
 def describe_difference(check: OnnxCheck | None) -> tuple[str, ...]:
