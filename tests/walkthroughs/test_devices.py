@@ -65,7 +65,8 @@ def test_a_reader_runs_trains_and_manages_devices(reader: Reader) -> None:
     for name in PAGES:
         page = replace(reader, page=reader.page.with_name(name))
         printed = page.follow(instead=INSTEAD)
-        assert find_unprinted_lines(page.text, "\n".join(printed.values())) == [], name
+        everything = "\n".join(printed.values())
+        assert find_unprinted_lines(page.text, everything) == [], f"{name} has printed:\n{everything}"
 
     added = [file.read_text("utf-8-sig").splitlines() for file in (reader.folder / "examples").glob("*.csv")]
     assert added == [["heat,vibration,state", "81.7,3.35,worn"]]
