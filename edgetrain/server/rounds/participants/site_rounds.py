@@ -117,7 +117,7 @@ def require_same_column_order(task: str, outcomes: Iterable[SiteOutcome]) -> Non
         raise ColumnsDiffer(
             f"the columns at {first} have other names or another order than at {' and at '.join(others)}, "
             f"and task {task} does not "
-            'name them: add `columns = Columns(Number("age"), ...)` to its file (docs/data.md#tables), '
+            'name them: add `columns = Columns(Number("age"), ...)` to its file (docs/tables.md), '
             "and start a new run"
         )
 
