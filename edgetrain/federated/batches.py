@@ -7,7 +7,8 @@ from edgetrain.contracts import RunInput
 def count_batches(run_input: RunInput, clients: int) -> int:
     """Return the number of invocations that train this many clients.
 
-    A long round runs several batches one after another.
+    Usually there is one for each function that may run at a time. A round that may last longer than one invocation has
+    several times as many, which take turns.
     """
     seconds = run_input.round_timeout_seconds
     turns = -(-seconds // limits.BATCH_SECONDS) if seconds > limits.MAX_BATCH_SECONDS else 1
@@ -15,9 +16,7 @@ def count_batches(run_input: RunInput, clients: int) -> int:
 
 
 def choose_concurrency(quota: int | None) -> int:
-    """Return the default `max_concurrency` in an account with this quota of concurrent executions,
-    which is None if it is unknown.
-    """
+    """Return the default `max_concurrency` for an account's quota of concurrent executions, or for an unknown one."""
     if quota is None:
         return limits.DEFAULT_MAX_CONCURRENCY
     return max(1, min(limits.DEFAULT_MAX_CONCURRENCY, quota - limits.SPARE_EXECUTIONS))

@@ -1,4 +1,9 @@
-"""Limits of an update: finite numbers in a range, and a norm that is not too large. Nothing is ever clipped."""
+"""Check the limits of an update: finite numbers in a range, and a norm that is not too large.
+
+The range keeps the fixed-point sums from overflowing, and both limits bound what one client can do to the model. An
+update beyond them is refused, never clipped (ADR 3). A client runs these checks before it sends its update, and the
+aggregator runs them again.
+"""
 
 from collections.abc import Collection, Iterable
 from math import ceil, log2, sqrt
@@ -24,9 +29,9 @@ def compute_value_bound(name: str, statistics: Collection[str], number_format: N
     `statistics` names the moving means and variances of normalisation layers, which have the magnitude of the data.
     They may change by as much as fits into the sums, after weighting by the number of examples.
     """
-    return (
-        MAX_WHOLE * compute_split_unit(number_format) / examples if name in statistics else number_format.max_abs_delta
-    )
+    if name in statistics:
+        return MAX_WHOLE * compute_split_unit(number_format) / examples
+    return number_format.max_abs_delta
 
 
 def list_local_statistics(spec: TaskSpec, norm_statistics: NormStatistics) -> tuple[str, ...]:
@@ -89,7 +94,7 @@ def check_norm(norm: float, bound: float | None, *, client: str = "", advice: st
     Raises:
         UpdateNormExceeded: the norm is larger.
     """
-    if bound is not None and not norm <= bound:
+    if bound is not None and not norm <= bound:  # unlike `>`, this also refuses NaN
         raise UpdateNormExceeded(
             f"the update's norm is {norm:.6g}: expected at most {bound:.6g}, "
             f"the run's max_update_norm (--max-update-norm), or a private run's clip norm{advice}",

@@ -1,10 +1,13 @@
-"""The number of rounds that one execution runs:
-Step Functions ends an execution at 25,000 events of history (docs/adr/0015).
+"""Decide after how many rounds a run is *handed over* to a fresh execution of the state machine (docs/adr/0015).
 
-Counted in histories without retries (tests/unit/deployment/constructs/test_hand_over.py counts again):
+Step Functions ends an execution whose history has 25,000 events. So the first execution runs some rounds itself, and
+then starts further executions, one after another, and waits for each.
 
-- a round: 42, and 7 for each tile (5 of its task, 2 of its iteration), and 6 to wait for devices.
-  Each client has its own execution;
+These events were counted in histories without retries (tests/unit/deployment/constructs/test_hand_over.py counts
+again):
+
+- a round: 42, and 7 for each tile (5 of its task, 2 of its iteration), and 6 to wait for devices. Each client has its
+  own execution;
 - a hand-over: 8 (6 of the task that waits, 2 of the Choice);
 - once in a run's first execution: 25 (its start and end, StartRun, the first Choice, PublishModel, `Promote?`,
   WriteReport, how it ended).
@@ -33,6 +36,7 @@ def count_rounds_per_execution(run_input: RunInput) -> int:
 
 def hands_over_after(run_input: RunInput, round_number: int) -> bool:
     """Return True if a new execution runs the rounds after this one.
+
     It depends only on the round's number, so an execution that resumes the run hands over after the same rounds.
     """
     return round_number % count_rounds_per_execution(run_input) == 0

@@ -1,9 +1,10 @@
-"""The header of a safetensors file, read without trusting its writer.
+"""Read and check the header of a safetensors file, without trusting its writer.
 
-A file is eight bytes (length of the header, little-endian), the header (JSON: name -> dtype, shape, offsets),
-then the tensors' bytes.
-Files are read by ranges through a `ByteSource`. No
-memory is allocated by a length that the file claims before that length was checked against the file's size and a limit.
+Updates come from devices that anybody may control, so their headers are parsed here and not by the library. A file has
+eight bytes with the header's length (little-endian), the header (JSON: name -> dtype, shape, offsets), and then the
+tensors' bytes. Files are read by ranges through a `ByteSource`. A length that the file claims is checked against the
+file's size and a limit before any memory is allocated for it.
+
 This module does not import NumPy, so that steps that only read headers start faster.
 """
 
@@ -189,9 +190,7 @@ def _parse_header(text: bytes, data_begin: int, size: int, client: str) -> Heade
 
 
 def _parse_layout(name: str, entry: Any, data_begin: int) -> TensorLayout:
-    """Return a tensor's type, shape and byte range in the file from its safetensors header entry,
-    and raise if that is invalid.
-    """
+    """Return a tensor's type, shape and byte range from its entry in the header. Raises if the entry is invalid."""
     dtype = entry["dtype"]
     shape = entry["shape"]
     begin, end = entry["data_offsets"]

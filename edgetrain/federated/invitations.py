@@ -1,11 +1,13 @@
-"""Selection of the devices that a round invites.
+"""Decide which devices may join a round.
 
-`edgetrain.federated.fleet.pace` decides when the others check in again.
+A round has a number of *seats*. A device that asks for work gets a *ticket* if it is invited and a seat is free. A
+ticket that falls silent is *lost*, and its seat is given out again. `edgetrain.federated.fleet.pace` decides when the
+other devices check in again.
 
-K. Bonawitz et al., "Towards Federated Learning at Scale: System Design" (MLSys 2019), sections 2.2 and 2.3:
-devices check in when they like; a round invites more of them than it needs, because some drop out;
-and the server spreads a fleet's check-ins over time. Here no connection is kept open:
-the invitations follow from a draw that anybody can repeat.
+K. Bonawitz et al., "Towards Federated Learning at Scale: System Design" (MLSys 2019), sections 2.2 and 2.3: devices
+check in when they like; a round invites more of them than it needs, because some drop out; and the server spreads a
+fleet's check-ins over time. Here no connection is kept open: the invitations follow from a draw that anybody can
+repeat.
 """
 
 import base64
@@ -34,9 +36,7 @@ SWEPT_TICKETS_PER_SECOND: Final = 300
 
 
 def count_seats(run_input: RunInput) -> int:
-    """Return how many tickets a round gives out at once: `over_select` times the number of devices wanted,
-    because some drop out.
-    """
+    """Return how many tickets a round gives out at once: more than the devices it wants, because some drop out."""
     return math.ceil(run_input.devices * run_input.over_select)
 
 
@@ -46,13 +46,14 @@ def compute_invited_share(wanted: int, available: int) -> float:
 
 
 def is_invited(opened: OpenRound, client: str, now: float, pause: float) -> bool:
-    """Return True if a client may have a ticket:
-    it was drawn, or the drawn clients had time to join and there may be tickets left.
+    """Return True if a client may have a ticket: it was drawn, or the drawn clients' head start is over.
 
-    Every client is equally likely to be drawn, however fast it is or often it asks, and each round draws again.
-    Some of the drawn clients are switched off: a round that waited only for them would get no update,
-    and give up after half of its time. `pause` is the time between two requests of a client.
-    In a large fleet only a part of the clients asks in time, so more of them are drawn.
+    Every client is equally likely to be drawn, however fast it is or often it asks, and each round draws again. The
+    head start ends because some of the drawn clients are switched off: a round that waited only for them would get no
+    update, and give up after half of its time.
+
+    `pause` is the time between two requests of a client. If it is longer than the head start, as in a large fleet, only
+    a part of the clients asks in time, so more of them are drawn.
     """
     head_start = min(HEAD_START_INTERVALS * pause, MAX_HEAD_START_SECONDS, (opened.deadline - opened.opened_at) / 4)
     if now >= opened.opened_at + head_start:
@@ -68,11 +69,9 @@ def is_lost(ticket: TicketRow, now: float) -> bool:
 
 
 def count_free_seats(opened: OpenRound, tickets: Iterable[TicketRow], now: float) -> int:
-    """Return how many seats of an open round can be given out again, because their tickets are lost,
-    declined or refused.
-    """
-    own = (ticket for ticket in tickets if ticket.is_evaluation == opened.is_evaluation)
-    return sum(ticket.state == "REFUSED" or is_lost(ticket, now) for ticket in own)
+    """Return how many seats can be given out again, because their tickets are lost, declined or refused."""
+    relevant = (ticket for ticket in tickets if ticket.is_evaluation == opened.is_evaluation)
+    return sum(ticket.state == "REFUSED" or is_lost(ticket, now) for ticket in relevant)
 
 
 def compute_sweep_interval(opened: OpenRound) -> float:

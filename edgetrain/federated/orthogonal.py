@@ -50,6 +50,7 @@ def orthogonalise_momentum(momentum: Float64) -> Float64:
     if not highest:
         return np.zeros(momentum.shape)
     x = momentum / highest
+    # Divide by the Frobenius norm. Its squares are added as integers, so that their order does not matter.
     whole = np.ceil(np.abs(x) * NORM_GRID).astype(np.int64)
     x = _round_to_grid(x * (NORM_GRID / sqrt(int((whole * whole).sum()))))
     a, b, c = COEFFICIENTS

@@ -29,12 +29,12 @@ def select_uniform_sample(
 
 
 def draw_poisson_sample(clients: Sequence[ClientData], expected: int, seed: bytes) -> tuple[ClientData, ...]:
-    """Return a Poisson sample, sorted by id: each client is drawn independently,
-    with the probability `expected` / len(clients).
+    """Draw each client independently with the probability `expected` / len(clients), and return them sorted by id.
 
-    The sample's size is random, as the privacy accounting assumes (`edgetrain.federated.privacy.accounting`).
-    Who was drawn cannot be found out without the secret `seed`.
+    The sample's size is random, as the privacy accounting assumes (`edgetrain.federated.privacy.accounting`). Who was
+    drawn cannot be found out without the secret `seed`.
     """
+    # A client's HMAC is uniform below 2^256. This is `hmac / 2^256 < expected / len(clients)`, in exact integers.
     chosen = (
         client
         for client in clients
@@ -55,10 +55,10 @@ def select_by_name(clients: Sequence[ClientData], names: Collection[str]) -> tup
 
 
 def assign_to_batches(clients: Sequence[ClientData], batches: int) -> tuple[ClientBatch, ...]:
-    """Return at most `batches` batches with similar numbers of examples: each client, the largest first,
-    joins the lightest batch.
+    """Divide the clients into at most `batches` batches with similar numbers of examples.
 
-    (Graham 1969, "Bounds on multiprocessing timing anomalies": the longest batch is at most 4/3 of the best one.)
+    Each client, the largest first, joins the lightest batch. The longest batch is then at most 4/3 of the best possible
+    (Graham 1969, "Bounds on multiprocessing timing anomalies").
     """
     loads = [0] * min(batches, len(clients))
     members: list[list[str]] = [[] for _ in loads]

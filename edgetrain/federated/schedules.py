@@ -24,18 +24,14 @@ from edgetrain.contracts import Cohort, RunRecord, Schedule
 
 
 def compute_rate_factor(schedule: Schedule | None, round_number: int, rounds: int) -> float:
-    """Return what the schedule multiplies a learning rate by in round `round_number` of `rounds`;
-    1 without a schedule.
-    """
+    """Return the factor on a learning rate in round `round_number` of `rounds`, which is 1 without a schedule."""
     if schedule is None:
         return 1.0
     return min(1.0, round_number / (schedule.warm_up or 1)) * _compute_decay(schedule, round_number, rounds)
 
 
 def _compute_decay(schedule: Schedule, round_number: int, rounds: int) -> float:
-    """Return the factor on the learning rate in a round: by a cosine from 1 to `final`,
-    or by `gamma` after `every` rounds each time.
-    """
+    """Return the schedule's factor in a round without the warm-up, by the equations at the top of this module."""
     done = min(round_number - 1, rounds)
     final = schedule.final or 0.0
     gamma = schedule.gamma or 1.0
@@ -46,9 +42,7 @@ def _compute_decay(schedule: Schedule, round_number: int, rounds: int) -> float:
 
 
 def compute_scheduled_rate(rate: float, schedule: Schedule | None, round_number: int, rounds: int) -> float | None:
-    """Return the learning rate in round `round_number` of `rounds`, given the base `rate`,
-    or None without a schedule.
-    """
+    """Return the learning rate `rate` as scheduled for round `round_number` of `rounds`; None without a schedule."""
     return None if schedule is None else rate * compute_rate_factor(schedule, round_number, rounds)
 
 

@@ -1,7 +1,9 @@
-"""The rule for small groups:
-a threshold, range or count that others see rests on at least `MIN_GROUP` examples (ADR 69).
+"""The rule for small groups: a threshold, range or count that others see rests on at least `MIN_GROUP` examples.
 
-The trees' grid, references and their notes, and the counts of endpoints and devices follow it.
+A histogram bin with one example would reveal that example's value. So small bins and rare categories are merged before
+their counts are shown (ADR 69). The trees' grid, the references for drift, and the counts of endpoints and devices
+follow this rule.
+
 This module does not import NumPy.
 """
 
@@ -15,18 +17,24 @@ from edgetrain.contracts.drift import RARE
 
 
 def select_cuts(below: Sequence[float], total: float, min_group: int, made: Sequence[float] = ()) -> list[int]:
-    """Return the positions of those cuts that divide `total` sorted examples into groups of at least `min_group`.
+    """Select the cuts that divide sorted examples into groups of at least `min_group`.
 
-    `below` has the number of examples below each possible cut, the preferred ones first.
-    `made` has those of existing cuts, sorted.
+    Args:
+        below: for each possible cut, the number of examples below it. Earlier cuts are preferred.
+        total: the number of all examples.
+        min_group: the fewest examples between two cuts.
+        made: the number of examples below each cut that exists already, sorted.
+
+    Returns:
+        The positions in `below` of the selected cuts.
     """
     borders = [0, *made, total]
     selected = []
-    for at, count in enumerate(below):
+    for position, count in enumerate(below):
         following = bisect_left(borders, count, 1)
         if count - borders[following - 1] >= min_group and borders[following] - count >= min_group:
             borders.insert(following, count)
-            selected.append(at)
+            selected.append(position)
     return selected
 
 
@@ -40,7 +48,7 @@ def merge_bins(bins: Mapping[int, int], min_group: int) -> dict[int, int]:
         return {}
     indices = sorted(bins)
     below = [*accumulate(bins[index] for index in indices)]
-    cuts = [below[at] for at in select_cuts(below, total, min_group)]
+    cuts = [below[position] for position in select_cuts(below, total, min_group)]
     groups = zip([0, *cuts], [*cuts, total], strict=True)
     return {indices[bisect_left(below, (begin + end) / 2)]: end - begin for begin, end in groups}
 

@@ -1,5 +1,6 @@
-"""How many Byzantine clients a robust rule tolerates: with f of them among n, Krum needs n >= 2 f + 3,
-and Bulyan n >= 4 f + 3.
+"""How many Byzantine clients, which may send any update, a robust rule tolerates.
+
+With f of them among n, Krum needs n >= 2 f + 3, and Bulyan n >= 4 f + 3.
 """
 
 from typing import Final

@@ -1,5 +1,7 @@
-"""Weights as safetensors: write them, and read parameters by ranges.
+"""Write and read safetensors files, the format of models, updates and stored examples.
 
+Files are written here, and not by the library, so that the tensors keep their order and equal tensors give equal bytes:
+records name files by their checksums. `ParameterReader` reads a range of a file that need not fit in memory.
 `edgetrain.federated.headers` checks a file's header.
 """
 
@@ -112,14 +114,14 @@ def decode_as_views(body: bytes) -> dict[str, npt.NDArray[Any]]:
         tensors = read_header(MemorySource(body)).tensors
     except UpdateRefused as error:
         raise DataInvalid(f"{len(body)} bytes are not a safetensors file: {error}") from error
-    found = {}
+    views = {}
     for tensor in tensors:
         if tensor.dtype not in DTYPES:
             raise DataInvalid(f"tensor {tensor.name} is {tensor.dtype}: expected one of {', '.join(DTYPES)}")
         array = np.ndarray(tensor.shape, DTYPES[tensor.dtype], body, tensor.begin)
-        found[tensor.name] = array if array.flags.aligned else array.copy()
-        found[tensor.name].flags.writeable = False
-    return found
+        views[tensor.name] = array if array.flags.aligned else array.copy()
+        views[tensor.name].flags.writeable = False
+    return views
 
 
 def read_tensors(source: ByteSource) -> dict[str, npt.NDArray[Any]]:
@@ -132,9 +134,7 @@ def read_tensors(source: ByteSource) -> dict[str, npt.NDArray[Any]]:
 def make_update_metadata(
     *, run_id: str, round_number: int, client: str, base_sha256: str, num_examples: int
 ) -> dict[str, str]:
-    """Return the safetensors metadata that tie an update to its run, round, client,
-    global model and number of examples.
-    """
+    """Return the metadata that tie an update to its run, round, client, global model and number of examples."""
     return {
         "run_id": run_id,
         "round": str(round_number),
@@ -161,6 +161,7 @@ class ParameterReader:
         for spec in specs:
             tensor = by_name[spec.name]
             end = first + spec.size
+            # A tensor whose bytes follow the previous one's extends that run, so that one request reads both.
             if runs and runs[-1][2] + 4 * (first - runs[-1][0]) == tensor.begin:
                 runs[-1] = (runs[-1][0], end, runs[-1][2])
             else:

@@ -6,8 +6,7 @@ from edgetrain.contracts import KeeperTerms, SeedsQuestion, SumQuestion
 
 
 class MaskKeeper(Protocol):
-    """The party in secure aggregation that decrypts the seeds of the clients' masks,
-    and returns only the sum of the masks.
+    """The party in secure aggregation that decrypts the seeds of the clients' masks, and returns only their sum.
 
     All methods raise `TransientError` if a retry may succeed.
     """

@@ -34,9 +34,10 @@ def read_masked_header(source: ByteSource, masked_bytes: int, *, client: str, ha
 
 
 def find_context_mismatch(contexts: Mapping[str, str | None]) -> str | None:
-    """Return why the masks of these sites do not cancel, or None if all have the same context.
+    """Return why the masks of these sites do not cancel, or None if they do.
 
-    That includes all their keys.
+    `contexts` has each site's context: a hash of all peers' keys and of the round's terms, from which it has derived
+    its masks. They cancel only if all sites have used the same one.
     """
     groups: dict[str | None, list[str]] = {}
     for site, context in contexts.items():
@@ -53,8 +54,7 @@ def find_context_mismatch(contexts: Mapping[str, str | None]) -> str | None:
 
 
 def read_sealed_seed(header: Header, *, client: str) -> str:
-    """Return the seed of an update's mask from its header, in base64 and still sealed, that is,
-    encrypted for the mask keeper.
+    """Return the seed of an update's mask from its header, in base64 and still encrypted for the mask keeper.
 
     Raises:
         UpdateSeedUnreadable: it is missing, is not base64, or has the wrong length.

@@ -22,8 +22,9 @@ class MaskTarget(NamedTuple):
 
 
 class DrawnMask(NamedTuple):
-    """A mask, and what is sent with the masked numbers: its `seed`, encrypted for the mask keeper,
-    or the `context` of a site's peers.
+    """A mask, and what is sent with the masked numbers so that it can be removed from their sum.
+
+    That is either its `seed`, encrypted for the mask keeper, or the `context` that a site shares with its peers.
     """
 
     mask: Mask

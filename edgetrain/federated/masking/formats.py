@@ -14,24 +14,27 @@ def choose_round_format(run: RunRecord, clients: Sequence[ClientData], privacy: 
     With masks the format includes the bytes of an element: the fewest in which the sum of all updates fits.
     If the run is also private, the format includes how much noise the mask keeper adds.
     """
-    given = run.input
-    chosen = number_format.choose_number_format(given.clients_per_round, given.max_abs_delta, given.max_examples)
-    if not given.secure_aggregation:
+    run_input = run.input
+    chosen = number_format.choose_number_format(
+        run_input.clients_per_round, run_input.max_abs_delta, run_input.max_examples
+    )
+    if not run_input.secure_aggregation:
         return chosen
     if run.learner is not None:
         return chosen.model_copy(
-            update={"masked_bytes": run.learner.count_masked_bytes(given.count_most_examples(clients))}
+            update={"masked_bytes": run.learner.count_masked_bytes(run_input.count_most_examples(clients))}
         )
     if privacy is not None and privacy.where == "server":
         assert run.parameters is not None, "StartRun writes it for these runs"  # noqa: S101
         noise = ceil(compute_noise_deviation(privacy.clip_norm, privacy.noise_multiplier, chosen, run.parameters))
         return chosen.model_copy(update={"masked_bytes": NOISY_BYTES, "masked_noise": noise})
-    weight = len(clients) + given.devices
-    if given.strategy.weighting == "examples":
-        counts = (client.num_examples if client.is_counted else given.max_examples for client in clients)
-        weight = sum(counts) + given.devices * given.max_device_examples
-    largest = weight * given.max_abs_delta * 2.0**chosen.fraction_bits
-    return chosen.model_copy(update={"masked_bytes": 6 if largest < 2.0**47 else 8})
+    # Six bytes save a quarter of the upload, and suffice if the largest possible sum fits into 47 bits and a sign.
+    max_total_weight = len(clients) + run_input.devices
+    if run_input.strategy.weighting == "examples":
+        counts = (client.num_examples if client.is_counted else run_input.max_examples for client in clients)
+        max_total_weight = sum(counts) + run_input.devices * run_input.max_device_examples
+    largest_sum = max_total_weight * run_input.max_abs_delta * 2.0**chosen.fraction_bits
+    return chosen.model_copy(update={"masked_bytes": 6 if largest_sum < 2.0**47 else 8})
 
 
 def count_elements(specs: Sequence[TensorSpec], statistics: Collection[str]) -> int:

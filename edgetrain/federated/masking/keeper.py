@@ -1,4 +1,12 @@
-"""The mask keeper, which decrypts the clients' seeds and returns the sum of their masks. It never sees an update."""
+"""The mask keeper, which decrypts the clients' seeds and returns the sum of their masks. It never sees an update.
+
+The aggregator has the masked updates, so any single mask would reveal one. The keeper therefore does not trust the
+aggregator's questions (docs/adr/0026):
+
+- It sums the masks of at least `fewest` clients.
+- It answers for only one set of clients in each round, because two sums could be subtracted.
+- It gives the same noise for the same question, because fresh noise could be averaged away.
+"""
 
 import hashlib
 import hmac
@@ -112,12 +120,12 @@ class Keeper:
         if self._opened[0] != asked:
             # Earlier clients use the first context.
             # It implies the width where that matters, because noise is only added to 8 bytes.
-            first = asked.model_copy(update={"version": 1})
+            as_version_1 = asked.model_copy(update={"version": 1})
             opened = {}
             for client, sealed in asked.seeds.items():
                 contexts = (
-                    encode_context(one, one.run_id, one.round, client, one.masked_bytes, one.noise)
-                    for one in (asked, first)
+                    encode_context(terms, terms.run_id, terms.round, client, terms.masked_bytes, terms.noise)
+                    for terms in (asked, as_version_1)
                 )
                 opened[client] = next(
                     filter(None, (open_seed(sealed, self._key, context) for context in contexts)), None
@@ -127,11 +135,13 @@ class Keeper:
 
 
 def _summarize_question(question: SumQuestion) -> AnsweredRound:
-    """Return the number of a question's clients, and a hash of their seeds, the size of the summed numbers,
-    and the noise.
+    """Return what the keeper remembers of a question: its number of clients, and a hash of what it asks for.
+
+    The range of elements is left out, because one sum is requested in several parts.
     """
     fields = [question.fewest, question.masked_bytes, *sorted(question.seeds.items())]
-    fields += [] if question.noise is None else [question.noise]
+    if question.noise is not None:
+        fields.append(question.noise)
     return AnsweredRound(clients=len(question.seeds), question_sha256=hashlib.sha256(repr(fields).encode()).hexdigest())
 
 

@@ -1,6 +1,8 @@
 """The elements of masked updates: integers modulo 2^48 or 2^64, in 6 or 8 bytes each, little-endian.
 
-They are the integers that the aggregator computes from a plain update (docs/adr/0003), so their sum has the same bits.
+Adding a uniform mask modulo a power of two hides a number completely, and overflow does no harm, because the masks are
+subtracted again. Under the masks are the integers that the aggregator computes from a plain update (docs/adr/0003), so
+their sum has the same bits.
 """
 
 from typing import Final

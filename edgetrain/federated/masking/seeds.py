@@ -28,7 +28,9 @@ def encode_context(
     """
     parts = [asked.nonce, run_id, round_number, client, asked.fewest]
     if asked.version == 1:
-        parts = [PURPOSE, *parts, *([] if noise is None else [noise])]
+        parts = [PURPOSE, *parts]
+        if noise is not None:
+            parts.append(noise)
     else:
         parts = [f"{PURPOSE} {asked.version}", *parts, str(size), noise or 0]
     return "/".join(map(str, parts)).encode()

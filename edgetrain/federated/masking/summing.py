@@ -1,4 +1,9 @@
-"""Sum masked updates, and subtract the masks from the sum. The elements of single updates are never interpreted."""
+"""Sum masked updates, and subtract the masks from the sum.
+
+AggregateTile calls `sum_masked` for each tile. The elements of single updates look random, so unlike plain ones they
+cannot be checked. CloseRound then reads the total through `UnmaskedSum`, which looks like an ordinary partial sum to
+the code that makes the next model.
+"""
 
 from collections.abc import Iterator, Sequence
 from contextlib import closing
@@ -51,8 +56,10 @@ def sum_masked(
     ahead: int,
     has_seed: bool,
 ) -> TileSum:
-    """Write the sum of the updates with their masks to `sink`, as `sum_updates` does:
-    raw little-endian int64, modulo 2^64.
+    """Write the sum of the updates, with their masks still in it, to `sink` as raw little-endian 64-bit integers.
+
+    `size` is the number of bytes of an element, and `has_seed` says whether each update must have a seed for the mask
+    keeper. The other arguments and the result are those of `sum_updates`.
     """
     look = partial(open_masked, rules=rules, size=size, has_seed=has_seed)
     opened, refused = open_updates(updates, rules.number_format, look, max(1, ahead))

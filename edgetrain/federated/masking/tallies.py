@@ -1,4 +1,7 @@
-"""Mask the tally of a site or a device, so that only the sum over all of them can be read."""
+"""Mask the tally of a site or a device, so that only the sum over all of them can be read.
+
+A *tally* is a vector of counts from a client's test set, such as its right answers. `sums/tallies.py` adds them.
+"""
 
 import numpy as np
 
@@ -15,9 +18,15 @@ def encode_tally(
     peers: PeerSeeds | None = None,
     omissions: Int64 | None = None,
 ) -> Tally:
-    """Return the numbers as they leave the client: masked, if the work has masks.
+    """Return a client's tally as it is sent: masked, if the terms ask for masks.
 
-    The same `peers` may cover only one tally.
+    Args:
+        numbers: the counts.
+        terms: what the client was asked to measure, and how to mask it.
+        client: the client's name.
+        peers: a site's seeds with its peers. They may cover only one tally, because the difference of two tallies with
+            the same mask could be read.
+        omissions: the counts of examples that the client has left out, which share the mask.
     """
     if terms.masks is None:
         return pack_tally(numbers, omissions=omissions)

@@ -1,5 +1,8 @@
-"""Masked updates: one tensor of bytes, with the seed of its mask, encrypted for the mask keeper,
-or the context of a site's peers.
+"""Turn a client's update into a masked one, for secure aggregation.
+
+The aggregator cannot round numbers that it cannot read. So the client itself computes the fixed-point integers of
+`sums/aggregation.py`, and adds its mask to these. The file has one tensor of bytes. Its metadata have the mask's seed,
+encrypted for the mask keeper, or the context that a site shares with its peers.
 """
 
 from collections.abc import Mapping
@@ -35,13 +38,20 @@ def mask_update(
     metadata: Mapping[str, str],
     peers: PeerSeeds | None = None,
 ) -> Pieces:
-    """Return the file that a client sends instead of its plain update, which has `metadata`.
+    """Return the file that a client sends in place of its plain update.
 
-    The same `peers` may cover only one.
+    Args:
+        delta: the change of each weight, or a learner's sums.
+        spec: the tensors that are exchanged.
+        number_format: the round's fixed-point format.
+        masks: the run's settings for secure aggregation.
+        metadata: the plain update's metadata, with its run, round, client and number of examples.
+        peers: a site's seeds with its peers. They may cover only one update, because the difference of two updates with
+            the same mask could be read.
 
     Raises:
-        UpdateOutOfBounds: the change of a normalisation layer's moving mean or variance does not fit into
-            the masked sum.
+        UpdateOutOfBounds: the change of a normalisation layer's moving mean or variance does not fit into the masked
+            sum.
     """
     client = metadata["client"]
     examples = int(metadata["num_examples"])
@@ -80,7 +90,7 @@ def quantize_and_mask(
     for tensor in spec.weights:
         values = delta[tensor.name].reshape(-1)
         if tensor.name in spec.statistics:
-            values = values.copy()  # `split` leaves the rests in it
+            values = values.copy()  # `split_off_wholes` leaves the rests in it
             wholes.append(weight * split_off_wholes(values, unit))
             if wholes[-1].size and np.abs(wholes[-1]).max() >= bound:
                 raise UpdateOutOfBounds(

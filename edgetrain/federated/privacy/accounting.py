@@ -17,7 +17,7 @@ from collections import Counter
 from collections.abc import Iterable
 from functools import lru_cache
 from math import ceil
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 from edgetrain.common.installation import install_command
 from edgetrain.contracts import PrivacyLoss, RunInput, RunShare, Uses
@@ -52,8 +52,7 @@ GaussianRounds = tuple[float, float, int]
 
 
 def compute_epsilon(uses: Uses, delta: float) -> float:
-    """Return the epsilon of all `uses` (runs and noisy column statistics) together,
-    against an observer who does not know the cohorts.
+    """Return the epsilon of all `uses` together, against an observer who does not know the cohorts.
 
     Raises:
         ExtraMissing: dp-accounting is not installed.
@@ -62,8 +61,7 @@ def compute_epsilon(uses: Uses, delta: float) -> float:
 
 
 def compute_privacy_loss(uses: Uses, delta: float) -> PrivacyLoss:
-    """Return the epsilon of all `uses` (runs and noisy column statistics),
-    and the larger one for an observer who knows the cohorts.
+    """Return the epsilon of all `uses`, and the larger one against an observer who knows the cohorts.
 
     Raises:
         ExtraMissing: dp-accounting is not installed.
@@ -77,12 +75,16 @@ def compute_privacy_loss(uses: Uses, delta: float) -> PrivacyLoss:
 
 
 def plan_share(run_id: str, run_input: RunInput, clients: int, measured: int = 0) -> RunShare:
-    """Return the share of the privacy budget that all rounds of a run will use,
-    with the given noise or one calibrated to its epsilon.
+    """Return what all rounds of a run will charge to the budget, with its own noise or one calibrated to its epsilon.
 
-    `measured` is the number of clients from whose test sets a metric with noise is wanted.
-    If clients add the noise, its multiplier counts half: the sensitivity is then twice the clip norm,
-    because any update may be replaced by its opposite, and sampling does not help.
+    If clients add the noise, its multiplier counts half: the sensitivity is then twice the clip norm, because any
+    update may be replaced by its opposite, and sampling does not help.
+
+    Args:
+        run_id: the run's id.
+        run_input: its input, which must have `privacy`.
+        clients: the number of imported clients that it draws from.
+        measured: the number of clients from whose test sets a metric with noise is wanted.
 
     Raises:
         ExtraMissing: dp-accounting is not installed.
@@ -92,13 +94,19 @@ def plan_share(run_id: str, run_input: RunInput, clients: int, measured: int = 0
     functions = run_input.functions
     assert settings is not None, "the run is private"  # noqa: S101
     by_clients = settings.where == "client"
+    charged: Literal["imported", "devices", "both"]
+    if run_input.sites or not run_input.devices:
+        charged = "imported"  # like imported clients that are always drawn, sites are charged for every round
+    elif functions:
+        charged = "both"
+    else:
+        charged = "devices"
     share = RunShare(
         run_id=run_id,
         rounds=run_input.rounds,
         noise_multiplier=(settings.noise_multiplier or MAX_NOISE) / (2 if by_clients else 1),
         sampling_probability=1.0 if by_clients or not functions else functions / clients,
-        # Like imported clients that are always drawn, sites are charged for every round.
-        clients="imported" if run_input.sites or not run_input.devices else "both" if functions else "devices",
+        clients=charged,
         device_rounds=settings.device_rounds,
     )
     if measured:
@@ -127,8 +135,12 @@ def calibrate_noise(epsilon: float, delta: float, sampling_probability: float, r
 
 
 def _calibrate_share(share: RunShare, epsilon: float, delta: float) -> RunShare:
-    """Return a run's `share` of the budget with the smallest noise multiplier that keeps it within `epsilon`,
-    or raise `ValueError`.
+    """Return a run's `share` with the smallest noise multiplier that keeps it within `epsilon`.
+
+    RDP is quick but loose, so it finds an upper end, below which the slower PLD searches.
+
+    Raises:
+        ValueError: even the largest noise does not suffice.
     """
 
     def with_noise(noise: float) -> Uses:
@@ -152,13 +164,13 @@ def _calibrate_share(share: RunShare, epsilon: float, delta: float) -> RunShare:
     high = bisect_noise(suffices_by_rdp, MIN_NOISE, MAX_NOISE, PRECISION)
     low = max(MIN_NOISE, high / SEARCH_FACTOR)
     while low > MIN_NOISE and suffices(low):
-        low, high = max(MIN_NOISE, low / SEARCH_FACTOR), low
+        high = low
+        low = max(MIN_NOISE, low / SEARCH_FACTOR)
     return with_noise(ceil(bisect_noise(suffices, low, high, PRECISION) * 1e4) / 1e4).runs[0]
 
 
 def _count_sampled_rounds(uses: Uses) -> tuple[GaussianRounds, ...]:
-    """Return the Gaussian mechanisms that are composed for an imported client:
-    rounds, the task's column statistics, and metrics.
+    """Return the Gaussian mechanisms that apply to an imported client: rounds, column statistics and metrics.
 
     Each entry is a noise multiplier, a sampling probability, and how often that mechanism is applied.
     """

@@ -1,6 +1,7 @@
-"""What a promotion or a roll-out reveals of a model that was trained on protected data.
+"""Describe who can learn from a model that was trained on protected data, once it is promoted or rolled out.
 
-This module does not import NumPy.
+These sentences name the model's *audience*, those who can query it or read its weights, and the epsilon that limits
+what they learn. This module does not import NumPy.
 """
 
 from edgetrain import keys
@@ -22,18 +23,14 @@ def describe_api_audience(manifest: Manifest, *, names_sites: bool = True) -> st
 
 
 def describe_device_audience(manifest: Manifest) -> str | None:
-    """Return who gets the weights of a rolled-out version and with which epsilon,
-    if it comes from sites or from a private run.
-    """
+    """Return who gets a rolled-out version's weights and with which epsilon, if it is from sites or a private run."""
     return _describe_disclosure(
         manifest, "Devices get the whole model: whoever has one can read its weights, and query it."
     )
 
 
 def _describe_disclosure(manifest: Manifest, audience: str, *, names_sites: bool = True) -> str | None:
-    """Return sentences on how a version was trained, its `audience` and its epsilon;
-    None if it is neither from sites nor private.
-    """
+    """Return sentences on a version's training, `audience` and epsilon, if it is from sites or a private run."""
     lineage = manifest.lineage
     conditions = list_version_conditions(manifest)
     sites = str(lineage.get("sites", "")).replace(",", ", ")
@@ -58,5 +55,5 @@ def _describe_disclosure(manifest: Manifest, audience: str, *, names_sites: bool
         )
     else:
         bound = "It has no epsilon, so its answers may reveal something about the training data."
-    doubts = [one.why for one in conditions if one.state != "holds"]
+    doubts = [condition.why for condition in conditions if condition.state != "holds"]
     return " ".join([f"Version {manifest.version} {origin}.", audience, bound, *doubts])

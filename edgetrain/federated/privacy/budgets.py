@@ -31,12 +31,16 @@ def refuse_without_privacy(budget: PrivacyBudget, expected: str = "privacy in th
 
 
 def list_charged_uses(budget: PrivacyBudget, devices: Iterable[DeviceRounds], running: Collection[str] = ()) -> Uses:
-    """Return what is charged to a privacy budget: the rounds and noisy metrics of each run,
-    and the task's noisy column statistics.
+    """Return what is charged to a privacy budget: each run's rounds and noisy metrics, and noisy column statistics.
 
-    The `running` runs count with all their reserved rounds, and the others with their completed rounds.
-    In those others, a device is charged only for the rounds that it took part in,
-    and the result has the rounds of the device with the highest total privacy cost.
+    A running run counts with all its reserved rounds, and any other with its completed ones. In those others, a device
+    is charged only for the rounds that it took part in. The budget must hold for every device, so the result has the
+    rounds of the device with the highest total cost.
+
+    Args:
+        budget: the task's budget.
+        devices: for each device, the number of rounds that it took part in, by run.
+        running: the ids of the runs in progress.
     """
     past = [share for share in budget.runs if share.run_id not in running and share.has_devices]
 
@@ -59,8 +63,9 @@ def list_charged_uses(budget: PrivacyBudget, devices: Iterable[DeviceRounds], ru
 def compute_spent_epsilon(
     budget: PrivacyBudget, devices: Iterable[DeviceRounds], running: Collection[str] = ()
 ) -> float:
-    """Return the epsilon of `list_charged_uses` plus that of lost runs,
-    which basic composition adds because their noise is unknown.
+    """Return the epsilon of `list_charged_uses`, plus that of lost runs.
+
+    The noise of lost runs is unknown, so their epsilon is simply added, by basic composition.
     """
     return compute_epsilon(list_charged_uses(budget, devices, running), budget.delta) + budget.lost_epsilon
 
@@ -76,8 +81,8 @@ def charge_run(
     Raises:
         PrivacyBudgetSpent: there is not enough left.
     """
-    standing = next((other for other in budget.runs if other.run_id == share.run_id), None)
-    if standing is not None and standing.rounds > share.rounds:
+    recorded = next((other for other in budget.runs if other.run_id == share.run_id), None)
+    if recorded is not None and recorded.rounds > share.rounds:  # a late retry of an earlier round
         return budget
     running = {*running, share.run_id}
     kept = tuple(run if run.run_id in running else run.model_copy(update={"reserved": None}) for run in budget.runs)
@@ -94,11 +99,10 @@ def charge_program(
     devices: Collection[DeviceRounds],
     running: Collection[str],
 ) -> PrivacyBudget:
-    """Return the privacy budget after a training program was given to clients,
-    with its task's noisy column statistics charged once.
+    """Return the budget after a training program was given to clients, with its noisy column statistics charged once.
 
-    `origin` says where the task's values come from. If they come from the clients' data without noise,
-    the program is recorded among the budget's `exposing_programs` instead.
+    `origin` says where the task's values come from. If they come from the clients' data without noise, the program is
+    recorded among the budget's `exposing_programs` instead. For `devices` and `running` see `list_charged_uses`.
 
     Raises:
         InvalidRunInput: it has values from the clients' data, and these have a budget.
@@ -128,7 +132,10 @@ def _check_room(
 
     `what` and `remedy` are for the message.
     """
-    if budget.epsilon is None or (wanted := compute_spent_epsilon(changed, devices, running)) <= budget.epsilon:
+    if budget.epsilon is None:
+        return
+    wanted = compute_spent_epsilon(changed, devices, running)
+    if wanted <= budget.epsilon:
         return
     spent = compute_spent_epsilon(budget, devices)
     others = [run.run_id for run in budget.runs if run in changed.runs and run.reserved is not None]

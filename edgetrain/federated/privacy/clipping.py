@@ -44,10 +44,10 @@ EXACT: Final = Context(prec=50)
 
 
 def clip(delta: Mapping[str, Float32], order: Iterable[str], norm: float) -> dict[str, Float32]:
-    """Return the update `delta`, scaled down so that its Euclidean norm, over its tensors in this order,
-    is at most `norm`.
+    """Return the update `delta`, scaled down so that its Euclidean norm is at most `norm`.
 
-    An update within the norm is returned unchanged. So is one with NaN or infinity, which is refused later.
+    `order` names the tensors in the model's order, in which the aggregator also adds up the norm. An update within the
+    norm is returned unchanged. So is one with NaN or infinity, which is refused later.
     """
     length = compute_norm(delta[name] for name in order)
     if length <= norm or not isfinite(length):  # non-finite updates are refused, not repaired
@@ -104,7 +104,8 @@ def adapt_clip_norm(
 
 
 def _choose_count_noise(privacy: RoundPrivacy, *, earlier: bool) -> float:
-    """Return the deviation t of the count's noise: the paper's twentieth of the expected clients,
-    but at least twice the multiplier.
+    """Return t, the deviation of the count's noise: the paper's twentieth of the expected clients, or more.
+
+    It is at least twice the round's noise multiplier z, because the sum's (z^-2 - t^-2)^(-1/2) needs t > z.
     """
     return max(privacy.expected_clients / 20, privacy.noise_multiplier * (1 if earlier else 2))

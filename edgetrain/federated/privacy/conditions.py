@@ -1,4 +1,10 @@
-"""What a version's epsilon covers, in words: the conditions that hold, and those that are unknown or broken."""
+"""Say in words what a version's epsilon covers.
+
+An epsilon is true only if nothing else about the clients' data gets out. So each private version and run comes with
+*conditions*, one each for the task's values, the metrics, the base version and the published counts. A condition holds,
+is broken, or is unknown, and has a sentence for the user. Versions from earlier releases recorded less, so theirs are
+derived from their data.
+"""
 
 from collections.abc import Iterable
 from typing import Final
@@ -78,8 +84,7 @@ def describe_privacy_loss(loss: PrivacyLoss) -> str:
 
 
 def _assess_base(unprotected: str | None) -> PrivacyCondition:
-    """Return the condition that epsilon includes the base version (the one that the run started from) and
-    its ancestors.
+    """Return the condition that epsilon includes the version that the run started from, and its ancestors.
 
     It is broken if `unprotected` gives a reason why the model has no epsilon, and holds otherwise.
     """
@@ -107,9 +112,7 @@ def _list_example_conditions(uses: ExampleUses, *, has_noise: bool, is_declared:
 
 
 def _list_client_conditions(origins: RunOrigins) -> tuple[PrivacyCondition, ...]:
-    """Return the conditions of an epsilon per client: on the task's values, the metrics,
-    the base version and the published counts.
-    """
+    """Return the conditions of an epsilon per client."""
     return (
         PrivacyCondition(name="task", state="holds", why=TASK[origins.task], is_surprising=origins.task != "public"),
         PrivacyCondition(
@@ -138,9 +141,11 @@ def _list_legacy_conditions(index: DataIndex | None, base_version: int | None) -
             task = PrivacyCondition(name="task", state="broken", why="Its classes were found in the clients' data.")
         elif index.source.get("kind") not in MAY_DEFINE_A_TASK:
             task = PrivacyCondition(name="task", state="holds", why=TASK["public"])
-        why = "Its metrics and normalisation statistics come from the clients' examples, without noise."
-        state, why = ("holds", METRICS["public"]) if has_public_test(index) else ("broken", why)
-        metrics = PrivacyCondition(name="metrics", state=state, why=why)
+        if has_public_test(index):
+            metrics = PrivacyCondition(name="metrics", state="holds", why=METRICS["public"])
+        else:
+            why = "Its metrics and normalisation statistics come from the clients' examples, without noise."
+            metrics = PrivacyCondition(name="metrics", state="broken", why=why)
     base = PrivacyCondition(name="base", state="holds", why="It has no base version.")
     if base_version is not None:
         base = PrivacyCondition(name="base", state="broken", why=f"Epsilon leaves out base version {base_version}.")
@@ -179,4 +184,4 @@ def list_run_conditions(
 
 def list_caveats(conditions: Iterable[PrivacyCondition]) -> list[str]:
     """Return the reasons of the conditions that a user would not expect."""
-    return [one.why for one in conditions if one.state != "holds" or one.is_surprising]
+    return [condition.why for condition in conditions if condition.state != "holds" or condition.is_surprising]

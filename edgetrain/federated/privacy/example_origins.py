@@ -30,12 +30,11 @@ EXAMPLE_USES: Final = "example_uses"
 
 
 def collect_earlier_uses(index: DataIndex, program: ProgramPointer, base: Manifest | None) -> ExampleUses:
-    """Return what counts towards a run's epsilon per example before it trains:
-    its task's column statistics and its base version.
+    """Return what counts towards a run's epsilon per example before it trains: column statistics and its base.
 
-    `base` is the version that the run starts from. The column statistics have noise that hides whether a client
-    has data. One example can change a client's part in them from one extreme to the other, which is twice as far,
-    so their noise counts half. If that is too little noise, the result says that the model has no epsilon.
+    `base` is the version that the run starts from. The column statistics have noise that hides whether a client has
+    data. One example can change a client's part in them from one extreme to the other, which is twice as far, so their
+    noise counts half. If that is too little noise, the result says that the model has no epsilon.
 
     Raises:
         InvalidRunInput: the task has values from the clients' data as they are.
@@ -52,11 +51,10 @@ def collect_earlier_uses(index: DataIndex, program: ProgramPointer, base: Manife
 
 
 def read_example_uses(manifest: Manifest) -> ExampleUses | None:
-    """Return what a version's epsilon per example is composed of, from its manifest;
-    None if its run had no `example_privacy`.
+    """Return what a version's epsilon per example is composed of; None if its run had no `example_privacy`.
 
-    These are the DP-SGD steps of its run and of the versions that it descends from,
-    and any noisy column statistics of their task.
+    These are the DP-SGD steps of its run and of the versions that it descends from, and any noisy column statistics of
+    their task.
     """
     entry = manifest.lineage.get(EXAMPLE_USES)
     return None if entry is None else ExampleUses.model_validate(entry)
@@ -73,9 +71,7 @@ def make_example_use(run_id: str, client: ClientSettings, rounds: int) -> Exampl
 
 
 def compute_example_epsilon(uses: ExampleUses, delta: float) -> float | None:
-    """Return the epsilon per example of all `uses` (DP-SGD steps and noisy column statistics),
-    or None if they are marked unprotected.
-    """
+    """Return the epsilon per example of all `uses`, or None if they are marked unprotected."""
     return None if uses.unprotected else compute_tight_epsilon(((use.privacy, use.steps) for use in uses.uses), delta)
 
 

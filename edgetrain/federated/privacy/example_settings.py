@@ -1,4 +1,7 @@
-"""The clients' settings in a run with `example_privacy`, and what their noise cannot cover.
+"""Turn a run's `example_privacy` into its clients' settings for DP-SGD, or refuse what the noise cannot cover.
+
+DP-SGD hides one example only if that example affects nothing but its own clipped gradient. Batch normalisation,
+balanced class weights and overlapping windows all break that, so tasks with them are refused with a remedy.
 
 This module does not import NumPy.
 """
@@ -12,8 +15,7 @@ from edgetrain.inputs.declarations import find_settings, is_forecast
 
 
 def apply_example_privacy(client: ClientSettings, run_input: RunInput, spec: TaskSpec) -> ClientSettings:
-    """Return the settings of a run's clients with its `example_privacy`, if it has any:
-    with a number of steps, and their noise.
+    """Return the clients' settings with the steps and the noise of the run's `example_privacy`, if it has any.
 
     Raises:
         InvalidRunInput: the noise cannot cover the task, or cannot reach the epsilon.
@@ -53,9 +55,7 @@ def count_private_steps(client: ClientSettings, sampling_rate: float) -> int:
 
 
 def find_dp_sgd_obstacle(spec: TaskSpec, settings: ClientSettings) -> str | None:
-    """Return a sentence about what would escape the noise of the settings' `example_privacy`,
-    or None if nothing would.
-    """
+    """Return a sentence about what would escape the noise of the settings' `example_privacy`, if anything would."""
     if settings.example_privacy is None:
         return None
     if (problem := settings.explain_missing_steps()) is not None:
@@ -66,10 +66,9 @@ def find_dp_sgd_obstacle(spec: TaskSpec, settings: ClientSettings) -> str | None
 
 
 def find_shared_data(spec: TaskSpec, *, by_owners: bool) -> str | None:
-    """Return a sentence if several of a task's training examples have the same data,
-    of which noise would hide only one; else None.
+    """Return a sentence if several training examples have the same data, of which noise would hide only one.
 
-    `by_owners` means that sites or devices hold all examples.
+    Returns None otherwise. `by_owners` means that sites or devices hold all examples.
     """
     if is_forecast(spec):
         return find_task_obstacle(spec)
@@ -84,9 +83,7 @@ def find_shared_data(spec: TaskSpec, *, by_owners: bool) -> str | None:
 
 
 def find_task_obstacle(spec: TaskSpec) -> str | None:
-    """Return a sentence about what in a task would escape the noise of any `example_privacy`,
-    or None if nothing would.
-    """
+    """Return a sentence about what in a task would escape the noise of any `example_privacy`, if anything would."""
     if is_forecast(spec):
         return (
             f"example_privacy cannot cover task {spec.task!r}, because each reading of a forecast is in many windows, "

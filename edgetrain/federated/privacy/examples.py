@@ -71,10 +71,15 @@ def compute_tight_epsilon(releases: Releases, delta: float) -> float:
 def calibrate_example_noise(
     epsilon: float, delta: float, sampling_rate: float, steps: int, earlier: Releases = (), *, is_tight: bool = False
 ) -> float:
-    """Return the smallest noise multiplier, from `MIN_EXAMPLE_NOISE`,
-    that keeps these steps and the `earlier` ones within `epsilon`.
+    """Return the smallest noise multiplier, from `MIN_EXAMPLE_NOISE` on, that keeps DP-SGD within `epsilon`.
 
-    The epsilon is that of ledgers, unless it `is_tight`.
+    Args:
+        epsilon: the limit for these steps and the earlier ones together.
+        delta: the delta at which it holds.
+        sampling_rate: the probability that a step draws an example.
+        steps: the number of steps.
+        earlier: the steps that were already charged.
+        is_tight: whether to use the tight accountant, in place of the Renyi accountant that ledgers use.
 
     Raises:
         ValueError: even the largest noise does not suffice, or `delta` is not between 0 and 1.
@@ -101,19 +106,20 @@ def calibrate_example_noise(
 
 
 def is_dominated(releases: Releases, allowed: Releases) -> bool:
-    """Return whether the Renyi divergence of these releases is within that of the `allowed` ones,
-    at each order that can count.
+    """Return whether these releases cost no more privacy than the `allowed` ones, whatever is charged later.
 
-    Further releases and a larger delta only lower the best order,
-    so those above the best one for `MIN_DELTA` never count.
+    Their Renyi divergences are compared at each order that can count. Further releases and a larger delta only lower
+    the best order, so those above the best one for `MIN_DELTA` never count.
     """
     steps = _count_steps(releases)
-    most = _count_steps(allowed)
-    if steps <= most:
+    allowed_steps = _count_steps(allowed)
+    if steps <= allowed_steps:
         return True
-    epsilons = _convert_to_epsilons(most, MIN_DELTA)
-    counted = list(zip(_compose_rdp(steps), _compose_rdp(most), strict=True))[: epsilons.index(min(epsilons)) + 1]
-    return all(one <= other * (1 + ROUNDING) for one, other in counted)
+    epsilons = _convert_to_epsilons(allowed_steps, MIN_DELTA)
+    counted = list(zip(_compose_rdp(steps), _compose_rdp(allowed_steps), strict=True))[
+        : epsilons.index(min(epsilons)) + 1
+    ]
+    return all(divergence <= allowed_divergence * (1 + ROUNDING) for divergence, allowed_divergence in counted)
 
 
 def _count_steps(releases: Releases) -> Counter[tuple[float, float]]:
@@ -123,7 +129,7 @@ def _count_steps(releases: Releases) -> Counter[tuple[float, float]]:
         if count < 0:
             raise ValueError(f"a release has {count} steps: expected 0 or more")
         steps[privacy.noise_multiplier, privacy.sampling_rate] += count
-    return +steps
+    return +steps  # the unary plus drops the kinds with no steps
 
 
 def _convert_to_epsilons(steps: StepCounts, delta: float) -> list[float]:

@@ -1,9 +1,8 @@
-"""Compute the tight epsilon of Poisson-subsampled Gaussian steps from the moments of their privacy loss,
-with the standard library alone.
+"""Compute the tight epsilon of DP-SGD's steps from the moments of their privacy loss, with only the standard library.
 
-The privacy loss L of a composition is the sum of its steps' losses, so its moment-generating function M(z) = E[exp(z
-L)] is the product of theirs. For any real part of z above 0, the hockey-stick divergence is an integral of M along a
-vertical line (Alghamdi et al., "The Saddle-Point Accountant for Differential Privacy", ICML 2023):
+The privacy loss L of a composition is the sum of its steps' losses, so its moment-generating function
+M(z) = E[exp(z L)] is the product of theirs. For any real part of z above 0, the hockey-stick divergence is an integral
+of M along a vertical line (Alghamdi et al., "The Saddle-Point Accountant for Differential Privacy", ICML 2023):
 
     delta(epsilon) = 1 / (2 pi) * integral of M(z) exp(-z epsilon) / (z (z + 1)) over the imaginary part of z
 
@@ -41,7 +40,8 @@ BISECTIONS = 24
 def tighten_epsilon(steps: StepCounts, delta: float, bound: float, order: float) -> float:
     """Return an epsilon of at most `bound`, which is the Renyi accountant's at its best `order`.
 
-    It stays if the integral does not end.
+    The line of integration has the real part `order` - 1. If the integral does not converge within `MAX_POINTS`,
+    `bound` is returned unchanged.
     """
     tilt = order - 1
     spacing = 2 * pi * tilt / (ALIASING - log(delta))
@@ -55,6 +55,7 @@ def tighten_epsilon(steps: StepCounts, delta: float, bound: float, order: float)
         return bound
 
     def compute_delta(epsilon: float) -> float:
+        # The integrand is symmetric, so only the upper half is summed, and its point on the real axis counts half.
         sums = (
             sum((1 if z.imag else 0.5) * (cmath.exp(moment - z * epsilon) / (z * (z + 1))).real for z, moment in line)
             for line in lines
@@ -63,15 +64,19 @@ def tighten_epsilon(steps: StepCounts, delta: float, bound: float, order: float)
 
     for _ in range(BISECTIONS):
         middle = (low + high) / 2
-        low, high = (low, middle) if compute_delta(middle) <= delta * (1 - MARGIN) else (middle, high)
+        if compute_delta(middle) <= delta * (1 - MARGIN):
+            high = middle
+        else:
+            low = middle
     return high
 
 
 def _sample_line(
     steps: StepCounts, tilt: float, spacing: float, log_limit: float, is_removal: bool
 ) -> list[tuple[complex, complex]]:
-    """Return z with log M(z) for z = tilt + i k spacing, until the rest of the integral is below the limit;
-    nothing if it never is.
+    """Return pairs of z and log M(z) for z = tilt + i k spacing, until the rest of the integral is below the limit.
+
+    The list is empty if that takes more than `MAX_POINTS`.
     """
     line = []
     for k in range(MAX_POINTS):

@@ -36,7 +36,10 @@ def bisect_noise(is_enough: Callable[[float], bool], low: float, high: float, pr
     """
     while high / low > precision:
         middle = sqrt(low * high)
-        low, high = (low, middle) if is_enough(middle) else (middle, high)
+        if is_enough(middle):
+            high = middle
+        else:
+            low = middle
     return high
 
 
@@ -46,6 +49,8 @@ def _compute_delta(cost: float, epsilon: float) -> float:
     `cost` is the sum of their 1 / noise_multiplier^2.
     """
     mu = sqrt(cost)
+    # Theorem 8: Phi(mu / 2 - epsilon / mu) - exp(epsilon) Phi(-mu / 2 - epsilon / mu).
+    # The product is computed in logarithms, because exp(epsilon) alone may overflow.
     below, above = (erfc((epsilon / mu + side * mu / 2) / sqrt(2)) / 2 for side in (-1, 1))
     return below - exp(epsilon + log(above)) if above else below
 
@@ -59,5 +64,8 @@ def _find_minimum(is_enough: Callable[[float], bool]) -> float:
         high = 2 * high
     for _ in range(BISECTION_STEPS):
         middle = (low + high) / 2
-        low, high = (low, middle) if is_enough(middle) else (middle, high)
+        if is_enough(middle):
+            high = middle
+        else:
+            low = middle
     return high

@@ -56,12 +56,12 @@ def discrete_gaussian(seed: bytes, first: int, count: int, sigma: float) -> Int6
 def _block(seed: bytes, index: int, sigma: float) -> Int64:
     """Draw a block: make proposals until enough of them are accepted."""
     words = _Words(seed, index)
-    found = []
+    accepted = []
     missing = BLOCK
     while missing > 0:
-        found.append(_accepted(words, missing + missing // 8 + 16, sigma))
-        missing -= len(found[-1])
-    return np.concatenate(found)[:BLOCK]
+        accepted.append(_accepted(words, missing + missing // 8 + 16, sigma))
+        missing -= len(accepted[-1])
+    return np.concatenate(accepted)[:BLOCK]
 
 
 def _accepted(words: "_Words", proposals: int, sigma: float) -> Int64:

@@ -23,24 +23,21 @@ STEPS: Final = 2**20
 
 
 def compute_noisy_means(values: Float64, noise_multiplier: float) -> Float64:
-    """Return the means [groups, numbers] of the clients' `values` [clients, groups, numbers],
-    which are clipped to 0 to 1.
+    """Return noisy means over the clients, [groups, numbers], of `values`, [clients, groups, numbers].
 
-    A client whose numbers of a group are not all finite has no part in this group,
-    so the number of clients in it gets noise, too. Each client adds a number from -1 to 1 to each sum and count.
-    The noise is new with every call, and nobody learns its seed.
+    The values are clipped to the range from 0 to 1. A client whose numbers of a group are not all finite has no part in
+    this group, so the number of clients in it gets noise, too. Each client adds a number from -1 to 1 to each sum and
+    count. The noise is new with every call, and its seed is never stored.
     """
     _, groups, numbers = values.shape
-    has = np.isfinite(values).all(2, keepdims=True)
-    centred = 2 * np.where(has, values, 0.5).clip(0, 1) - 1
-    sums = np.rint(np.concatenate([centred, has], 2) * STEPS).astype(np.int64).sum(0)
+    takes_part = np.isfinite(values).all(2, keepdims=True)
+    centred = 2 * np.where(takes_part, values, 0.5).clip(0, 1) - 1
+    sums = np.rint(np.concatenate([centred, takes_part], 2) * STEPS).astype(np.int64).sum(0)
     sigma = compute_mean_noise(noise_multiplier, groups, numbers) * STEPS
     noisy = (sums + discrete_gaussian(secrets.token_bytes(32), 0, sums.size, sigma).reshape(sums.shape)) / STEPS
     return np.asarray((0.5 + noisy[:, :-1] / np.maximum(noisy[:, -1:], 1) / 2).clip(0, 1), np.float64)
 
 
 def compute_mean_noise(noise_multiplier: float, groups: int, numbers: int) -> float:
-    """Return the standard deviation of the noise on each sum: the multiplier times the sensitivity,
-    in units of one client.
-    """
+    """Return the standard deviation of each sum's noise, in clients: the multiplier times the sensitivity."""
     return noise_multiplier * sqrt(groups * (numbers + 1))

@@ -25,8 +25,9 @@ def get_norm_limit(run_input: RunInput, cohort: Cohort) -> float | None:
 def compute_noise_deviation(
     clip_norm: float, noise_multiplier: float, number_format: NumberFormat, parameters: int
 ) -> float:
-    """Return the standard deviation of the noise on each element of a sum, in fixed-point steps:
-    the multiplier times the sensitivity.
+    """Return the standard deviation of the noise on each element of a sum, in fixed-point steps.
+
+    It is the multiplier times the sensitivity. That is the clip norm, plus half a step of rounding in each parameter.
     """
     sensitivity = clip_norm * 2.0**number_format.fraction_bits + sqrt(parameters) / 2  # with the rounding
     return noise_multiplier * sensitivity

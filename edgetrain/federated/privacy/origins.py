@@ -65,9 +65,7 @@ def has_public_test(index: DataIndex) -> bool:
 
 
 def has_clients_classes(index: DataIndex) -> bool:
-    """Return whether the classes were found in the clients' annotations,
-    and not in generated or public data or in the user's list.
-    """
+    """Return whether the classes were found in the clients' data, and not in public data or the user's list."""
     source = index.source
     return bool(index.labels) and not (
         PUBLIC_CLASSES in source or "dataset" in source or source.get("kind") == "generated"
@@ -75,24 +73,21 @@ def has_clients_classes(index: DataIndex) -> bool:
 
 
 def count_measured_clients(origins: RunOrigins | None, clients: int) -> int:
-    """Return how many clients measure a metric with noise: all, up to `MAX_EVALUATION_CLIENTS`,
-    or 0 if the run has no such metric.
-    """
+    """Return how many clients measure the run's metric with noise, or 0 if it has no such metric."""
     return min(clients, limits.MAX_EVALUATION_CLIENTS) if origins is not None and origins.metrics == "noise" else 0
 
 
 def determine_origins(
     run_input: RunInput, index: DataIndex, program: ProgramPointer, spec: TaskSpec, base: Manifest | None
 ) -> RunOrigins:
-    """Return where a private run's task values and metrics come from: whether they are public or have noise,
-    or the metrics are left out.
+    """Return whether a private run's task values and metrics are public, have noise, or are left out.
 
-    The result also has the privacy charges that the run inherits from its task and from `base`,
-    the version that it starts from.
+    The result also has the privacy charges that the run inherits from its task and from `base`, the version that it
+    starts from.
 
     Raises:
-        InvalidRunInput: something would come from the clients' data as they are, and cannot be left out.
-            The message has the remedy.
+        InvalidRunInput: something would come from the clients' data as they are, and cannot be left out. The message
+            has the remedy.
     """
     task = determine_task_origin(index, program)
     earlier, unprotected = _inherit_uses(base)
@@ -105,11 +100,9 @@ def determine_origins(
 
 
 def drop_unmeasured_metrics(origins: RunOrigins, share: RunShare) -> RunOrigins:
-    """Return a run's `origins` with the metrics marked as left out if they needed noise,
-    but there were too few clients for it.
+    """Return `origins` with the metrics marked as left out, if there were too few clients for a metric with noise.
 
     `share` is the run's charge to the privacy budget, which then has no `metric_noise`.
-    Otherwise `origins` is returned unchanged.
     """
     is_left_out = origins.metrics == "noise" and share.metric_noise is None
     return origins.model_copy(update={"metrics": None}) if is_left_out else origins
@@ -148,8 +141,7 @@ def read_version_privacy(manifest: Manifest) -> VersionPrivacy | None:
 
 
 def determine_task_origin(index: DataIndex, program: ProgramPointer) -> TaskOrigin:
-    """Return where a task's classes, columns and first weights come from:
-    they are public, or its column statistics have noise.
+    """Return where a task's classes, columns and first weights come from: they are public, or have noise.
 
     Raises:
         InvalidRunInput: they come from the clients' data as they are, or may.
@@ -184,12 +176,13 @@ def determine_task_origin(index: DataIndex, program: ProgramPointer) -> TaskOrig
 def _determine_metrics_origin(
     run_input: RunInput, index: DataIndex, spec: TaskSpec
 ) -> Literal["public", "noise"] | None:
-    """Return "public" if a private run's test set is public,
-    "noise" if its first metric is bounded and can get noise, or else None.
+    """Return where a private run's metrics come from, or None if it can publish none.
+
+    They are "public" if the test set is. Otherwise the first metric gets "noise", if its range is bounded.
 
     Raises:
-        InvalidRunInput: `max_error` does not apply, or normalisation statistics or a target would reveal the
-            clients' test sets.
+        InvalidRunInput: `max_error` does not apply, or normalisation statistics or a target would reveal the clients'
+            test sets.
     """
     max_error = None if run_input.privacy is None else run_input.privacy.max_error
     is_public = has_public_test(index)
@@ -222,9 +215,7 @@ def is_from_0_to_1(metric: str) -> bool:
 
 
 def _inherit_uses(base: Manifest | None) -> tuple[Uses, str | None]:
-    """Return the privacy charges that a run inherits from `base`, the version that it starts from,
-    and why it has no epsilon, or None.
-    """
+    """Return the privacy charges that a run inherits from its `base` version, and why it has no epsilon, or None."""
     if base is None or base.lineage.get("architecture") == "pretrained":
         return Uses(), None
     privacy = read_version_privacy(base)

@@ -40,10 +40,14 @@ def plan_privacy(wanted: RunInput, clients: int) -> PrivacyPlan:
 
 
 def make_privacy_plan(wanted: RunInput, share: RunShare, clients: int, earlier: Uses, measured: int = 0) -> PrivacyPlan:
-    """Return the privacy loss and the noise of a private run that charges `share` to the budget,
-    on top of the `earlier` charges.
+    """Return the privacy loss and the noise of a private run.
 
-    A metric with noise is a mean of `measured` clients.
+    Args:
+        wanted: the run's input.
+        share: what the run charges to the budget.
+        clients: the number of clients in the data.
+        earlier: the charges that the run inherits, which its loss includes.
+        measured: the number of clients in the mean of a metric with noise.
     """
     assert wanted.privacy is not None, "the run is private"  # noqa: S101
     return PrivacyPlan(
@@ -57,9 +61,7 @@ def make_privacy_plan(wanted: RunInput, share: RunShare, clients: int, earlier: 
 
 
 def plan_example_privacy(client: ClientSettings, rounds: int, earlier: ExampleUses, delta: float) -> ExamplePrivacyPlan:
-    """Return the privacy loss per example and the noise of this many rounds with these settings,
-    on top of the `earlier` charges.
-    """
+    """Return the privacy loss per example and the noise of this many rounds, on top of the `earlier` charges."""
     use = make_example_use("planned", client, rounds)
     return ExamplePrivacyPlan(
         steps=use.steps // rounds,

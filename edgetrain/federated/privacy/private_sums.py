@@ -67,9 +67,15 @@ def privatize_update(
     number_format: NumberFormat,
     seed: bytes,
 ) -> dict[str, Float32]:
-    """Return the update as it leaves its client: clipped, and with noise from `seed` if clients add the noise.
+    """Return the update as it leaves its client: clipped, and with noise if clients add the noise.
 
-    The tensors in `kept`, normalisation statistics that the client keeps to itself, get no noise.
+    Args:
+        delta: the change of each weight. It is not modified.
+        specs: the model's tensors, in order.
+        kept: the normalisation statistics that the client keeps to itself, which get no noise.
+        privacy: the clip norm, and the client's noise multiplier, if any.
+        number_format: the round's fixed-point format, in whose steps the discrete noise is drawn.
+        seed: the secret from which the noise is drawn.
     """
     clipped = clip(delta, [spec.name for spec in specs], privacy.clip_norm)
     if privacy.noise_multiplier is None:
@@ -83,6 +89,7 @@ def privatize_update(
     for spec in specs:
         if spec.name not in kept:
             values = clipped[spec.name].reshape(-1)
+            # An update that needed no clipping still shares the caller's arrays.
             noisy = values.copy() if clipped[spec.name] is delta[spec.name] else values
             for start in range(0, spec.size, NOISE_CHUNK):
                 stop = min(start + NOISE_CHUNK, spec.size)

@@ -35,9 +35,7 @@ Steps = Sequence[tuple[ExamplePrivacy, int]]
 
 
 def get_metrics_noise(policy: SitePolicy, task: str) -> float | None:
-    """Return the standard deviation of the noise in each count that a site shares for a task;
-    None if it shares no such counts.
-    """
+    """Return the standard deviation of the noise in each count that a site shares for a task, if it shares any."""
     if policy.max_example_epsilon is None or "noisy_metrics" not in policy.tasks[task].shares:
         return None
     return _calibrate_metrics_noise(policy.max_example_epsilon, policy.delta)
@@ -55,9 +53,7 @@ def find_noisy_metric(spec: TaskSpec) -> str | None:
 
 
 def list_measurement_steps(noise: float | None, spec: TaskSpec) -> Steps:
-    """Return the steps of DP-SGD that cost as much as one noisy measurement of a model;
-    none if the task has no such metric.
-    """
+    """Return the DP-SGD steps that cost as much as one noisy measurement; none if the task has no such metric."""
     if noise is None or find_noisy_metric(spec) is None:
         return ()
     return ((ExamplePrivacy(clip_norm=1, noise_multiplier=noise, sampling_rate=1), 1),)
@@ -69,8 +65,9 @@ def compute_site_epsilon(budget: DeclaredBudget, more: Steps = ()) -> float:
 
 
 def calibrate_default_noise(budget: DeclaredBudget, measuring: Steps, sampling_rate: float, steps: int) -> float | None:
-    """Return the noise multiplier with which a run takes half of the budget that remains after `measuring`;
-    None if none remains.
+    """Return the noise multiplier with which a run takes half of the budget that remains after `measuring`.
+
+    Returns None if nothing remains.
     """
     try:
         return calibrate_example_noise(
@@ -82,9 +79,7 @@ def calibrate_default_noise(budget: DeclaredBudget, measuring: Steps, sampling_r
 
 @lru_cache(maxsize=8)
 def _calibrate_metrics_noise(epsilon: float, delta: float) -> float:
-    """Return the noise multiplier with which `MEASUREMENTS` measurements use up this budget,
-    but at most `MAX_EXAMPLE_NOISE`.
-    """
+    """Return the noise multiplier with which `MEASUREMENTS` measurements use up this budget."""
     try:
         return calibrate_example_noise(epsilon, delta, 1, MEASUREMENTS)
     except ValueError:  # a measurement then takes more than its part of so small a budget

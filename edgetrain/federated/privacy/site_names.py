@@ -35,9 +35,7 @@ def anonymize_manifest(stored: bytes) -> bytes:
 
 
 def choose_signature_file(stored: bytes, offered: bytes) -> str:
-    """Return the name of the file with the signature of the manifest that devices are `offered` in place of
-    the `stored` one.
-    """
+    """Return the name of the file that signs the `offered` manifest, which may lack the `stored` one's site names."""
     return keys.SIGNATURE_FILE if offered == stored else keys.PUBLIC_SIGNATURE_FILE
 
 

@@ -3,8 +3,8 @@
 This module needs only the standard library.
 
 The step is the sampled Gaussian mechanism of Mironov, Talwar and Zhang, "Renyi Differential Privacy of the Sampled
-Gaussian Mechanism" (2019). With the sampling rate q and the noise multiplier s, the worst pair of outputs is Q = N(0,
-s^2) without the example, and P = (1 - q) N(0, s^2) + q N(1, s^2) with it. The moment of order a is
+Gaussian Mechanism" (2019). With the sampling rate q and the noise multiplier s, the worst pair of outputs is
+Q = N(0, s^2) without the example, and P = (1 - q) N(0, s^2) + q N(1, s^2) with it. The moment of order a is
 
     A(a) = E[(P / Q)^a] = E[(1 - q + q exp((2 z - 1) / (2 s^2)))^a]        for z from Q
 """
@@ -35,7 +35,7 @@ def compute_log_moment(noise: float, rate: float, order: complex) -> complex:
         first -= ceil(min(-order.real, 3 * TAIL * noise**2 + TAIL * noise) / spacing)
     points = (_compute_logs(noise, rate, spacing, place) for place in range(first, last + 1))
     terms = [log_weight + order * log_ratio for log_weight, log_ratio in points]
-    largest = max(term.real for term in terms)
+    largest = max(term.real for term in terms)  # log-sum-exp, so that no term overflows
     return largest + cmath.log(sum(cmath.exp(term - largest) for term in terms) or 1e-300)
 
 

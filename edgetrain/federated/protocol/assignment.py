@@ -28,9 +28,7 @@ class Assignment:
     peers: PeerSeeds | None = None
 
     def get_reported_examples(self, examples: int) -> int:
-        """Return the number of examples that the client reports:
-        the true one, or `HIDDEN_EXAMPLES` if it must be hidden.
-        """
+        """Return the number of examples that the client reports: the true one, or `HIDDEN_EXAMPLES` if it hides it."""
         return HIDDEN_EXAMPLES if self.hides_examples else examples
 
     def metadata(self, num_examples: int) -> dict[str, str]:

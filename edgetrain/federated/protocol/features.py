@@ -1,4 +1,10 @@
-"""The features that a round requires of its clients, so that no client gets work that it would misread."""
+"""The features that a round requires of its clients, so that no client gets work that it would misread.
+
+Devices and sites are upgraded later than the cloud, and an older one might ignore a newer setting and train wrongly. So
+everything that the first clients did not know is a *feature*, with a name. A client lists the features that it has
+(`FEATURES`), a round lists those that it needs (`list_required_features`), and a client that lacks one is left out
+(docs/reference/protocol.md).
+"""
 
 from collections.abc import Collection
 from typing import Any, Final, get_args
@@ -122,14 +128,12 @@ def would_count_otherwise(row: OpenRound, features: Collection[str]) -> bool:
 
 
 def list_program_features(spec: TaskSpec) -> tuple[str, ...]:
-    """Return the features that a client needs to run and measure a task's program,
-    in addition to those that a round's terms require.
-    """
+    """Return the features that a client needs to run and measure a task's program, apart from a round's terms."""
     trainer = spec.trainer
-    is_known = trainer is None or (
+    is_baseline_trainer = trainer is None or (
         trainer.model_dump().keys() <= BASELINE_TRAINER_FIELDS and set(trainer.takes) <= BASELINE_TRAINER_PARAMETERS
     )
-    needed = {TRAINER_2: not is_known, DICE: not OVERLAPS.keys().isdisjoint(spec.metrics)}
+    needed = {TRAINER_2: not is_baseline_trainer, DICE: not OVERLAPS.keys().isdisjoint(spec.metrics)}
     needed[TRAIN_METRICS] = trainer is not None and bool(trainer.train_metrics)
     needed[TEXT_COLUMNS] = spec.text_inputs > 0
     needed[SHAPED_NUMBERS] = spec.has_shaped_numbers
@@ -154,7 +158,9 @@ def list_required_features(terms: RoundTerms) -> tuple[str, ...]:
     settings = terms.settings.model_dump().keys() - BASELINE_SETTINGS
     choices = set[str]([terms.settings.optimizer, terms.update_format]) - BASELINE_CHOICES
     if (client_side := terms.settings.strategy) is not None:
-        choices |= {STRATEGY + client_side.name, *([] if client_side.code is None else [CODE + client_side.code])}
+        choices.add(STRATEGY + client_side.name)
+        if client_side.code is not None:
+            choices.add(CODE + client_side.code)
     if terms.trainer is not None:
         choices |= {TRAINER, CODE + terms.trainer}
     if terms.learner is not None:

@@ -1,4 +1,12 @@
-"""The formats of updates. Each encodes an update, bounds its size, checks it, and sums many of them exactly."""
+"""The formats of updates. Each encodes an update, bounds its size, checks it, and sums many of them exactly.
+
+Clients and the aggregator both call `get_update_format` with the round's terms, so they agree on one of these:
+
+- `Plain`: the change of each weight as float32.
+- `Int8`: the same in one byte for each weight, for slow connections.
+- `Integers`: the sums of a learner, such as boosted trees.
+- `Masked`: weights or sums under the mask of secure aggregation.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -112,9 +120,7 @@ class Int8(Plain):
         return Pieces(weights.encode_as_buffers(tensors, assignment.metadata(examples)))
 
     def expected_size(self, spec: TaskSpec) -> int:
-        """Return an update's size without its header: a byte per weight, a scale per tensor,
-        and float32 for normalisation statistics.
-        """
+        """Return an update's size without its header: a byte per weight, a scale per tensor, float32 statistics."""
         return sum(4 * tensor.size if tensor.name in spec.statistics else 4 + tensor.size for tensor in spec.weights)
 
     def open_reader(self, update: Update, header: headers.Header, rules: UpdateRules) -> Reader:
@@ -158,8 +164,9 @@ class Integers:
 
 @dataclass(frozen=True)
 class Masked:
-    """The format for secure aggregation: masked integers of `size` bytes (`edgetrain.federated.masking`).
-    Only their sum can be read.
+    """The format for secure aggregation: masked integers of `size` bytes, of which only the sum can be read.
+
+    `edgetrain.federated.masking` explains the masks.
     """
 
     masks: Masks | PeerMasks
@@ -221,9 +228,7 @@ def make_update_rules(terms: RoundTerms, spec: TaskSpec, base_sha256: str) -> Up
     """
 
     def admit(header: headers.Header, update: Update) -> None:
-        """Check that the update was made for this round, from this base, by this client,
-        and from as many examples as its receipt says.
-        """
+        """Check that the update's metadata name this round and global model, and the receipt's client and examples."""
         expected = Assignment(terms, update.client, base_sha256).metadata(update.num_examples)
         headers.check_metadata(header, expected, client=update.client)
 

@@ -59,8 +59,9 @@ def quantise_update(
 
 
 class Int8Reader:
-    """Reads an int8 update as float32. An infinite or too large scale is not refused here,
-    but by the checks of the resulting values.
+    """Reads an int8 update as float32.
+
+    An infinite or too large scale is not refused here, but by the checks of the resulting values.
     """
 
     def __init__(self, update: Update, header: Header, rules: UpdateRules) -> None:
@@ -92,8 +93,8 @@ class Int8Reader:
             high = min(first + size, start + len(into))
             width = 4 if scale is None else 1
             if low < high:
-                at = begin + width * (low - first)
-                ranges.append((at, at + width * (high - low), into[low - start : high - start], scale))
+                offset = begin + width * (low - first)
+                ranges.append((offset, offset + width * (high - low), into[low - start : high - start], scale))
             first += size
         ranges.sort(key=lambda part: part[0])
         breaks = [place for place in range(1, len(ranges)) if ranges[place][0] != ranges[place - 1][1]]

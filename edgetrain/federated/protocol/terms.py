@@ -6,9 +6,7 @@ from edgetrain.federated.schedules import get_client_rate
 
 
 def make_round_terms(run: RunRecord, cohort: Cohort) -> RoundTerms:
-    """Return everything that a client must know about the cohort's round,
-    with that round's learning rate and norm limit.
-    """
+    """Return the round's *terms*: all that a client must know to train in it, such as its rate and norm limit."""
     run_input = run.input
     return RoundTerms(
         run_id=run.run_id,

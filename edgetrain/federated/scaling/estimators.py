@@ -1,11 +1,12 @@
-"""Estimate centres and scales in a few rounds, from noisy means of bounded terms.
+"""Estimate the centres and scales of a private run's inputs and labels, in a few rounds and with noise.
 
-Each round sees the numbers z as the last round has standardised them, so less is clipped each time.
-Clients compute the terms, and the server refines the estimate. Its side has the same bits on every processor.
+Noise can hide an example only if its contribution, its *terms*, is clipped. But clipping distorts numbers whose scale
+is still unknown. So each round sees the numbers z as the last round has standardised them, and less is clipped each
+time. Clients compute the terms, and the server refines the estimate from their noisy mean. The server's side has the
+same bits on every processor.
 
-An estimate has three rows: the centres, the scales, and the least variances that earlier rounds have shown.
-An example's terms have two:
-one for the centres, and one for the scales.
+An estimate has three rows: the centres, the scales, and the least variances that earlier rounds have shown. An
+example's terms have two: one for the centres, and one for the scales.
 """
 
 from abc import ABC, abstractmethod
@@ -39,8 +40,9 @@ class Estimator(ABC):
 
 
 class ColumnEstimator(Estimator):
-    """A mean and a standard deviation for each column. It starts from a guess that is at most a few deviations off,
-    such as bounds.
+    """Estimates a mean and a standard deviation for each column.
+
+    It starts from a guess that is at most a few deviations off, such as one from the column's bounds.
     """
 
     #: An example is clipped where the root mean square of its terms exceeds this, in the first round and in later ones.
@@ -70,6 +72,7 @@ class ColumnEstimator(Estimator):
         limit = self._compute_limit(len(centres), is_first)
         error = noise * limit
         measured = mean[CENTRES] * limit
+        # Each correction is shrunk towards no change, the more the noisier it is.
         shift = measured * _compute_trust(self.FIRST_SHIFT if is_first else self.LATER_SHIFT, error * error)
         variance = mean[SCALES] * limit / self.SQUARE_WEIGHT + 1 - shift * measured
         variance_error = error * np.sqrt(1 / self.SQUARE_WEIGHT**2 + 4 * shift * shift)
@@ -89,11 +92,10 @@ class ColumnEstimator(Estimator):
 
 
 class FeatureEstimator(Estimator):
-    """A centre for the features of frozen layers, and one scale for all,
-    which gives a typical example the norm `LENGTH`.
+    """Estimates a centre for the features of frozen layers, and one scale for all of them.
 
-    It needs no guess. The centre approaches the geometric median by Weiszfeld's steps,
-    for which an example gives only its direction.
+    The scale gives a typical example the norm `LENGTH`. No first guess is needed. The centre approaches the geometric
+    median by Weiszfeld's steps, for which an example gives only its direction.
     """
 
     LENGTH: Final = 8.0
@@ -117,8 +119,9 @@ class FeatureEstimator(Estimator):
         return terms / self.NORM
 
     def refine(self, estimate: Float64, mean: Float64, noise: float, *, is_first: bool) -> Float64:
-        """See `Estimator`. The step shrinks by the share of noise in the mean direction,
-        as James and Stein's estimator does.
+        """See `Estimator`.
+
+        The step shrinks by the share of noise in the mean direction, as James and Stein's estimator does.
         """
         centres, scales, least = estimate
         direction = mean[CENTRES] * self.NORM

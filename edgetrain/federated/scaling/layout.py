@@ -71,7 +71,7 @@ def find_layout(spec: TaskSpec) -> Layout:
         return Layout(np.arange(size), np.zeros(size), np.ones(size), np.arange(0), labels, has_silence=has_silence)
     numbers = columns.locate_numbers()
     places = [*numbers]
-    gapped = [at for at, column in enumerate(numbers.values()) if column.gaps]
+    gapped = [position for position, column in enumerate(numbers.values()) if column.gaps]
     means = np.array(columns.means)[places]
     deviations = np.sqrt(columns.variances)[places]
     if spec.features is not None:  # the frozen layers have normalised them

@@ -1,6 +1,8 @@
-"""Let a run's strategy work in standardised units, and refine those in the first rounds.
+"""Let a run's strategy work in standardised units, and refine those units in the first rounds.
 
-CloseRound and `verify` share this.
+In a private run with `scaling`, clients train on standardised examples, so their updates are in those units, while the
+stored global model is in its own. CloseRound and `verify` wrap the computation of the next model in
+`in_standardised_units`, which converts the model there and back.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -42,20 +44,18 @@ def in_standardised_units(
     if round_number <= scaling.rounds:
         estimate = scaler.refine(trained[SCALING_TENSOR], compute_mean_noise(run, accepted))
         refined = Scaler(spec, scaling, estimate)
-        if run.input.base_version is not None:  # it keeps its answers
+        if run.input.base_version is not None:
+            # A model that was already trained must give the same answers in the new units.
             trained = refined.unfold(model)
-        elif (
-            len(spec.weights) == LINEAR_WEIGHTS
-        ):  # a single layer needs no random start, which would only be noise to unlearn
+        elif len(spec.weights) == LINEAR_WEIGHTS:
+            # A single layer needs no random start, which would only be noise to unlearn.
             trained = {name: np.zeros_like(values) for name, values in trained.items()}
         scaler = refined
     write(weights.encode(scaler.fold(trained) | {SCALING_TENSOR: estimate}))
 
 
 def compute_mean_noise(run: RunRecord, accepted: Sequence[Receipt]) -> float:
-    """Return the standard deviation of the noise in the mean of the clients' noisy means,
-    for terms with a norm of at most 1.
-    """
+    """Return the standard deviation of the noise in the round's mean of terms, each with a norm of at most 1."""
     privacy = run.client.example_privacy
     steps = run.client.steps
     assert privacy is not None, "only DP-SGD scales"  # noqa: S101

@@ -24,7 +24,8 @@ LABEL_SHARE: Final = 0.2
 
 class Scaler:
     """A task's inputs and labels with the centres and scales of one round.
-    Weights get the same bits on every processor.
+
+    Converted weights get the same bits on every processor.
     """
 
     def __init__(self, spec: TaskSpec, scaling: Scaling, estimate: Array) -> None:
@@ -84,13 +85,11 @@ class Scaler:
         return terms.reshape(len(x), -1)
 
     def refine(self, mean: Array, noise: float) -> Float32:
-        """Return the next estimate from the `mean` of all examples' terms,
-        in which each number has this much `noise`.
-        """
+        """Return the next estimate from the `mean` of all examples' terms, whose noise has the deviation `noise`."""
         refined = self._estimate.copy()
         for estimator, part, weight in self._list_parts():
-            own = mean[:2, part].astype(np.float64) / weight
-            refined[:, part] = estimator.refine(refined[:, part], own, noise / weight, is_first=self._is_first)
+            part_mean = mean[:2, part].astype(np.float64) / weight
+            refined[:, part] = estimator.refine(refined[:, part], part_mean, noise / weight, is_first=self._is_first)
         return to_float32(refined)
 
     def unfold(self, model: Mapping[str, Array]) -> dict[str, Float32]:
@@ -99,6 +98,7 @@ class Scaler:
         layout = self._layout
         kernel, bias, *_ = weights.values()
         shifts = kernel[layout.places] * self._centres[:, None]
+        # A gap is not shifted by the centre, so the input that marks it takes its share of the bias back.
         kernel[layout.gap_marks] -= shifts[layout.gapped]
         bias += _sum_rows(shifts)
         kernel[layout.places] *= self._scales[:, None]
@@ -143,9 +143,7 @@ class Scaler:
         return np.asarray((rough - self._label_centres) / self._label_scales)
 
     def _list_parts(self) -> Iterator[tuple[Estimator, slice, float]]:
-        """Yield the estimators of the inputs and of the labels,
-        each with its part of the estimate and the weight of its terms.
-        """
+        """Yield the estimators of labels and inputs, each with its part of the estimate and its terms' weight."""
         layout = self._layout
         label_share = 0.0
         if layout.labels:

@@ -1,8 +1,9 @@
-"""Exact distances between updates: neither order nor ranges nor a processor's order of addition changes a bit.
+"""Compute the distances between updates exactly, for robust rules such as Krum.
 
-A delta counts as the integer q = rint(d 2^f), which is split into digits of 20 bits.
-Matrix products of digits are integers below 2^53, which float64 holds without rounding, in whatever order a BLAS adds.
-The sums over all ranges are Python integers.
+Every tile must choose the same updates, on whichever processor it runs, so no order of addition may change a bit. A
+delta therefore counts as the integer q = rint(d 2^f), which is split into digits of 20 bits. Matrix products of digits
+are integers below 2^53, which float64 holds without rounding, in whatever order a BLAS adds. The sums over all ranges
+are Python integers.
 """
 
 from collections.abc import Iterable, Iterator
@@ -45,6 +46,7 @@ def compute_inner_products(deltas: Float32, fraction_bits: int) -> npt.NDArray[A
     sums = np.zeros((2 * MAX_DIGITS - 1, len(deltas), len(deltas)), np.int64)
     for start, stop in split_into_chunks(deltas.shape[1], COLUMNS):
         digits = list(_split_into_digits(np.rint(deltas[:, start:stop].astype(np.float64) * 2.0**fraction_bits)))
+        # Long multiplication: the product of the digits at two places belongs to the sum of these places.
         for place, digit in enumerate(digits):
             sums[2 * place] += (digit @ digit.T).astype(np.int64)
             for higher in range(place + 1, len(digits)):

@@ -1,4 +1,8 @@
-"""Check and add a learner's unmasked updates. Each is one tensor of int32 or int64, and is read whole."""
+"""Check and add the unmasked updates of a *learner*, such as boosted trees.
+
+Such an update is a vector of sums over a client's examples, as one tensor of int32 or int64. It needs no weighting or
+rounding, and is small enough to be read whole.
+"""
 
 from collections.abc import Sequence
 from functools import partial
@@ -19,7 +23,7 @@ def find_largest_magnitude(sums: Array) -> int:
 
 
 def check_sums(sums: Array, examples: int, max_term: int, *, client: str) -> None:
-    """Raise `UpdateOutOfBounds` unless this many examples can have these sums."""
+    """Raise `UpdateOutOfBounds` unless this many examples, each adding at most `max_term`, can have these sums."""
     if (largest := find_largest_magnitude(sums)) > examples * max_term:
         raise UpdateOutOfBounds(
             f"a sum has the magnitude {largest}: expected at most {max_term} for each of {examples} examples",
@@ -54,6 +58,7 @@ def add_integers(
 
 
 def _open(rules: UpdateRules, update: Update) -> tuple[Update, TensorLayout]:
+    """Check an update's header, and return the update with the position of its only tensor."""
     header = read_header(update.source, client=update.client)
     (wanted,) = rules.specs
     if any((tensor.name, tensor.dtype) == (SUMS, "I32") for tensor in header.tensors):

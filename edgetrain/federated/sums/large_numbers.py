@@ -1,9 +1,8 @@
-"""Exact sums of normalisation layers' moving means and variances,
-whose magnitude is that of the data and exceeds the weights' range.
+"""Sum the moving means and variances of normalisation layers exactly, although they exceed the weights' range.
 
-Such a number is divided by the *split unit*, a power of two.
-The rounded quotient is its *whole*, and the remainder its *rest*, which is in the range of weights.
-Both are summed in int64, and together give the same integer as the number itself, S = sum_k rint(n_k d_k 2^f).
+These numbers have the magnitude of the data, and would overflow the fixed-point sums. So each is divided by the *split
+unit*, a power of two. The rounded quotient is its *whole*, and the remainder its *rest*, which is in the range of
+weights. Both are summed in int64, and together give the same integer as the number itself, S = sum_k rint(n_k d_k 2^f).
 Partial sums have the wholes after the rests.
 """
 
@@ -22,11 +21,10 @@ MAX_WHOLE: Final = 2.0**49
 
 
 def compute_split_unit(number_format: NumberFormat) -> float:
-    """Return the divisor that splits a large moving mean or variance into a quotient (its whole) and a
-    remainder (its rest).
+    """Return the divisor that splits a large moving mean or variance into its whole and its rest.
 
-    It is twice the bound of a weight, so that rests are within that bound,
-    and it is an even number of fixed-point steps.
+    It is twice the bound of a weight, so that rests are within that bound, and it is an even number of fixed-point
+    steps.
     """
     return 2 * max(number_format.max_abs_delta, 2.0**-number_format.fraction_bits)
 
@@ -81,9 +79,7 @@ def locate_wanted_tensors(
 
 
 def locate_tensors(specs: Sequence[TensorSpec], start: int, stop: int) -> Iterator[tuple[str, slice]]:
-    """Yield the name of each tensor that overlaps the model's parameters `start` to `stop`,
-    and the overlap relative to `start`.
-    """
+    """Yield each tensor that overlaps the parameters `start` to `stop`: its name, and the overlap from `start`."""
     for spec, end in zip(specs, accumulate(spec.size for spec in specs), strict=True):
         low = max(end - spec.size, start)
         high = min(end, stop)

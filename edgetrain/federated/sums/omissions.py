@@ -1,6 +1,7 @@
-"""The numbers with which an owner tells what it has left out.
+"""Encode *omissions*: how many examples a site or a device has left out, and why.
 
-They follow its tally, under the same mask, and add over owners.
+Metrics can look better than they are if many examples were unreadable, unlabelled, or of classes that the task lacks.
+So each owner of data appends these counts to its tally, under the same mask, and they are summed over all owners.
 """
 
 from collections.abc import Mapping
@@ -14,8 +15,8 @@ from edgetrain.contracts.omissions import Omissions, OmissionUnit
 from edgetrain.federated.small_groups import hide_small_count
 
 #: The first numbers, by their names in `Omissions`.
-#: Each further one is 1 if the owner has one more class that the task lacks.
-#: So their sum shows the most such classes at one owner.
+#: They are followed by a 1 for each class of the owner that the task lacks, and then zeros. In the sum over owners,
+#: the number of entries above zero is thus the most such classes at one owner, which a plain count would not show.
 COUNTS: Final = ("used", "other_classes", "unlabelled", "unreadable", "unknown_categories", "beyond_cap", "wrong")
 REASONS: Final = COUNTS[1:-1]
 MAX_LACKING_CLASSES: Final = limits.OMISSION_NUMBERS - len(COUNTS)
@@ -24,9 +25,7 @@ MAX_COUNT: Final = 2**40
 
 
 def hide_small_omissions(omissions: Omissions, min_group: int) -> Omissions:
-    """Return the counts without those that rest on fewer than `min_group` examples,
-    and without what follows from these.
-    """
+    """Set the counts below `min_group` examples to zero, and also those that would reveal them."""
     kept = {name: hide_small_count(getattr(omissions, name), min_group) for name in REASONS}
     if not kept["other_classes"]:
         kept |= {"wrong": 0, "lacking_classes": 0}
@@ -45,7 +44,7 @@ def are_possible_omissions(numbers: Int64) -> bool:
 
 
 def decode_omissions(numbers: Int64, owners: int, unit: OmissionUnit) -> Omissions:
-    """Return the counts in the sum of the numbers of so many owners."""
+    """Return the counts in `numbers`, which is the sum of `encode_omissions` over a number of `owners`."""
     counts: Mapping[str, int] = dict(zip(COUNTS, numbers[: len(COUNTS)].tolist(), strict=True))
     lacking = int(np.count_nonzero(numbers[len(COUNTS) :]))
     return Omissions.model_validate({**counts, "owners": owners, "unit": unit, "lacking_classes": lacking})

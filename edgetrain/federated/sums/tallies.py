@@ -1,6 +1,8 @@
 """Encode and add tallies, with or without secure aggregation.
 
-A tally is a vector of counts or sums from one site or device.
+A *tally* is a vector of counts or sums from the test set of one site or device, such as its confusion matrix. The sum
+of all tallies gives the metrics of all test sets together. An invalid tally is left out with a reason, so that one
+client cannot prevent the metrics. A tally may be followed by its owner's *omissions* (`omissions.py`).
 """
 
 import base64
@@ -35,8 +37,8 @@ def pack_tally(
 
     A masked one has the `seed` for the mask keeper, or the `context` of its peers' masks.
     """
-    further = None if omissions is None else _pack_numbers(omissions)
-    return Tally(numbers=_pack_numbers(numbers), seed=seed, context=context, omissions=further)
+    packed_omissions = None if omissions is None else _pack_numbers(omissions)
+    return Tally(numbers=_pack_numbers(numbers), seed=seed, context=context, omissions=packed_omissions)
 
 
 def _pack_numbers(numbers: Int64 | Uint64) -> str:
@@ -46,6 +48,7 @@ def _pack_numbers(numbers: Int64 | Uint64) -> str:
 @dataclass(frozen=True)
 class TallySum:
     """The `total` of the tallies of `clients`, or `why` there is none.
+
     `left_out` has the reason for each client whose tally is invalid.
     """
 
@@ -53,7 +56,7 @@ class TallySum:
     clients: tuple[str, ...]
     left_out: Mapping[str, str]
     why: str | None = None
-    #: The sum of the `omissions` of so many `telling` clients; None if none are known.
+    #: The sum of the clients' omissions, or None if it is unknown. `telling` is the number of clients in it.
     omissions: Int64 | None = None
     telling: int = 0
 
@@ -102,21 +105,21 @@ def sum_tallies(
         if masks is None:
             return TallySum(None, tuple(numbers), left_out, too_few_masked(len(numbers), terms.masks.fewest))
         total[:count] -= masks
-    further = (_decode_omissions(tallies[client], is_masked=terms.masks is not None) for client in numbers)
-    told = [values for values in further if values is not None]
+    decoded_omissions = (_decode_omissions(tallies[client], is_masked=terms.masks is not None) for client in numbers)
+    known_omissions = [values for values in decoded_omissions if values is not None]
     for values in numbers.values():
         total[:size] += values
-    for values in told:
+    for values in known_omissions:
         total[size:] += values
     summed = total[:size].view(np.int64)
     omissions = total[size:].view(np.int64)
-    if (wrong := contradiction_in(summed)) is not None:
-        return TallySum(None, tuple(numbers), left_out, f"the sum of the tallies is impossible: {wrong}")
+    if (contradiction := contradiction_in(summed)) is not None:
+        return TallySum(None, tuple(numbers), left_out, f"the sum of the tallies is impossible: {contradiction}")
     # Masks cancel only in the sum over all clients.
-    is_readable = bool(told) if terms.masks is None else len(told) == len(numbers)
+    is_readable = bool(known_omissions) if terms.masks is None else len(known_omissions) == len(numbers)
     if not is_readable or not are_possible_omissions(omissions):
         return TallySum(summed, tuple(numbers), left_out)
-    return TallySum(summed, tuple(numbers), left_out, omissions=omissions, telling=len(told))
+    return TallySum(summed, tuple(numbers), left_out, omissions=omissions, telling=len(known_omissions))
 
 
 def _decode_omissions(tally: Tally, *, is_masked: bool) -> Uint64 | None:

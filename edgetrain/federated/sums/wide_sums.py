@@ -49,8 +49,10 @@ def compute_sum(values: npt.NDArray[np.float64]) -> Fraction:
 
 
 def compute_sum_of_products(one: npt.NDArray[np.float64], other: npt.NDArray[np.float64]) -> Fraction:
-    """Return the dot product of two arrays of finite numbers,
-    precisely enough to derive a small variance around a large mean.
+    """Return the dot product of two arrays of finite numbers.
+
+    The means are taken out first and multiplied as fractions, so that a small variance around a large mean can still be
+    derived from the result.
     """
     means = _compute_mean(one), _compute_mean(other)
     return len(one) * means[0] * means[1] + Fraction(float((one - float(means[0])) @ (other - float(means[1]))))

@@ -28,10 +28,11 @@ class Finding:
 @dataclass(frozen=True, kw_only=True)
 class RoundVerdict:
     """The result of verifying one round.
-    `recomputed`: model and state were recomputed, and equal the stored and the recorded ones.
 
-    In a private round without access to the secret of its noise, only the sums were recomputed (`is_summed`).
-    `deleted` says why updates of the round were deleted on purpose, so that it can no longer be recomputed.
+    `recomputed` means that its model and state were recomputed, and equal the stored and the recorded ones. `chained`
+    means that its record has the checksums of the records before it. In a private round without access to the secret of
+    its noise, only the sums were recomputed (`is_summed`). `deleted` says why updates of the round were deleted on
+    purpose, so that it can no longer be recomputed.
     """
 
     round: int
@@ -91,7 +92,9 @@ class Findings:
         round_number: int | None = None,
     ) -> None:
         """Add a finding. `round_number` is needed if it is not about the current round (0: the run)."""
-        number = self.round if round_number is None else round_number or None
+        number = self.round
+        if round_number is not None:
+            number = round_number or None
         self.found.append(
             Finding(code=code, key=key, message=message, round=number, client=client, version_id=version_id, byte=byte)
         )

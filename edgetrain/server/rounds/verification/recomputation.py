@@ -1,5 +1,8 @@
-"""Recompute a round from its updates with the original functions,
-and compare the result with the stored objects byte by byte.
+"""Recompute a round from its updates, and compare the result with the stored objects byte by byte.
+
+`verify_run.py` calls this for each round. It uses the same functions as AggregateTile and CloseRound, but writes into
+temporary files. The sums are exact, so any difference is a *finding*: an object or a record is not what the run should
+have made.
 """
 
 from collections.abc import Mapping, Sequence
@@ -66,8 +69,8 @@ class RecomputedRound:
 
     def close(self) -> None:
         """Delete the temporary files."""
-        for made in (self.model, *self.state.values()):
-            made.close()
+        for output in (self.model, *self.state.values()):
+            output.close()
 
     def as_next_input(self) -> RoundInput:
         """Return the input of the next round."""
@@ -76,9 +79,7 @@ class RecomputedRound:
 
 @dataclass(frozen=True)
 class RecomputedTile:
-    """The outcome of a recomputed tile: its accepted clients, its refusals,
-    and how many updates were within the clip norm.
-    """
+    """A recomputed tile's accepted clients and refusals, and how many of its updates were within the clip norm."""
 
     accepted: tuple[str, ...]
     refused: tuple[Refusal, ...]
@@ -118,16 +119,16 @@ class Recomputation:
         for receipt in sealed.accepted:
             add = partial(self._findings.add, key=receipt.key, client=receipt.client, version_id=receipt.version_id)
             what = f"{receipt.key} (version {receipt.version_id}), the update of {receipt.client},"
-            found = self._store.find(receipt.key, version_id=receipt.version_id)
-            if found is None:
+            stored = self._store.find(receipt.key, version_id=receipt.version_id)
+            if stored is None:
                 if cause := deleted_for.get(receipt.client) or deleted_for.get(None):
                     causes.add(cause)
                 elif receipt.client not in refused_as_missing:
                     add("missing", message=f"{what} is missing")
                 continue
-            if found.size != receipt.size:
-                message = f"{what} has {found.size} bytes: {receipt.size} were sealed"
-                add("altered", message=message, byte=min(found.size, receipt.size))
+            if stored.size != receipt.size:
+                message = f"{what} has {stored.size} bytes: {receipt.size} were sealed"
+                add("altered", message=message, byte=min(stored.size, receipt.size))
                 continue
             # The bytes are read, because S3's metadata do not prove them.
             sha256 = sha256_of(self._store.open(receipt.key, version_id=receipt.version_id, size=receipt.size))
@@ -140,12 +141,12 @@ class Recomputation:
 
         `report` makes that a finding.
         """
-        found = self._store.find(pointer.key)
-        if found is None:
+        stored = self._store.find(pointer.key)
+        if stored is None:
             if report:
                 self._findings.add("missing", pointer.key, f"{pointer.key} is missing")
             return None
-        source = self._store.open(pointer.key, version_id=found.version_id, size=found.size)
+        source = self._store.open(pointer.key, version_id=stored.version_id, size=stored.size)
         sha256 = sha256_of(source)
         if sha256 == pointer.sha256:
             return source
@@ -170,9 +171,10 @@ class Recomputation:
         and `secret` seeds a private run's noise.
         """
         strategy = self.strategy(get_server_rate(self._run, cohort))
+        # The partial sums' files are always deleted here. The result's are deleted only if it is not returned.
         with ExitStack() as partials, ExitStack() as undo:
-            made = RecomputedRound(state={name: TemporaryOutput() for name in state_names(strategy)})
-            undo.callback(made.close)
+            recomputed = RecomputedRound(state={name: TemporaryOutput() for name in state_names(strategy)})
+            undo.callback(recomputed.close)
             sources: list[TemporaryOutput] = []
             weight = 0
             for tile in sealed.tiles:
@@ -182,7 +184,7 @@ class Recomputation:
                     self._store, self._run, cohort, sealed, tile, self._spec, sources[-1], self._strategy_code
                 )
                 weight += summed.weight
-                made.tiles.append(_build_recomputed_tile(self._run, cohort, summed))
+                recomputed.tiles.append(_build_recomputed_tile(self._run, cohort, summed))
             weight = choose_sum_divisor(cohort, weight)
             if weight <= 0:
                 spec = keys.program_file(self._run.task, self._run.program_id, keys.SPEC_FILE)
@@ -191,11 +193,13 @@ class Recomputation:
                 return None
             sums = unmask_partial_sums(self._store, sources, masks, cohort.number_format)
             if self._task.learner is not None:
-                made.model.write(make_learned_model(self._run, self._task, cohort.round, sums, start.model))
+                recomputed.model.write(make_learned_model(self._run, self._task, cohort.round, sums, start.model))
                 undo.pop_all()
-                return made
-            accepted, _ = list_accepted_and_refused(sealed, made.tiles)
-            units = in_standardised_units(self._run, self._task, cohort.round, accepted, start.model, made.model.write)
+                return recomputed
+            accepted, _ = list_accepted_and_refused(sealed, recomputed.tiles)
+            units = in_standardised_units(
+                self._run, self._task, cohort.round, accepted, start.model, recomputed.model.write
+            )
             with units as (base, write):
                 make_next_model(
                     [*sums, *build_noise_sources(self._run, cohort, self._spec, secret)],
@@ -205,15 +209,15 @@ class Recomputation:
                     cohort.number_format,
                     strategy,
                     write,
-                    state=start.state if made.state else None,
-                    write_state={name: array.write for name, array in made.state.items()},
+                    state=start.state if recomputed.state else None,
+                    write_state={name: array.write for name, array in recomputed.state.items()},
                     statistics=self._spec.statistics,
                     ranges=self._run.input.strategy.is_robust,
                     round_number=cohort.round,
                     share=compute_participation_rate(self._run, weight),
                 )
             undo.pop_all()
-        return made
+        return recomputed
 
     def recompute_sums(self, closed: ClosedRound, cohort: Cohort, sealed: SealedRound) -> bool:
         """Recompute the sums of a private round, which is all that is possible without the secret of its noise.
@@ -224,32 +228,32 @@ class Recomputation:
         tiles = []
         for tile in sealed.tiles:
             key = keys.partial_sum(self._run.run_id, cohort.round, tile.index)
-            with closing(TemporaryOutput()) as made:
-                summed = compute_tile(self._store, self._run, cohort, sealed, tile, self._spec, made)
+            with closing(TemporaryOutput()) as recomputed:
+                summed = compute_tile(self._store, self._run, cohort, sealed, tile, self._spec, recomputed)
                 tiles.append(_build_recomputed_tile(self._run, cohort, summed))
-                found = self._store.find(key)
-                if found is None:
+                stored = self._store.find(key)
+                if stored is None:
                     self._findings.add("missing", key, f"{key} is missing")
-                elif (
-                    byte := find_first_difference(
-                        made, self._store.open(key, version_id=found.version_id, size=found.size)
-                    )
-                ) is not None:
+                    continue
+                byte = find_first_difference(
+                    recomputed, self._store.open(key, version_id=stored.version_id, size=stored.size)
+                )
+                if byte is not None:
                     message = f"{key}: byte {byte} differs from the one that was recomputed from the round's updates"
                     self._findings.add("altered", key, message, byte=byte)
         self._compare_counts(tiles, closed, cohort, sealed)
         return len(self._findings.found) == before
 
-    def compare_privacy(self, made: RecomputedRound, closed: ClosedRound, cohort: Cohort, secret: bytes) -> bool:
+    def compare_privacy(self, recomputed: RecomputedRound, closed: ClosedRound, cohort: Cohort, secret: bytes) -> bool:
         """Return True if the record's privacy values follow from the round. A difference is a finding."""
-        expected = compute_spent_privacy(self._run, cohort, made.tiles, secret)
+        expected = compute_spent_privacy(self._run, cohort, recomputed.tiles, secret)
         if closed.privacy != expected:
             key = keys.closed_round(self._run.run_id, closed.round)
             self._findings.add("differs", key, f"{key}: privacy is {closed.privacy}: {expected} was recomputed")
         return closed.privacy == expected
 
     def compare(
-        self, made: RecomputedRound, closed: ClosedRound, cohort: Cohort, sealed: SealedRound
+        self, recomputed: RecomputedRound, closed: ClosedRound, cohort: Cohort, sealed: SealedRound
     ) -> tuple[bool, bool]:
         """Compare the record and the stored objects with the recomputed ones. Each difference is a finding.
 
@@ -257,32 +261,31 @@ class Recomputation:
         The latter holds if each of them equals the stored object, or at least its recorded checksum.
         """
         before = len(self._findings.found)
-        self._compare_record(made, closed, cohort, sealed)
+        self._compare_record(recomputed, closed, cohort, sealed)
         key = keys.global_model(self._run.run_id, closed.round)
-        recorded_parts = [self._compare_bytes(made.model, key, closed.next, width=4)]
+        recorded_parts = [self._compare_bytes(recomputed.model, key, closed.next, width=4)]
         recorded = {pointer.name: pointer for pointer in closed.state}
-        for name, array in made.state.items():
+        for name, array in recomputed.state.items():
             key = keys.strategy_state(self._run.run_id, closed.round, name)
             recorded_parts.append(self._compare_bytes(array, key, recorded.get(name), width=8))
         return len(self._findings.found) == before, all(recorded_parts)
 
-    def _compare_record(self, made: RecomputedRound, closed: ClosedRound, cohort: Cohort, sealed: SealedRound) -> None:
-        """Add a finding for each field of a round's `closed.json` that differs from the recomputed round `made`.
+    def _compare_record(
+        self, recomputed: RecomputedRound, closed: ClosedRound, cohort: Cohort, sealed: SealedRound
+    ) -> None:
+        """Add a finding for each field of a round's `closed.json` that differs from the recomputed round.
 
-        Updates, refusals, examples and loss are compared.
         It is also a finding if the record names state that the strategy does not have.
         """
-        self._compare_counts(made.tiles, closed, cohort, sealed)
-        if extra := {pointer.name for pointer in closed.state} - made.state.keys():
+        self._compare_counts(recomputed.tiles, closed, cohort, sealed)
+        if extra := {pointer.name for pointer in closed.state} - recomputed.state.keys():
             key = keys.closed_round(self._run.run_id, closed.round)
             self._findings.add("differs", key, f"{key}: its strategy has no state {', '.join(sorted(extra))}")
 
     def _compare_counts(
         self, tiles: Sequence[RecomputedTile], closed: ClosedRound, cohort: Cohort, sealed: SealedRound
     ) -> None:
-        """Add a finding for each field of the round's record (updates, refusals, examples,
-        loss) that differs from the recomputed one.
-        """
+        """Add a finding for each of the record's updates, refusals, examples and loss that differs when recomputed."""
         key = keys.closed_round(self._run.run_id, closed.round)
         accepted, refused = list_accepted_and_refused(sealed, tiles)
         for name, value in build_provenance_fields(cohort, accepted, refused).items():
@@ -294,6 +297,7 @@ class Recomputation:
                 continue
             client = None
             if isinstance(value, tuple):
+                # An item is an update's entry, or a refusal's pair of client and error.
                 differing = {
                     getattr(item, "client", item[0] if isinstance(item, tuple) else "")
                     for item in {*claimed} ^ {*value}
@@ -304,24 +308,24 @@ class Recomputation:
                 message = f"{key}: {name} is {claimed}: {value} was recomputed"
             self._findings.add("differs", key, message, client=client)
 
-    def _compare_bytes(self, made: TemporaryOutput, key: str, pointer: Pointer | None, *, width: int) -> bool:
-        """Compare `made` with the object under `key` and with its record.
+    def _compare_bytes(self, recomputed: TemporaryOutput, key: str, pointer: Pointer | None, *, width: int) -> bool:
+        """Compare recomputed bytes with the object under `key`, and with the checksum that `pointer` records.
 
-        Returns True if it equals either. `width`: bytes per element.
+        Returns True if they match either. `width` is the number of bytes of an element, to locate a difference.
         """
         record = keys.closed_round(self._run.run_id, self._findings.round or 0)
-        sha256 = made.sha256()
+        sha256 = recomputed.sha256()
         recorded = pointer is not None and (pointer.key, pointer.sha256) == (key, sha256)
         if not recorded:
             named = "nothing" if pointer is None else f"{pointer.key} with the SHA-256 {pointer.sha256}"
             message = f"{record} refers to {named}: the recomputed object is {key} with {sha256}"
             self._findings.add("differs", record, message)
-        found = self._store.find(key)
-        if found is None:
+        stored_object = self._store.find(key)
+        if stored_object is None:
             self._findings.add("missing", key, f"{key} is missing")
             return recorded
-        stored = self._store.open(key, version_id=found.version_id, size=found.size)
-        byte = find_first_difference(made, stored)
+        stored = self._store.open(key, version_id=stored_object.version_id, size=stored_object.size)
+        byte = find_first_difference(recomputed, stored)
         if byte is not None:
             place = (
                 describe_offset(byte, self._spec.weights, width=width)
@@ -330,7 +334,7 @@ class Recomputation:
             )
             message = (
                 f"{key}: byte {byte} ({place}) is {format_byte(stored, byte)}: "
-                f"{format_byte(made, byte)} was recomputed from the round's updates"
+                f"{format_byte(recomputed, byte)} was recomputed from the round's updates"
             )
             self._findings.add("altered" if recorded else "differs", key, message, byte=byte)
         return recorded or byte is None

@@ -1,4 +1,9 @@
-"""Read a round's records, and check them against each other and against the hash chain that links the rounds."""
+"""Read a round's records, and check them against each other and against the hash chain that links the rounds.
+
+A round has three records: its cohort (who was to train), its seal (whose updates arrived) and `closed.json` (what the
+model was made from). The last has the SHA-256 of the other two and of the previous round's `closed.json`. So a record
+cannot be changed afterwards without breaking a link. `verify_run.py` makes these checks before it recomputes the round.
+"""
 
 import hashlib
 from collections.abc import Sequence
@@ -30,9 +35,7 @@ Record = TypeVar("Record", bound=Contract)
 
 @dataclass(frozen=True)
 class ChainLink:
-    """A link of the hash chain: a record's key, its round (0 for the run's own record),
-    and its SHA-256 if the record exists.
-    """
+    """A link of the hash chain: a record's key, its round (0 for the run's record), and its SHA-256 if it exists."""
 
     key: str
     round: int
@@ -41,8 +44,9 @@ class ChainLink:
 
 @dataclass(frozen=True)
 class RoundRecords:
-    """A round's records, if they exist and are readable,
-    and the normalisation statistics with which its model was measured.
+    """A round's records, each None if it is missing or unreadable.
+
+    `statistics` points to the normalisation statistics with which its model was measured, if it has its own.
     """
 
     link: ChainLink
@@ -102,8 +106,10 @@ class RecordChecker:
         return RoundRecords(ChainLink(key, number, sha256), closed, cohort, sealed, statistics)
 
     def _check_links(self, key: str, links: Sequence[tuple[ChainLink, str | None]]) -> None:
-        """Add a finding if the record under `key` names a wrong SHA-256 for a link,
-        or lacks one although other records have theirs.
+        """Add a finding for each link whose SHA-256 differs from the one that the record under `key` names.
+
+        Rounds that were stored without a chain name no checksums, which is no finding. But once a record of the run has
+        any, every later one must have all.
         """
         named = [sha256 is not None for _, sha256 in links]
         if not all(named) and (any(named) or self._chained):
@@ -149,13 +155,11 @@ class RecordChecker:
             self._check_sealed(run, records.cohort, records.sealed)
         if records.closed is not None and records.sealed is not None:
             self._check_accepted(records.link.key, records.closed, records.sealed)
-        whole = None not in (records.closed, records.cohort, records.sealed)
-        return whole and len(self._findings.found) == before
+        are_all_readable = None not in (records.closed, records.cohort, records.sealed)
+        return are_all_readable and len(self._findings.found) == before
 
     def _check_cohort(self, run: RunRecord, cohort: Cohort, number: int, base: ModelPointer | None) -> None:
-        """Add a finding if the cohort names another run, round or number format, or a global model other than `base`,
-        if that is known.
-        """
+        """Add a finding if the cohort names another run, round, number format or global model than expected."""
         expected: dict[str, Any] = {
             "run_id": run.run_id,
             "round": number,
@@ -169,9 +173,7 @@ class RecordChecker:
                 self._findings.add("differs", key, f"{key}: {name} is {getattr(cohort, name)}: expected {value}")
 
     def _check_sealed(self, run: RunRecord, cohort: Cohort, sealed: SealedRound) -> None:
-        """Add a finding if the seal has the wrong round or tiles,
-        and for each receipt that is repeated or does not fit the cohort.
-        """
+        """Add a finding for a wrong round or wrong tiles, and for each receipt that is repeated or does not fit."""
         key = keys.sealed_round(run.run_id, cohort.round)
         if (sealed.run_id, sealed.round) != (cohort.run_id, cohort.round):
             self._findings.add("differs", key, f"{key} is of run {sealed.run_id}, round {sealed.round}")
@@ -181,19 +183,19 @@ class RecordChecker:
         seen: set[str] = set()
         for receipt in sealed.accepted:
             member = members.get(receipt.client)
-            wrong = None
+            problem = None
             if receipt.client in seen:
-                wrong = "is accepted twice"
+                problem = "is accepted twice"
             elif member is None and not is_remote(receipt.kind):
-                wrong = "is not in the cohort"
+                problem = "is not in the cohort"
             elif member is not None and not member.may_have(receipt.num_examples):
-                wrong = f"has {receipt.num_examples} examples: its cohort says {member.num_examples}"
+                problem = f"has {receipt.num_examples} examples: its cohort says {member.num_examples}"
             elif member is None and receipt.num_examples > run.input.max_device_examples:
-                wrong = f"has {receipt.num_examples} examples: a device may have {run.input.max_device_examples}"
+                problem = f"has {receipt.num_examples} examples: a device may have {run.input.max_device_examples}"
             elif receipt.key != (named := keys.update(run.run_id, cohort.round, receipt.client)):
-                wrong = f"has its update under {receipt.key}: expected {named}"
-            if wrong:
-                self._findings.add("differs", key, f"{key}: {receipt.client} {wrong}", client=receipt.client)
+                problem = f"has its update under {receipt.key}: expected {named}"
+            if problem:
+                self._findings.add("differs", key, f"{key}: {receipt.client} {problem}", client=receipt.client)
             seen.add(receipt.client)
 
     def _check_accepted(self, key: str, closed: ClosedRound, sealed: SealedRound) -> None:

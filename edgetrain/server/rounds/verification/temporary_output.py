@@ -19,6 +19,7 @@ COMPARISON_BYTES: Final = 4 * limits.MIB
 
 class TemporaryOutput:
     """A file that is written in order, and then read by ranges.
+
     It is on disk, because a model or a sum may not fit in memory.
     """
 
@@ -56,8 +57,9 @@ class TemporaryOutput:
 
 
 def find_first_difference(made: ByteSource, stored: ByteSource) -> int | None:
-    """Return the position of the first byte in which the two differ, or at which the shorter one ends,
-    or None if they are equal.
+    """Return the position of the first byte that differs, or None if the two sources are equal.
+
+    If one is only a beginning of the other, that is the position at which it ends.
     """
     common = min(made.size, stored.size)
     a, b = (np.empty(min(COMPARISON_BYTES, common), np.uint8) for _ in range(2))

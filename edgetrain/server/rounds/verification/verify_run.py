@@ -1,6 +1,8 @@
-"""Verify a whole run, from its first model round by round.
+"""Verify a whole run, round by round from its first model. This is `edgetrain verify` (ADR 3).
 
-Each round starts from the recomputed result of the previous one.
+For each round, `records.py` checks the records, and `recomputation.py` sums the updates again and compares the result
+with the stored model. Each round starts from the recomputed result of the previous one. After a damaged round, the next
+starts from the stored model instead, so that one fault is not reported again in all later rounds.
 """
 
 import re
@@ -32,13 +34,15 @@ def verify_run(
 ) -> RunVerdict:
     """Recompute every closed round of a run, and check each record.
 
-    `progress` gets the number of finished rounds and of all rounds.
+    It needs memory for a few chunks of the model, and disk space for two models with their states and one round's sums.
 
-    `seeds` is the store of a private run's secret, for callers with access: without it a round's sums are recomputed,
-    but not its noise.
-
-    Reads RunsBucket, and from ModelsBucket the task's description and a user's own strategy.
-    Needs memory for a few chunks of the model, and disk space for two models with their states and one round's sums.
+    Args:
+        runs: the bucket with the run's records, updates and models.
+        models: the bucket with the task's description, and with a user's own strategy.
+        run_id: the run to verify.
+        progress: receives the number of finished rounds and of all rounds.
+        seeds: the store of a private run's secret, for callers with access. Without it, a round's sums are recomputed,
+            but not its noise.
 
     Raises:
         RunNotFound: there are no objects of such a run.
@@ -71,8 +75,9 @@ def verify_run(
 
 
 def _read_checked_strategy_code(models: ObjectStore, run: RunRecord, findings: Findings) -> bytes | None:
-    """Return the source of a user's own strategy (empty for a built-in one),
-    or None with a finding if it is missing or altered.
+    """Return the source of a user's own strategy, which is empty for a built-in one.
+
+    If it is missing or altered, add a finding and return None.
     """
     key = keys.strategy_file(run.input.strategy.code or "")
     try:
@@ -100,10 +105,13 @@ class _Verification:
         self._run = run
         self._findings = findings
         self._seeds = seeds
+        #: The private rounds whose sums are right, and whose noise could not be checked without the secret.
         self._summed: set[int] = set()
+        #: By round, why updates were deleted on purpose.
         self._deleted: dict[int, str | None] = {}
         self._records = records
         self._recomputation = recomputation
+        #: The previous round's recomputed result and its record, as far as they exist.
         self._made: RecomputedRound | None = None
         self._last: ClosedRound | None = None
 
@@ -123,15 +131,13 @@ class _Verification:
         return tuple(verdicts)
 
     def _verify_round(self, number: int, records: RoundRecords) -> RoundVerdict:
-        """Return a round's verdict: whether it was recomputed,
-        and whether its record has the checksums that chain it to earlier ones.
-        """
+        """Verify one round, and return its verdict."""
         closed = records.closed
         links = () if closed is None else (closed.previous_sha256, closed.cohort_sha256, closed.sealed_sha256)
         return RoundVerdict(
             round=number,
             updates=0 if closed is None else len(closed.updates),
-            recomputed=self._recompute_and_compare(number, records),
+            recomputed=self._recompute_and_compare(number, records),  # first, because it fills `_summed` and `_deleted`
             chained=bool(links) and None not in links,
             closed_sha256=records.link.sha256,
             is_summed=number in self._summed,
@@ -145,7 +151,7 @@ class _Verification:
         """
         if records.statistics is not None:
             self._recomputation.open_checked(records.statistics)
-        agree = self._records.check(self._run, records, self._get_expected_base(number))
+        records_agree = self._records.check(self._run, records, self._get_expected_base(number))
         closed = records.closed
         cohort = records.cohort
         sealed = records.sealed
@@ -157,26 +163,26 @@ class _Verification:
         start = self._open_round_input(number, cohort)
         if closed.masks is not None and self._recomputation.open_checked(closed.masks) is None:
             intact = False
-        made = None
+        recomputed = None
         secret = self._read_noise_secret(cohort)
-        if agree and intact and secret is None:
+        if records_agree and intact and secret is None:
             if self._recomputation.recompute_sums(closed, cohort, sealed):
                 self._summed.add(number)
-        elif agree and intact and start is not None:
-            made = self._recomputation.recompute_round(cohort, sealed, start, closed.masks, secret or b"")
-        if made is None:
+        elif records_agree and intact and start is not None:
+            recomputed = self._recomputation.recompute_round(cohort, sealed, start, closed.masks, secret or b"")
+        if recomputed is None:
             # The bytes can still be compared with the record, though not with the updates.
             self._recomputation.open_checked(closed.next)
             for pointer in closed.state:
                 self._recomputation.open_checked(pointer)
             self._keep_for_next_round(None)
             return False
-        same, is_recorded = self._recomputation.compare(made, closed, cohort, sealed)
-        same = self._recomputation.compare_privacy(made, closed, cohort, secret or b"") and same
-        self._keep_for_next_round(made)
+        is_same, is_recorded = self._recomputation.compare(recomputed, closed, cohort, sealed)
+        is_same = self._recomputation.compare_privacy(recomputed, closed, cohort, secret or b"") and is_same
+        self._keep_for_next_round(recomputed)
         if not is_recorded:  # the next round started from something else, so it is verified independently
             self._keep_for_next_round(None)
-        return same
+        return is_same
 
     def _read_noise_secret(self, cohort: Cohort) -> bytes | None:
         """Return the secret of the round's noise.
@@ -205,16 +211,19 @@ class _Verification:
         return None if self._last is None else self._last.next
 
     def _open_round_input(self, number: int, cohort: Cohort) -> RoundInput | None:
-        """Return the round's input: the previous round's recomputed model and state,
-        or else the stored ones if they match their record.
+        """Return the model and state from which the round starts, or None if no intact ones exist.
+
+        They are the previous round's recomputed ones, or else the stored ones if they match their record.
         """
         if self._made is not None:
             return self._made.as_next_input()
         # After the first round, such an error was already found in the round that made the object.
         model = self._recomputation.open_checked(cohort.base, report=number == 1)
         names = state_names(self._recomputation.strategy())
-        if number == 1 or not names or model is None:
-            return None if model is None else RoundInput(model, None)
+        if model is None:
+            return None
+        if number == 1 or not names:
+            return RoundInput(model, None)
         arrays = {}
         for pointer in () if self._last is None else self._last.state:
             source = self._recomputation.open_checked(pointer, report=False)
