@@ -18,10 +18,11 @@ FIRST_ASPECT_RATIOS = (2.0, 0.5)
 
 
 def ssd_anchors(parameters: SsdAnchors, height: int, width: int) -> Float64:
-    """Return the anchors [n, 4] for an input of `height` x `width` pixels: centre y, centre x, height, width,
-    as fractions of the input.
+    """Return the anchors [n, 4] for an input of `height` x `width` pixels.
 
-    They are in the order of the model's outputs: by feature map, row and column, and within a cell as in `cell_shapes`.
+    An anchor is a default box, relative to which the model predicts an object: centre y, centre x, height and width, as
+    fractions of the input. They are in the order of the model's outputs: by feature map, row and column, and within a
+    cell as in `cell_shapes`.
     """
     maps = []
     for index, stride in enumerate(parameters.strides):

@@ -1,6 +1,8 @@
 """Score a constant box as a detector's baseline.
 
-It needs no image, and scores well on photographs with one large object.
+The baseline draws the same box for each class in every image. It needs no pixels, yet scores well on photographs with
+one large object, so a detector has to beat it. With all labels at hand, the box is the median (`constant_metrics`).
+Devices share no coordinates, so they count the hits of a fixed grid of boxes, and the best is chosen from the sum.
 """
 
 from itertools import combinations, product
@@ -36,8 +38,9 @@ def constant_boxes(objects: Objects) -> list[tuple[Detection, ...]]:
 
 
 def grid_boxes(most: int) -> npt.NDArray[np.float64]:
-    """Return all boxes [n, 4] whose edges are on a grid: the finest one that has at most this many,
-    or else only the whole image.
+    """Return all boxes [n, 4] whose edges lie on the finest grid that has at most `most` of them.
+
+    The coarsest grid has one box, the whole image.
     """
     steps = max((n for n in range(1, MAX_GRID_STEPS + 1) if (n * (n + 1) // 2) ** 2 <= most), default=1)
     sides = [*combinations(np.linspace(0, 1, steps + 1), 2)]
@@ -45,8 +48,7 @@ def grid_boxes(most: int) -> npt.NDArray[np.float64]:
 
 
 def count_hits(objects: Objects, classes: int, boxes: npt.NDArray[np.float64]) -> npt.NDArray[np.int64]:
-    """Return [classes, 1 + boxes]: the objects of each class,
-    and the images in which each of the `boxes` hits one of them.
+    """Return [classes, 1 + boxes]: each class's objects, and in how many images each box hits one of them.
 
     The counts of several sets of images can be added, and contain no coordinates.
     """
@@ -55,8 +57,8 @@ def count_hits(objects: Objects, classes: int, boxes: npt.NDArray[np.float64]) -
         real = rows[(rows[:, 0] >= 0) & (rows[:, 5] == 0)]
         hits = overlaps(real[:, 1:5].astype(np.float64), boxes) >= HIT
         for label in np.unique(real[:, 0]):
-            own = hits[real[:, 0] == label]
-            counts[int(label)] += np.append(len(own), own.any(0))
+            class_hits = hits[real[:, 0] == label]
+            counts[int(label)] += np.append(len(class_hits), class_hits.any(0))
     return counts
 
 

@@ -35,8 +35,8 @@ def _checked(row: Any, what: str, labels: Sequence[str]) -> ObjectRow:
     if not isinstance(row, list) or len(row) != 5 or not all(map(_is_number, row)):
         raise ObjectsInvalid(f"{what} is {_shown(row)}: expected {ROW}, five numbers", code="objects_invalid")
     class_number, *box = row
-    kind = whole_of(class_number)
-    if kind is None or not 0 <= kind < len(labels):
+    class_index = whole_of(class_number)
+    if class_index is None or not 0 <= class_index < len(labels):
         raise ObjectsInvalid(
             f"{what} has the class {_shown(class_number)}: expected a whole number from 0 to {len(labels) - 1}",
             code="class_invalid",
@@ -49,7 +49,7 @@ def _checked(row: Any, what: str, labels: Sequence[str]) -> ObjectRow:
     xmin, ymin, xmax, ymax = map(float, box)
     if xmin >= xmax or ymin >= ymax:
         raise ObjectsInvalid(f"{what} has no area: expected xmin < xmax and ymin < ymax", code="box_invalid")
-    return kind, xmin, ymin, xmax, ymax
+    return class_index, xmin, ymin, xmax, ymax
 
 
 def _is_number(value: Any) -> bool:

@@ -1,4 +1,8 @@
-"""Detections in an image."""
+"""The `Detection` of one object, and the decoding of a detector's raw outputs into the detections in an image.
+
+Decoding scores each anchor, turns the confident ones into boxes (`boxes.py`), and keeps the best of those that overlap
+(`suppression.py`). The web app has the same steps in TypeScript, and golden vectors keep both equal (ADR 10).
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -19,8 +23,9 @@ DIGITS = 6
 
 @dataclass(frozen=True)
 class Detection:
-    """One object: index into the detector's labels, score,
-    and box as fractions (0..1) of the upright image's width and height.
+    """One object: its index among the detector's labels, its score, and its box.
+
+    The edges are fractions, from 0 to 1, of the upright image's width and height.
     """
 
     label: int
@@ -31,9 +36,7 @@ class Detection:
     ymax: float
 
     def row(self) -> list[int | float]:
-        """Return the API's format: [class, score, xmin, ymin, xmax, ymax],
-        rounded to six digits after the decimal point.
-        """
+        """Return the API's format, [class, score, xmin, ymin, xmax, ymax], rounded to six decimals."""
         values = (self.score, self.xmin, self.ymin, self.xmax, self.ymax)
         return [self.label, *(round(value, DIGITS) for value in values)]
 
@@ -61,25 +64,28 @@ def detections_of(
     labels, scores = best_classes(logits, background=spec.decoder.background)
     threshold = spec.min_score if min_score is None else min_score
     if spec.average_iou is None:
-        used = np.flatnonzero(scores >= threshold)
+        candidates = np.flatnonzero(scores >= threshold)
     else:
-        used = np.flatnonzero(scores >= min(threshold, MIN_AVERAGED_SCORE))
-        used = used[np.argsort(-scores[used], kind="stable")[:MAX_AVERAGED_CELLS]]
-    boxes = decode_boxes(encodings[used], anchors[used], spec.decoder)
-    scores = scores[used]
-    labels = labels[used]
-    enough = np.flatnonzero((scores >= threshold) & (boxes[:, 2:] > boxes[:, :2]).all(axis=1))
+        # Boxes below the threshold are never reported, but take part in the averages.
+        candidates = np.flatnonzero(scores >= min(threshold, MIN_AVERAGED_SCORE))
+        candidates = candidates[np.argsort(-scores[candidates], kind="stable")[:MAX_AVERAGED_CELLS]]
+    boxes = decode_boxes(encodings[candidates], anchors[candidates], spec.decoder)
+    scores = scores[candidates]
+    labels = labels[candidates]
+    eligible = np.flatnonzero((scores >= threshold) & (boxes[:, 2:] > boxes[:, :2]).all(axis=1))
     best = suppress(
-        boxes[enough],
-        scores[enough],
-        labels[enough],
+        boxes[eligible],
+        scores[eligible],
+        labels[eligible],
         iou=spec.iou,
         across_classes=spec.across_classes,
         limit=spec.max_detections if max_detections is None else max_detections,
     )
-    kept = enough[best]
-    found = boxes[kept]
+    kept = eligible[best]
+    final_boxes = boxes[kept]
     if spec.average_iou is not None:
-        votes = compute_scores(logits[used]).T[labels[kept] + int(spec.decoder.background)]
-        found = average_boxes(found, boxes, votes, spec.average_iou)
-    return tuple(Detection(int(labels[i]), float(scores[i]), *box) for i, box in zip(kept, found.tolist(), strict=True))
+        votes = compute_scores(logits[candidates]).T[labels[kept] + int(spec.decoder.background)]
+        final_boxes = average_boxes(final_boxes, boxes, votes, spec.average_iou)
+    return tuple(
+        Detection(int(labels[i]), float(scores[i]), *box) for i, box in zip(kept, final_boxes.tolist(), strict=True)
+    )

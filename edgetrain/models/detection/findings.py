@@ -1,5 +1,6 @@
-"""Count what a detector's score threshold gives: the objects that it finds, its wrong boxes,
-and the images with most errors.
+"""Count what a detector finds at its score threshold: right boxes, wrong boxes, and the images with most errors.
+
+Average precision sums up all thresholds, but a user runs the detector at one. Verdicts and reports show these counts.
 """
 
 from collections.abc import Mapping, Sequence
@@ -30,15 +31,20 @@ MAX_GROUPS: Final = 10
 def findings_of(
     counts: Mapping[int, ScoreCounts], labels: Sequence[str], min_score: float, *, images: int, ap50: float
 ) -> Findings:
-    """Return the results at a threshold, from the detections of each class by their scores:
-    exact ones, or a tally's histograms.
+    """Return the results at the threshold `min_score`, from each class's detections by their scores.
+
+    The `counts` may be exact, or come from the histograms of a tally.
     """
     classes = {}
-    for label, own in sorted(counts.items()):
-        right, wrong = (round(float(kind[own.scores >= min_score].sum())) for kind in (own.right, own.wrong))
-        if own.objects or wrong:  # clients report their tallies, so the counts may contradict one another
-            classes[labels[label]] = BoxCounts(objects=own.objects, right=min(right, own.objects), wrong=wrong)
-    totals = {name: sum(getattr(own, name) for own in classes.values()) for name in BoxCounts.model_fields}
+    for label, of_class in sorted(counts.items()):
+        right, wrong = (
+            round(float(kind[of_class.scores >= min_score].sum())) for kind in (of_class.right, of_class.wrong)
+        )
+        if of_class.objects or wrong:  # clients report their tallies, so the counts may contradict one another
+            classes[labels[label]] = BoxCounts(
+                objects=of_class.objects, right=min(right, of_class.objects), wrong=wrong
+            )
+    totals = {name: sum(getattr(of_class, name) for of_class in classes.values()) for name in BoxCounts.model_fields}
     return Findings(**totals, pictures=images, ap50=ap50, classes=classes)
 
 
@@ -50,23 +56,28 @@ def findings_in(
     clients: Sequence[int] = (),
     owners: Sequence[str] = (),
 ) -> Findings:
-    """Return the results in images with these objects [images, most, 6].
+    """Return a detector's results on test images.
 
-    `detected` also has detections below the threshold.
-
-    `clients` has the client of each image, if whole clients are tested.
-    `owners` has its name, for the results by client.
+    Args:
+        detected: the detections in each image, including those below the threshold.
+        objects: the true objects, [images, most, 6].
+        labels: the names of the classes.
+        min_score: the score threshold.
+        clients: the client of each image, if whole clients are tested. The AP50 then gets an interval over them.
+        owners: the name of each image's client, for the results by client.
     """
 
     def score(rows: Array) -> float:
         return average_precision([*compress(detected, rows)], objects[rows], labels)["ap50"]
 
     ap50 = average_precision(detected, objects, labels)["ap50"]
-    count = len({*clients})
-    found = findings_of(counts_by_class(detected, objects, labels), labels, min_score, images=len(objects), ap50=ap50)
-    interval = compute_client_interval(score, np.array(clients), 1.0, MAX_GROUPS) if count > 1 else None
+    client_count = len({*clients})
+    findings = findings_of(
+        counts_by_class(detected, objects, labels), labels, min_score, images=len(objects), ap50=ap50
+    )
+    interval = compute_client_interval(score, np.array(clients), 1.0, MAX_GROUPS) if client_count > 1 else None
     by_client = _rank_by_f1(detected, objects, labels, min_score, owners) if owners else None
-    return found.model_copy(update={"clients": count or None, "interval": interval, "by_client": by_client})
+    return findings.model_copy(update={"clients": client_count or None, "interval": interval, "by_client": by_client})
 
 
 def _rank_by_f1(

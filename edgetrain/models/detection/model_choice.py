@@ -1,7 +1,7 @@
 """The rule that chooses between the two pretrained detectors, from figures of the training images.
 
-The small one is enough only for two kinds of data. In doubt the rule takes the large one, which costs time,
-but no accuracy.
+The small one is enough for only two kinds of data: similar scenes, as from a fixed camera, with few classes and few
+tiny objects; and one class of large objects. In doubt the rule takes the large one, which costs time, but no accuracy.
 """
 
 from collections.abc import Sequence
@@ -52,8 +52,8 @@ class Survey:
     @classmethod
     def of(cls, thumbnails: npt.NDArray[np.uint8], areas: Sequence[float], classes: int) -> Self:
         """Measure thumbnails [n, height, width, 3], and the areas of objects as fractions of their images."""
-        lit = thumbnails / np.maximum(thumbnails.mean((1, 2, 3), keepdims=True), 1)  # the light may change
-        differences = np.abs(lit - np.median(lit, 0)).mean((1, 2, 3))
+        normalised = thumbnails / np.maximum(thumbnails.mean((1, 2, 3), keepdims=True), 1)  # the light may change
+        differences = np.abs(normalised - np.median(normalised, 0)).mean((1, 2, 3))
         difference = np.quantile(differences, 0.75)
         size = np.sqrt(np.quantile(areas, 0.1))
         return cls(round(float(difference), 3), round(float(size), 3), classes)
@@ -86,6 +86,7 @@ def keep(model: str, why: str, survey: Survey) -> ModelChoice:
 
 
 def _suited(survey: Survey) -> tuple[str, str]:
+    """Return the model that suits the images, and the reason as a clause that can follow "because"."""
     is_alike = survey.difference <= ALIKE
     differ = (
         f"they differ by {format_percent(survey.difference, decimals=None)}; "

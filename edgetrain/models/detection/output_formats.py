@@ -1,6 +1,7 @@
 """Read a detector's outputs as Ultralytics, torchvision and `transformers` write them.
 
-Their names say which format it is.
+A user's trainer, or the ONNX graph that it exports, may answer in any of these formats. The outputs' names say which
+it is. `read_candidates` converts each into the same `Candidates`, and `select_detections` picks the final ones.
 """
 
 from collections.abc import Collection, Mapping
@@ -31,8 +32,10 @@ MAX_OVERLAP: Final = 0.7
 
 
 class Candidates(NamedTuple):
-    """The possible objects in an image. `boxes` are (xmin, ymin, xmax, ymax) as fractions of it,
-    and `need_suppression` if they overlap.
+    """The possible objects in an image.
+
+    `boxes` are (xmin, ymin, xmax, ymax) as fractions of the image. With `need_suppression` they are raw, so several may
+    cover the same object.
     """
 
     labels: Array
@@ -64,12 +67,12 @@ def read_candidates(
     if box_format == "transformers":
         return _read_transformers(arrays[0], arrays[1], classes)
     if box_format == "torchvision":
-        found = _read_torchvision(arrays[0], arrays[1], arrays[2], classes)
+        candidates = _read_torchvision(arrays[0], arrays[1], arrays[2], classes)
     else:
-        found = _read_ultralytics(arrays[0], classes)
-    if (wrong := found.scores[(found.scores < 0) | (found.scores > 1)]).size:
+        candidates = _read_ultralytics(arrays[0], classes)
+    if (wrong := candidates.scores[(candidates.scores < 0) | (candidates.scores > 1)]).size:
         raise ValueError(f"the score {wrong[0]:g}: expected 0 to 1")
-    return found._replace(boxes=found.boxes / pixels)
+    return candidates._replace(boxes=candidates.boxes / pixels)
 
 
 def select_detections(candidates: Candidates, min_score: float, limit: int) -> tuple[Detection, ...]:
@@ -89,9 +92,7 @@ def select_detections(candidates: Candidates, min_score: float, limit: int) -> t
 
 
 def _read_transformers(logits: Array, boxes: Array, classes: int) -> Candidates:
-    """Read a softmax whose last class is "no object", as DETR has it, or a sigmoid for each class,
-    as RT-DETR has it.
-    """
+    """Read DETR's softmax, whose last class is "no object", or RT-DETR's sigmoid for each class."""
     if logits.shape[1:] not in ((classes,), (classes + 1,)) or boxes.shape != (len(logits), BOX):
         raise ValueError(
             f"logits {[*logits.shape]} and pred_boxes {[*boxes.shape]} for an image: "

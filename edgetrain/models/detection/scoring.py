@@ -41,9 +41,9 @@ def matches_of(
     for case in filter(None, _evaluated(detected, objects, labels).evalImgs):
         cases[int(case["category_id"])].append(case)
     matches = {}
-    for label, own in cases.items():
+    for label, class_cases in cases.items():
         scores, matched, ignored, crowds = (
-            np.concatenate([case[name] for case in own], axis=-1)
+            np.concatenate([case[name] for case in class_cases], axis=-1)
             for name in ("dtScores", "dtMatches", "dtIgnore", "gtIgnore")
         )
         counted = ignored == 0
@@ -66,12 +66,14 @@ def errors_by_image(
 def average_precision(
     detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]
 ) -> dict[str, float]:
-    """Return `ap50` (an overlap of one half suffices) and `ap` (mean over overlaps from 0.5 to 0.95),
-    averaged over the occurring classes.
+    """Return `ap50` and `ap`, averaged over the classes that occur.
 
-    `objects` is [images, most, 6] (`edgetrain.models.detection.centres`). If there are no objects at all, both are 0.
+    For `ap50` a detection is right if it overlaps its object by one half. `ap` is the mean over overlaps from 0.5 to
+    0.95. `objects` is [images, most, 6] (`edgetrain.models.detection.centres`). If there are no objects at all, both
+    are 0.
     """
     by_class = _evaluated(detected, objects, labels).eval["precision"][:, :, :, 0, -1]  # [overlaps, recalls, classes]
+    # The tool marks a class without objects with -1.
     present = by_class[:, :, (by_class > -1).all(axis=(0, 1))]
     if not present.size:
         return {"ap50": 0.0, "ap": 0.0}
@@ -91,6 +93,7 @@ def precision_by_class(
 
 
 def _evaluated(detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]) -> Any:
+    """Convert the objects and detections into COCO's format, and return the `COCOeval` that has scored them."""
     from pycocotools.coco import COCO
     from pycocotools.cocoeval import COCOeval
 

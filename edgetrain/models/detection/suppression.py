@@ -1,5 +1,6 @@
-"""Of boxes that cover the same object, keep the most likely one (non-maximum suppression),
-and refine it by the others.
+"""Reduce the boxes that cover the same object to one.
+
+`suppress` keeps the most likely box (non-maximum suppression), and `average_boxes` refines it by the others.
 """
 
 from typing import Any, Final
@@ -19,8 +20,9 @@ MAX_AVERAGED_CELLS: Final = 1_500
 
 
 def overlaps(some: Float64, boxes: Float64) -> Float64:
-    """Return the intersection over union [m, n] of `some` [m, 4] with `boxes` [n, 4] (xmin, ymin, xmax, ymax);
-    0 if both are empty.
+    """Return the intersection over union [m, n] of `some` boxes [m, 4] with other `boxes` [n, 4].
+
+    A box is (xmin, ymin, xmax, ymax). Two empty boxes have the overlap 0.
     """
     width, height = (
         np.minimum(some[:, None, at + 2], boxes[:, at + 2]) - np.maximum(some[:, None, at], boxes[:, at])
@@ -53,20 +55,19 @@ def suppress(
         covers = overlaps(boxes[block], boxes[waiting]) > iou
         if not across_classes:
             covers &= labels[block, None] == labels[waiting]
-        gone = np.zeros(len(waiting), bool)
+        is_suppressed = np.zeros(len(waiting), bool)
         for place, best in enumerate(block.tolist()):
-            if not gone[place]:
+            if not is_suppressed[place]:
                 kept.append(best)
-                gone |= covers[place]
-        waiting = waiting[BLOCK:][~gone[BLOCK:]]
+                is_suppressed |= covers[place]
+        waiting = waiting[BLOCK:][~is_suppressed[BLOCK:]]
     return kept[:limit]
 
 
 def average_boxes(kept: Float64, boxes: Float64, scores: Float64, iou: float) -> Float64:
-    """Return, for each of `kept` [m, 4], the average of those `boxes` [n, 4] that overlap it by more than `iou`;
-    itself if none does.
+    """Replace each of the `kept` boxes [m, 4] by an average of the `boxes` [n, 4] that overlap it by more than `iou`.
 
-    `scores` [m, n] are those of the boxes for each kept one's class.
+    A kept box that none overlaps stays as it is. `scores` [m, n] are those of the boxes for each kept one's class.
     A box weighs the square of its score times its overlap. This is a form of box voting (Gidaris and Komodakis,
     "Object Detection via a Multi-Region and Semantic Segmentation-Aware CNN Model", 2015).
     """

@@ -1,5 +1,7 @@
-"""Choose a detector's score threshold, and the scores around it that are doubtful,
-from its detections on validation images.
+"""Choose a detector's score threshold from its detections on validation images.
+
+The threshold is the one with the best F1 score. A band of *doubtful* scores around it is chosen, too: detections that
+were barely reported or barely missed. The band is as wide as it can be while only few images have such a detection.
 """
 
 import math
@@ -27,8 +29,9 @@ DIGITS: Final = 4
 
 
 class Thresholds(NamedTuple):
-    """Detections are reported from `min_score` on.
-    Those below `doubt_score` are doubtful, and so are those as far below `min_score`.
+    """The score from which detections are reported, and the upper end of the doubtful band around it.
+
+    The band reaches as far below `min_score` as `doubt_score` is above it.
     """
 
     min_score: float
@@ -52,9 +55,7 @@ class ScoreCounts:
 def counts_by_class(
     detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]
 ) -> dict[int, ScoreCounts]:
-    """Count the detections in images with these objects [images, most, 6],
-    for each class that was detected or has objects.
-    """
+    """Count the detections of each class that was detected or has `objects` [images, most, 6]."""
     return {
         label: ScoreCounts(case.scores, 1.0 * case.right[0], 1.0 * case.wrong[0], case.objects, len(objects))
         for label, case in matches_of(detected, objects, labels).items()
@@ -88,7 +89,8 @@ def _best_threshold(counts: ScoreCounts) -> float | None:
     on few images the very best is often at one end, by chance.
     """
     right, wrong = (
-        np.array([kind[counts.scores >= least].sum() for least in THRESHOLDS]) for kind in (counts.right, counts.wrong)
+        np.array([kind[counts.scores >= threshold].sum() for threshold in THRESHOLDS])
+        for kind in (counts.right, counts.wrong)
     )
     f1 = 2 * right / np.maximum(1, right + wrong + counts.objects)
     best = np.flatnonzero(f1 >= f1.max() - min(NEARLY, 1 / max(1, counts.objects)))
@@ -96,9 +98,7 @@ def _best_threshold(counts: ScoreCounts) -> float | None:
 
 
 def _doubt_score(counts: ScoreCounts, min_score: float) -> float:
-    """Return the upper end of the widest band around the threshold that has at most DOUBTS detections
-    for each image.
-    """
+    """Return the upper end of the widest band around the threshold with at most `DOUBTS` detections per image."""
     distances = np.abs(counts.scores - min_score)
     order = np.argsort(distances)
     beyond = distances[order][(counts.right + counts.wrong)[order].cumsum() > DOUBTS * counts.images]

@@ -79,8 +79,9 @@ GENTLE: Final = Strength(_near_middle, _lit, least_share=0.6)
 
 
 class FixedView(NamedTuple):
-    """A view that a central training makes once of each image: changed with a `strength` or as it is,
-    and then perhaps `mirrored`.
+    """A view that a central training makes only once of each image.
+
+    The image is augmented with the `strength`, if there is one, and is then flipped horizontally if `mirrored` is set.
     """
 
     strength: Strength | None = None
@@ -127,9 +128,12 @@ class Views:
         return [self._piece(one, region, rng) for one, region in zip(rows, regions, strict=True)]
 
     def _piece(self, row: int, region: Region, rng: np.random.Generator) -> "_Piece":
+        """Place one image at random in a region of the view, and return the visible part with its boxes."""
         image = self.images[row]
         objects = self.objects[row]
         sides = np.array(image.shape[1::-1], np.float64)
+        # `whole` is where the entire image would lie, and `shown` is its part within the region, both in the view's
+        # pixels. `window` is that same part, in fractions of the image.
         whole = self.strength.place(rng, sides, region)
         shown = np.concatenate([np.maximum(np.ceil(whole[:2]), region[:2]), np.minimum(whole[2:] // 1, region[2:])])
         window = (shown.reshape(2, 2) - whole[:2]) / (whole[2:] - whole[:2])
@@ -152,8 +156,10 @@ class Views:
 
 @dataclass(frozen=True)
 class _Piece:
-    """The `window` [2, 2] of an image, by its corners in pixels, as it is `shown` in a view,
-    with its `objects` there.
+    """The part of one image that a view shows.
+
+    `window` [2, 2] has its corners in the image's pixels, and `shown` is its place in the view. `objects` are its
+    boxes, as fractions of the view.
     """
 
     image: Array

@@ -1,7 +1,8 @@
 """Judge whether an evaluation shows that a version has become worse (ADR 86).
 
-Schedules measure the live version on fresh examples from time to time. A result raises an alarm only if it is worse
-than expected by a fixed margin, plus what chance and privacy noise may explain.
+A published version can be measured again on fresh examples (`server/rounds/evaluate_version.py`). The result is
+alarming if it is worse than expected by a fixed margin plus what chance and privacy noise may explain, or if the
+version no longer beats the constant answer.
 """
 
 import math

@@ -1,4 +1,8 @@
-"""The ways to continue a shared model, as mixtures of a few models that have the same tensors."""
+"""The candidates for a client's personal model, as mixtures of a few models that have the same tensors.
+
+Averaging weights is cheap, so a few trained models give many candidates, between the shared model and one that fits
+only the client. `contest.py` chooses among them.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -19,10 +23,13 @@ REFITTED_SHARES: Final = np.array(
 
 @dataclass(frozen=True)
 class Candidates:
-    """The first of the `models` answers as the shared one does.
-    Each row of `shares` mixes them, and the first has only that model.
+    """Some models, and the mixtures of them that compete.
 
-    `difference` is the result of `measure_difference`, if the models were fitted by regressions.
+    Attributes:
+        models: the weights of each. The first answers as the shared model does.
+        shares: [candidates, models]: each row has the proportions of one mixture. The first row is only the first
+            model.
+        difference: the result of `refitting.measure_difference`, if the models were fitted by regressions.
     """
 
     models: Sequence[Tensors]

@@ -1,4 +1,9 @@
-"""Choose among candidates by their losses on the same examples."""
+"""Choose among a client's candidate models by their losses on the same examples.
+
+A client has few examples, so the candidate with the lowest loss often leads only by chance. A *gain* is therefore
+measured in standard errors of the paired differences between two models' losses, and the client leaves the shared model
+only for a clear one. The *judging* examples are those on which the losses are measured.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -22,19 +27,22 @@ MAX_SPREAD: Final = 0.3
 
 
 def is_clear_gain(gain: float, measure_difference: Callable[[], float]) -> bool:
-    """Return whether this gain on the judging examples is clear, given that on the training examples.
+    """Return whether a `gain` on the judging examples is clear, with the help of the training examples if needed.
 
-    Both are in standard errors.
-
-    The shared model has trained on the latter, which favours it, so a loss on them does not count.
+    `measure_difference` returns the gain on the training examples, and is called only if it matters. Both gains are in
+    standard errors. The shared model has trained on those examples, which favours it, so a loss on them does not count
+    against a gain that is clear by itself.
     """
     return gain > MIN_EVIDENCE or (gain > MIN_GAIN and gain + measure_difference() > MIN_EVIDENCE)
 
 
 @dataclass(frozen=True)
 class Judge:
-    """Compares losses, of which `repeats` consecutive ones count as one.
-    The standard error of a gain is at least `min_spread`.
+    """Compares the losses of models on the same examples.
+
+    Attributes:
+        repeats: how many consecutive examples count as one, because they were made from the same data.
+        min_spread: the least standard error of a gain.
     """
 
     repeats: float = 1.0

@@ -1,4 +1,8 @@
-"""Compare the candidates on examples that none of them has trained on, and build the winner."""
+"""Compare a client's candidate models on examples that none of them has trained on, and build the winner.
+
+Three kinds of model compete: the *shared* one, the shared one *continued* on the client's examples, and one that is
+trained *alone* on them. Training alone takes longest, so it happens only if that model has a chance to win.
+"""
 
 import math
 from collections.abc import Callable, Sequence
@@ -39,12 +43,15 @@ class Entrants:
 
     @cached_property
     def continued(self) -> Candidates | None:
-        """Return the result of `LocalTrainer.continue_shared`."""
+        """The continued models, or None if no example counts."""
         return self.trainer.continue_shared(self.examples)
 
     @cached_property
     def difference(self) -> float:
-        """Return by how many standard errors training examples gain if the shared model is continued on the others."""
+        """The gain that the training examples show, in standard errors.
+
+        The shared model is continued on some of them, and is then compared with its original on the others.
+        """
         if self.continued is not None and self.continued.difference is not None:
             return self.continued.difference
         program = self.trainer.program
@@ -58,7 +65,7 @@ class Entrants:
         return _make_judge(program.spec, costs).measure_gain(losses[losses.sum(1).argmin()], losses[0])
 
     def train_alone(self) -> Tensors | None:
-        """Return the result of `LocalTrainer.train_alone`."""
+        """Return the model that is trained alone; None if it diverges or misses the deadline. It is tried only once."""
         if not self._has_tried_alone:
             self.alone = self.trainer.train_alone(self.examples)
             self._has_tried_alone = True
@@ -81,14 +88,20 @@ class Trial(NamedTuple):
 
 
 class Contest:
-    """Decides by any of the tested examples, which are numbered through all `trials`.
-    `training` are all of the client's.
-    """
+    """Holds each candidate's loss on every tested example, and picks the winner on any subset of these examples."""
 
     def __init__(
         self, trainer: LocalTrainer, trials: Sequence[Trial], training: Examples, is_clear: Callable[[float], bool]
     ) -> None:
-        """Measure the continued models, which every trial has to have. `is_clear` judges a gain in standard errors."""
+        """Measure the continued models.
+
+        Args:
+            trainer: trains the client's models.
+            trials: the models with their test examples, which are numbered through all trials. Every trial must have
+                continued models.
+            training: all the client's training examples.
+            is_clear: decides whether a gain in standard errors is clear.
+        """
         self._is_clear = is_clear
         self._trainer = trainer
         self._trials = trials
@@ -96,17 +109,23 @@ class Contest:
         spec = trainer.program.spec
         self._costs = weigh_classes(spec, training)
         self._judge = _make_judge(spec, self._costs)
-        found = [(candidates, one.tested) for one in trials if (candidates := one.entrants.continued) is not None]
-        self._losses = np.hstack([measure_candidates(trainer.program, *one, self._costs) for one in found])
-        self._shares = found[0][0].shares
+        candidates_and_tests = [
+            (candidates, one.tested) for one in trials if (candidates := one.entrants.continued) is not None
+        ]
+        self._losses = np.hstack(
+            [measure_candidates(trainer.program, *one, self._costs) for one in candidates_and_tests]
+        )
+        self._shares = candidates_and_tests[0][0].shares
 
     def decide(self, rows: Array | slice) -> Decision:
-        """Return the winner on these examples."""
+        """Return the winner on the tested examples with these numbers."""
         losses = self._losses[:, rows]
         if not losses.size:
             return Decision("shared")
+        # Row 0 is the shared model.
         gain = self._judge.measure_gain(losses[losses.sum(1).argmin()], losses[0])
         if not self._is_clear(gain):
+            # Continuing gains nothing, but a model that is cheap to train alone may still beat the shared one.
             alone = self._losses_alone if self._trainer.always_trains_alone else None
             wins = alone is not None and self._is_clear(self._judge.measure_gain(alone[rows], losses[0]))
             return Decision("alone" if wins else "shared")
@@ -125,6 +144,7 @@ class Contest:
 
     @cached_property
     def _losses_alone(self) -> Float64 | None:
+        """The loss of the model that is trained alone, on each tested example; None if a trial has no such model."""
         losses = []
         for entrants, tested in self._trials:
             if (model := entrants.train_alone()) is None:

@@ -1,6 +1,8 @@
-"""Find a client's repeated examples, such as those of overlapping exports.
+"""Find and drop a client's repeated examples, such as those of overlapping exports.
 
-Each counts once, so none tests a model of its copy.
+A personal model is chosen on held-out examples. If one of these is a copy of a training example, a model that has
+merely memorised it looks better than it is. So each example counts only once. Examples that are probably equal by
+chance, as in a table of a few categories, are not copies.
 """
 
 import math
@@ -87,7 +89,9 @@ def _find_shifted_windows(settings: Windows, *parts: Examples) -> Array:
     """
     readings = np.concatenate([hash_rows(one.x.reshape(-1, len(settings.channels))) for one in parts])
     readings = readings.reshape(-1, settings.length)
-    readings *= readings >> np.uint64(29) | np.uint64(1)  # otherwise readings with the same sum would have the same one
+    # A stretch is identified by the sum of its readings' hashes. Without this mixing, stretches whose readings
+    # have the same sum would get the same key.
+    readings *= readings >> np.uint64(29) | np.uint64(1)
     rows = np.arange(len(readings))
     half = settings.length // 2
     if half < MIN_READINGS or not len(rows):
@@ -96,9 +100,9 @@ def _find_shifted_windows(settings: Windows, *parts: Examples) -> Array:
     stretches = sums[:, half:] - sums[:, :-half]
     keys, firsts = np.unique(stretches, return_index=True)
     originals = rows
-    for own, key in ((readings[:, :half], stretches[:, 0]), (readings[:, -half:], stretches[:, -1])):
+    for half_window, key in ((readings[:, :half], stretches[:, 0]), (readings[:, -half:], stretches[:, -1])):
         first = firsts[keys.searchsorted(key)] // stretches.shape[1]
-        different = 1 + np.count_nonzero(np.diff(np.sort(own)), axis=1)
+        different = 1 + np.count_nonzero(np.diff(np.sort(half_window)), axis=1)
         is_copy = (different >= MIN_READINGS) & (rows - first > math.ceil(settings.length / settings.hop))
         originals = np.where(is_copy, np.minimum(originals, first), originals)
     return originals

@@ -1,4 +1,4 @@
-"""A client's examples, and the parts into which the local step divides them."""
+"""A client's labelled examples, as the modules of this package pass them around."""
 
 from collections.abc import Mapping
 from typing import NamedTuple
@@ -25,8 +25,6 @@ class Examples(NamedTuple):
 
 
 def count_repeats(spec: TaskSpec) -> float:
-    """Return how many consecutive training examples are made from the same data,
-    as overlapping windows or noisy copies.
-    """
+    """Return how many consecutive training examples come from the same data: overlapping windows, or noisy copies."""
     settings = find_encoding_settings(spec)
     return settings.count_repeats() * (1 + settings.count_copies())

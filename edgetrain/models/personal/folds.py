@@ -1,4 +1,8 @@
-"""Divide a client's examples into folds."""
+"""Divide a client's examples into folds, for the cross-validation that chooses its personal model.
+
+A test example must not resemble a training example merely because both come from the same data. So overlapping windows
+of a log, and the noisy copies of a sound, never end up on both sides of a split.
+"""
 
 import math
 from typing import Final, NamedTuple
@@ -36,6 +40,7 @@ def deal_folds(spec: TaskSpec, examples: Examples, folds: int = FOLDS) -> Array:
     if find_encoding_settings(spec).is_series:
         return (folds * _locate_in_class(classes)).astype(np.intp)
     order = np.random.default_rng(0).permutation(examples.size)
+    # The examples are shuffled, sorted by class, and then dealt to the folds in turn.
     return np.argsort(order[np.argsort(classes[order], kind="stable")]) % folds
 
 
@@ -50,16 +55,19 @@ def split_examples(spec: TaskSpec, examples: Examples) -> list[Split]:
         group = 1 + settings.count_copies()
         folds = NETWORK_FOLDS if spec.learner is None else FOLDS
         fold = deal_folds(spec, examples.select(slice(None, None, group)), folds)[rows // group]
-        splits = [Split(rows[fold != at], rows[(fold == at) & (rows % group == 0)]) for at in range(folds)]
+        splits = [
+            Split(rows[fold != test_fold], rows[(fold == test_fold) & (rows % group == 0)])
+            for test_fold in range(folds)
+        ]
     else:
         # These neighbours share samples with a window, or for a forecast, have labels from after its end.
         reach = math.ceil((settings.ahead if settings.is_forecast else settings.length) / settings.hop) - 1
         fold = deal_folds(spec, examples)
         splits = []
-        for at in range(FIRST_STRETCHES, FOLDS):
-            tested = rows[fold == at]
+        for test_fold in range(FIRST_STRETCHES, FOLDS):
+            tested = rows[fold == test_fold]
             is_apart = tested.searchsorted(rows - reach) == tested.searchsorted(rows + reach, "right")
-            splits.append(Split(rows[(fold < at) & is_apart], tested))
+            splits.append(Split(rows[(fold < test_fold) & is_apart], tested))
     return [one for one in splits if len(one.trained) and len(one.tested)]
 
 
@@ -67,6 +75,6 @@ def _locate_in_class(classes: Array) -> Float64:
     """Return each example's place among those of its class, between 0 and 1."""
     places = np.zeros(len(classes))
     for label in np.unique(classes):
-        own = np.flatnonzero(classes == label)
-        places[own] = (np.arange(len(own)) + 0.5) / len(own)
+        members = np.flatnonzero(classes == label)
+        places[members] = (np.arange(len(members)) + 0.5) / len(members)
     return places

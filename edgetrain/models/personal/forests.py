@@ -1,4 +1,9 @@
-"""Continue a forest: add a few trees and linear terms of the client's own, and fit the values of all leaves again."""
+"""Adapt a shared forest of boosted trees to one client's examples.
+
+A forest's scores are linear in the values of its leaves. So with one feature for each leaf, a ridge regression can fit
+all these values again (`refitting.py`). Before that, the forest gets a few random trees and linear terms from the
+client's examples, for patterns that the shared trees cannot express.
+"""
 
 from dataclasses import dataclass, replace
 from typing import Final
@@ -35,8 +40,10 @@ TREES_AT_ONCE: Final = 32
 
 @dataclass(frozen=True)
 class _LeafDesign:
-    """The features are the `terms` [examples, terms], and then one for each node:
-    the tree's `scale` if an example has `reached` it.
+    """The `ridge.Design` of a forest, whose matrix is too large to store.
+
+    The features are the linear `terms` [examples, terms], followed by one for each of the `nodes`. A node's feature is
+    its tree's entry in `scales` if the example has reached that node, and 0 otherwise. `reached` is [trees, examples].
     """
 
     terms: Float64
@@ -69,7 +76,7 @@ class _LeafDesign:
 def continue_forest(
     spec: TaskSpec, learner: TreesLearner, shared: Tensors, examples: Labelled, rng: np.random.Generator
 ) -> Candidates:
-    """Return the candidates for a client with these examples."""
+    """Return a client's candidates: mixtures of the shared forest, a corrected one, and one fitted to the labels."""
     forest = learner.read_forest(shared)
     values = encode_features(learner.features, examples.x)
     targets = examples.targets - examples.targets.mean(0)
@@ -85,13 +92,15 @@ def continue_forest(
     if forest.linear is not None:
         forest.linear.add_scores(values, scores)
 
-    old = len(forest.roots)
-    new = len(grown.roots) - old
-    scales = np.sqrt(np.repeat([(1 - OWN_TREES) / old, OWN_TREES / max(new, 1)], [old, new]))
+    shared_trees = len(forest.roots)
+    added_trees = len(grown.roots) - shared_trees
+    scales = np.sqrt(
+        np.repeat([(1 - OWN_TREES) / shared_trees, OWN_TREES / max(added_trees, 1)], [shared_trees, added_trees])
+    )
     design = _LeafDesign(terms.compute_terms(values).T * factors, reached, scales, len(grown.left))
-    correction, own = refit(spec, design, examples, scores, len(forest.bias))
+    correction, replacement = refit(spec, design, examples, scores, len(forest.bias))
     # The further trees and terms have seen the labels, so they would find a difference at every client.
-    of_shared = replace(design, terms=design.terms[:, :1], reached=reached[:old], scales=scales[:old])
+    of_shared = replace(design, terms=design.terms[:, :1], reached=reached[:shared_trees], scales=scales[:shared_trees])
     difference = measure_difference(spec, of_shared, examples, scores)
     by_node = scales.repeat(grown.count_nodes())[:, None]
     if forest.linear is not None:
@@ -109,7 +118,9 @@ def continue_forest(
             linear = replace(linear, weight=to_float32(np.concatenate([kept * forest.linear.weight, of_terms[1:]])))
         return replace(grown, value=value, bias=bias, linear=linear).to_tensors()
 
-    return Candidates([grown.to_tensors(), make_model(correction, 1), make_model(own, 0)], REFITTED_SHARES, difference)
+    return Candidates(
+        [grown.to_tensors(), make_model(correction, 1), make_model(replacement, 0)], REFITTED_SHARES, difference
+    )
 
 
 def _choose_terms(
@@ -123,18 +134,18 @@ def _choose_terms(
     lows = np.fmin.reduce(values).tolist()
     highs = np.fmax.reduce(values).tolist()
     centres = np.nansum(values, 0, np.float64) / np.maximum((~np.isnan(values)).sum(0), 1)
-    for at, one in enumerate(learner.features if forest.linear is not None else ()):
-        low = lows[at]
-        high = highs[at]
-        if one.categories:
-            rows += [(at, int(code), 0.0, 0.0, 1.0) for code in np.unique(values[:, at]) if code]
+    for index, feature in enumerate(learner.features if forest.linear is not None else ()):
+        low = lows[index]
+        high = highs[index]
+        if feature.categories:
+            rows += [(index, int(code), 0.0, 0.0, 1.0) for code in np.unique(values[:, index]) if code]
         elif high - low >= 2 * MIN_WIDTH and max(-low, high) <= MAX_BOUND / 2:
-            rows.append((at, NUMBER, low, min(max(centres[at], low), high), high))
+            rows.append((index, NUMBER, low, min(max(centres[index], low), high), high))
     terms = LinearPart.from_rows(rows, len(forest.bias))
-    found = terms.compute_terms(values[:MAX_GROWING_EXAMPLES])[1:].astype(np.float64)
+    term_values = terms.compute_terms(values[:MAX_GROWING_EXAMPLES])[1:].astype(np.float64)
     targets = targets[:MAX_GROWING_EXAMPLES]
-    spread = np.where(np.ptp(found, axis=1) > 0, found.std(1), np.inf)
-    strength = np.square((found - found.mean(1, keepdims=True)) @ targets / spread[:, None]).sum(1)
+    spread = np.where(np.ptp(term_values, axis=1) > 0, term_values.std(1), np.inf)
+    strength = np.square((term_values - term_values.mean(1, keepdims=True)) @ targets / spread[:, None]).sum(1)
     best = np.argsort(-strength, kind="stable")[: min(MAX_TERMS, np.count_nonzero(strength))]
     strength = np.square(strength[best] / strength.max(initial=1))
     factors = np.sqrt(strength / strength.sum()) / spread[best]

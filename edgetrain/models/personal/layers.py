@@ -1,4 +1,8 @@
-"""Continue a solved last layer by ridge regressions on the client's features."""
+"""Adapt a solved last layer to one client's examples, by ridge regressions on their features.
+
+A *solved* layer is a linear layer that the run has computed from sums, and not by gradient steps. The regressions
+(`refitting.py`) work on standardised features, and their results are converted back into the layer's kernel and bias.
+"""
 
 from typing import Final
 
@@ -36,7 +40,7 @@ def continue_layer(spec: TaskSpec, settings: RescaledLinear, shared: Tensors, ex
     factors = np.divide(1, spread, out=np.zeros_like(spread), where=varies)
     design = DenseDesign(np.hstack([np.ones((len(x), 1)), (x - centre) * factors]))
     scores = (x @ kernel + bias) * settings.scale + settings.offset
-    correction, own = refit(spec, design, examples, scores, len(bias))
+    correction, replacement = refit(spec, design, examples, scores, len(bias))
 
     def make_model(change: Affine, kept: float) -> Tensors:
         """Return the layer whose scores are the change, plus this share of the shared model's."""
@@ -45,5 +49,5 @@ def continue_layer(spec: TaskSpec, settings: RescaledLinear, shared: Tensors, ex
         layer = kept * kernel + slopes / settings.scale, kept * bias + offset / settings.scale
         return {one.name: to_float32(new) for one, new in zip(spec.weights, layer, strict=True)}
 
-    models = [shared, make_model(correction, 1), make_model(own, 0)]
+    models = [shared, make_model(correction, 1), make_model(replacement, 0)]
     return Candidates(models, REFITTED_SHARES, measure_difference(spec, design, examples, scores))

@@ -1,4 +1,8 @@
-"""The loss of each example, by which the local step compares its candidates."""
+"""Compute the loss of each single example, by which a client's candidate models are compared.
+
+`choosing.py` needs the losses example by example, to tell a real gain from chance. For classes and labels this is the
+Brier score, weighted by what a missed class costs, and for numbers the absolute or squared error.
+"""
 
 from collections.abc import Iterable
 from typing import Final
@@ -68,9 +72,7 @@ def find_min_spread(spec: TaskSpec, costs: Float64) -> float:
 
 
 def _needs_own_loss(spec: TaskSpec) -> bool:
-    """Return whether only the program knows what a good answer is: for several heads, padding,
-    or other errors of numbers.
-    """
+    """Return whether only the program's loss can judge an answer: for heads, padding, or an unusual score."""
     has_known_score = spec.kind != "regression" or _name_score(spec) in (MAE, *SQUARED_SCORES)
     return not spec.is_standalone and (bool(spec.heads) or spec.masked or not has_known_score)
 
@@ -80,8 +82,9 @@ def _name_score(spec: TaskSpec) -> str:
 
 
 def _compute_losses(spec: TaskSpec, answers: Array, examples: Examples, costs: Float64) -> Float64:
-    """Return the error of numbers, or the Brier score,
-    which tells models apart with fewer examples than their mistakes do.
+    """Return each example's error for numbers, and otherwise its Brier score.
+
+    The Brier score tells models apart with fewer examples than a count of their mistakes does.
     """
     labels = examples.y[spec.y[0].name]
     with np.errstate(all="ignore"):

@@ -1,5 +1,8 @@
-"""Fit a model's last, linear step to a client's examples twice: to what the shared model gets wrong,
-and to the labels themselves.
+"""Fit the last, linear step of a model to one client's examples, by ridge regression.
+
+There are two fits. The *correction* is fitted to what the shared model gets wrong, and is added to its scores. The
+*replacement* is fitted to the labels themselves. `layers.py` and `forests.py` turn both into models, which are then
+mixed with the shared one (`candidates.py`).
 """
 
 import math
@@ -44,8 +47,8 @@ def weigh_examples(program: TrainingProgram, examples: Examples) -> Labelled:
 
     Raises as `weigh_labels` does.
     """
-    labels, given = program.weigh_labels(*examples)
-    weights = np.ones(len(labels)) if given is None else given.astype(np.float64)
+    labels, label_weights = program.weigh_labels(*examples)
+    weights = np.ones(len(labels)) if label_weights is None else label_weights.astype(np.float64)
     if program.spec.class_weight == "balanced":
         weights *= weighting_of(labels, (), None, "balanced").weights
     targets = labels.reshape(len(labels), -1).astype(np.float64)
@@ -84,9 +87,14 @@ def _compute_residuals(spec: TaskSpec, examples: Labelled, shared_scores: Array)
 def refit(
     spec: TaskSpec, design: Design, examples: Labelled, shared_scores: Array, outputs: int
 ) -> tuple[Affine, Affine]:
-    """Return a correction that is added to the shared model's scores, and scores that replace them.
+    """Return a correction that is added to the shared model's scores, and a replacement for these scores.
 
-    Both have this many `outputs`.
+    Args:
+        spec: the task's spec.
+        design: the examples' features, on which the scores depend linearly.
+        examples: their targets and weights.
+        shared_scores: the shared model's logits or numbers for them.
+        outputs: how many scores the model has. Two classes may have only one.
     """
     ridge = Ridge(design, examples.weights, math.ceil(count_repeats(spec)))
     targets = examples.targets
@@ -94,16 +102,17 @@ def refit(
     mean = np.average(targets, 0, examples.weights)
     fit = ridge.fit(targets - mean, is_joint=has_classes)
     if spec.kind == "regression":
-        own = Affine(fit.weights, mean)
+        replacement = Affine(fit.weights, mean)
     else:
+        # A regression on zeros and ones does not give logits, so its scores are scaled and shifted into them.
         calibrate = _calibrate_classes if has_classes else _calibrate_labels
         sharpness, offset = calibrate(fit.left_out, targets[ridge.sample], examples.weights[ridge.sample])
-        own = Affine(sharpness * fit.weights, offset)
+        replacement = Affine(sharpness * fit.weights, offset)
     residuals = _compute_residuals(spec, examples, shared_scores)
     correction = Affine(ridge.fit(residuals, is_joint=has_classes).weights, np.zeros_like(mean))
     if outputs < len(mean):  # one logit for two classes
-        return Affine(*map(np.diff, correction)), Affine(*map(np.diff, own))
-    return correction, own
+        return Affine(*map(np.diff, correction)), Affine(*map(np.diff, replacement))
+    return correction, replacement
 
 
 def _calibrate_classes(scores: Float64, truth: Float64, weights: Float64) -> tuple[Float64, Float64]:
@@ -123,12 +132,12 @@ def _calibrate_classes(scores: Float64, truth: Float64, weights: Float64) -> tup
 
 
 def _calibrate_labels(scores: Float64, truth: Float64, weights: Float64) -> tuple[Float64, Float64]:
-    """Return the same for labels, each of which is like two classes."""
-    found = [
+    """Return the factors and offsets for a multilabel task, in which each label is calibrated as two classes."""
+    by_label = [
         _calibrate_classes(np.stack([-score, score], 1), np.stack([1 - label, label], 1), weights)
         for score, label in zip(scores.T, truth.T, strict=True)
     ]
-    return np.array([factors.sum() for factors, _ in found]), np.concatenate([np.diff(one) for _, one in found])
+    return np.array([factors.sum() for factors, _ in by_label]), np.concatenate([np.diff(one) for _, one in by_label])
 
 
 def _softmax(logits: Float64) -> Float64:

@@ -1,4 +1,8 @@
-"""The result of the local step, and its figures on examples that have neither trained nor chosen it."""
+"""A client's personal model, as `step.make_personal_model` returns it, and its honest test figures.
+
+The examples that have chosen the model would flatter it. So the tested examples are divided into folds, and each fold
+is answered by the model that the client would have chosen without that fold.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -15,7 +19,7 @@ from edgetrain.models.runtime.training_program import TrainingProgram
 
 
 class Fold(NamedTuple):
-    """Some `rows` of the tested examples, and the `weights` that the local step keeps if it does not know them."""
+    """Some `rows` of the tested examples, and the `weights` that the client would have chosen without them."""
 
     rows: Array
     weights: Tensors
@@ -23,7 +27,8 @@ class Fold(NamedTuple):
 
 @dataclass(frozen=True)
 class PersonalModel:
-    """A client's `weights`, which have the form of the shared ones.
+    """A client's `weights`, which have the form of the shared ones, and how they were chosen.
+
     There is a `reason` if the `choice` is the shared model.
     """
 

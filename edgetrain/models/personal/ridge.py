@@ -1,4 +1,9 @@
-"""Ridge regressions on a client's examples, whose penalty is chosen by leaving out one example at a time."""
+"""Ridge regressions on a client's examples, whose penalty is chosen by leaving out one example at a time.
+
+The leave-one-out errors need no refitting. With the Gram matrix K and G = K + penalty * I, the dual weights are a =
+G^-1 y, and example i's residual when it is left out is a_i / (G^-1)_ii. One eigendecomposition of K gives these for all
+penalties and all targets. It is computed for a sample of at most `MAX_SAMPLE` examples.
+"""
 
 from dataclasses import dataclass
 from typing import Final, NamedTuple, Protocol
@@ -59,8 +64,10 @@ class Fit(NamedTuple):
 
 
 class Ridge:
-    """Fits any targets to the same weighted examples. `repeats` consecutive ones were made from the same data,
-    and count as one.
+    """Fits any targets to the same weighted examples.
+
+    `repeats` consecutive examples were made from the same data, and count as one. `sample` has the rows that choose the
+    penalty.
     """
 
     def __init__(self, design: Design, weights: Float64, repeats: int = 1) -> None:
@@ -104,15 +111,15 @@ class Ridge:
         gradient = self._design.project(self._roots * weighted)
         weights = np.zeros_like(gradient)
         direction = gradient.copy()
-        size = np.square(gradient).sum(0)
-        tiny = 1e-24 * size + 1e-300
+        squared_norm = np.square(gradient).sum(0)
+        tiny = 1e-24 * squared_norm + 1e-300
         for _ in range(STEPS):
-            curved = self._design.project(np.square(self._roots) * self._design.multiply(direction))
-            curved += penalties * direction
-            step = size / ((direction * curved).sum(0) + tiny)
+            product = self._design.project(np.square(self._roots) * self._design.multiply(direction))
+            product += penalties * direction
+            step = squared_norm / ((direction * product).sum(0) + tiny)
             weights += step * direction
-            gradient -= step * curved
-            previous = size
-            size = np.square(gradient).sum(0)
-            direction = gradient + size / (previous + tiny) * direction
+            gradient -= step * product
+            previous = squared_norm
+            squared_norm = np.square(gradient).sum(0)
+            direction = gradient + squared_norm / (previous + tiny) * direction
         return weights

@@ -1,4 +1,13 @@
-"""Make a client's personal model. Simulations, functions, sites and devices all call this."""
+"""Make a client's personal model: the *local step* after a run. Simulations, functions, sites and devices call this.
+
+1. Repeated examples are dropped (`copies.py`).
+2. Candidates are trained: the shared model, continued on the client's examples, and perhaps a model that is trained
+   only on these (`training.py`).
+3. They are compared on examples that none has trained on (`contest.py`). The client keeps the shared model unless
+   another is clearly better.
+
+The step needs only the shared model and this client's examples, and is deterministic.
+"""
 
 import time
 from collections.abc import Callable, Mapping
@@ -47,15 +56,23 @@ def make_personal_model(
     until: float | None = None,
     clock: Callable[[], float] = time.time,
 ) -> PersonalModel:
-    """Return the best of the `shared` model, that model continued on the `training` examples,
-    and one that is trained alone.
+    """Return the best of the shared model, that model continued on the client's examples, and one trained alone.
 
-    If the client `has_taken_part` in training the shared model, its `held_out` examples choose,
-    on which nothing trains. Otherwise a cross-validation on the training examples does.
-    A network trains with the `settings`, by default its task's, and alone only if its `first` weights are given.
-    A model that was trained `alone` on the same examples saves that training.
-    Copies of an example count once.
-    If the time is past `until` before the continued models are finished, the client keeps the shared one.
+    Args:
+        program: the task's program.
+        shared: the weights of the run's model.
+        training: the client's training examples, and their labels by name. Copies of an example count once.
+        held_out: its examples on which nothing trains.
+        has_taken_part: whether the shared model was trained on this client. If so, the `held_out` examples choose.
+            Otherwise a cross-validation on the training examples does.
+        first: a network's initial weights. Without them, no network is trained alone.
+        alone: a model that was already trained alone on the same examples, which saves that training.
+        settings: how a network trains; by default its task's settings.
+        seed: seeds the training.
+        client: the client's name, which seeds the training together with `seed`.
+        until: a time of `clock`. If it passes before the continued models are finished, the client keeps the shared
+            one.
+        clock: returns the current time.
 
     Raises:
         UsageError: the task cannot have personal models.
@@ -66,31 +83,39 @@ def make_personal_model(
         raise UsageError(obstacle)
     assert isinstance(program, TrainingProgram), "only a trainer has another kind"  # noqa: S101
     shared = drop_auxiliary_tensors(shared)
-    given = Examples(as_array(training[0]), training[1])
-    tested = given.select(slice(0)) if held_out is None else Examples(as_array(held_out[0]), held_out[1])
-    for part in (given, tested):
+    all_training = Examples(as_array(training[0]), training[1])
+    tested = all_training.select(slice(0)) if held_out is None else Examples(as_array(held_out[0]), held_out[1])
+    for part in (all_training, tested):
         if part.size:
             program.weigh_labels(*part)  # it checks them
-    own, held, places = drop_copies(spec, given, tested)
-    copies = given.size + tested.size - own.size - held.size
+    distinct_training, distinct_held_out, places = drop_copies(spec, all_training, tested)
+    copies = all_training.size + tested.size - distinct_training.size - distinct_held_out.size
     if not has_taken_part:
-        tested = held if held.size else own
+        tested = distinct_held_out if distinct_held_out.size else distinct_training
 
     def keep_shared(reason: KeptReason) -> PersonalModel:
         whole = Fold(np.arange(tested.size), shared)
         return PersonalModel(shared, "shared", reason, alone, copies, program, tested, (whole,))
 
-    if has_taken_part and not held.size:
+    if has_taken_part and not distinct_held_out.size:
         return keep_shared("no_held_out_examples")
-    if own.size < MIN_TRAINING_EXAMPLES or (has_taken_part and held.size < MIN_JUDGING_EXAMPLES):
+    if distinct_training.size < MIN_TRAINING_EXAMPLES or (
+        has_taken_part and distinct_held_out.size < MIN_JUDGING_EXAMPLES
+    ):
         return keep_shared("too_few_examples")
-    skips = spec.features is not None and (spec.is_solved or spec.seen.size < spec.x.size)
-    head = program.skip_frozen_layers() if skips else program
+    # The frozen layers' output is computed once for all candidates, if a solved layer needs it or if it is smaller than
+    # the examples.
+    uses_features = spec.features is not None and (spec.is_solved or spec.seen.size < spec.x.size)
+    head = program.skip_frozen_layers() if uses_features else program
     trainer = LocalTrainer(head, shared, first, settings or spec.client, seed, client, until, clock)
-    entrants = Entrants(trainer, _compute_features(program, own) if skips else own, alone)
+    entrants = Entrants(
+        trainer, _compute_features(program, distinct_training) if uses_features else distinct_training, alone
+    )
     try:
         if has_taken_part:
-            decision, folds = _judge_by_held_out(entrants, _compute_features(program, held) if skips else held)
+            decision, folds = _judge_by_held_out(
+                entrants, _compute_features(program, distinct_held_out) if uses_features else distinct_held_out
+            )
             folds = _add_copies(folds, places, shared)
         else:
             decision, folds = _cross_validate(entrants)
@@ -99,8 +124,8 @@ def make_personal_model(
         return keep_shared("out_of_time")
     except _TooFewExamples:
         return keep_shared("too_few_examples")
-    if held.size and not has_taken_part:  # they have chosen nothing
-        folds = [Fold(np.arange(held.size), weights)]
+    if distinct_held_out.size and not has_taken_part:  # they have chosen nothing
+        folds = [Fold(np.arange(distinct_held_out.size), weights)]
     reason: KeptReason | None = "no_clear_gain" if choice == "shared" else None
     return PersonalModel(weights, choice, reason, entrants.alone, copies, program, tested, tuple(folds))
 
@@ -129,10 +154,10 @@ def _add_copies(folds: list[Fold], places: Array, shared: Tensors) -> list[Fold]
 
     A copy is in the fold of its original. The shared model answers copies of training examples, so they show no gain.
     """
-    found = [Fold(np.flatnonzero(np.isin(places, rows)), weights) for rows, weights in folds]
+    with_copies = [Fold(np.flatnonzero(np.isin(places, rows)), weights) for rows, weights in folds]
     if (places < 0).any():
-        found.append(Fold(np.flatnonzero(places < 0), shared))
-    return found
+        with_copies.append(Fold(np.flatnonzero(places < 0), shared))
+    return with_copies
 
 
 def _cross_validate(entrants: Entrants) -> tuple[Decision, list[Fold]]:

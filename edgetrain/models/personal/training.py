@@ -1,4 +1,8 @@
-"""Train a client's candidates, whichever kind of model its task has."""
+"""Train the candidates for a client's personal model, whichever kind of model its task has.
+
+A network is continued by further rounds of gradient steps, a solved last layer by `layers.py`, and boosted trees by
+`forests.py`. This module also knows when a model that is trained alone is worth its time.
+"""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -42,8 +46,9 @@ class OutOfTime(Exception):
 
 @dataclass(frozen=True)
 class LocalTrainer:
-    """Trains from the `shared` weights, or from a network's `first` ones.
-    Its `program` has no frozen layers if it has a learner.
+    """Trains one client's models, from the `shared` weights or from a network's `first` ones.
+
+    If the task has a learner, `program` has no frozen layers, and takes their output.
     """
 
     program: TrainingProgram
@@ -81,8 +86,9 @@ class LocalTrainer:
         return self.first is not None and self.program.spec.has_table_defaults
 
     def is_unlike_others(self, remaining_loss: float) -> bool:
-        """Return whether a network is probably better trained anew,
-        if continuing leaves this part of the shared one's loss.
+        """Return whether the client differs so much from the others that a network is probably better trained anew.
+
+        `remaining_loss` is the continued model's loss, as a fraction of the shared model's.
         """
         return self.program.spec.learner is None and remaining_loss <= MAX_REMAINING_LOSS
 
@@ -110,8 +116,9 @@ class LocalTrainer:
             return None
 
     def continue_network(self, examples: Examples, stages: Sequence[int]) -> Candidates:
-        """Return the network after each of these numbers of further rounds,
-        and each of those half way back to the shared one.
+        """Return the candidates of a network: after each stage of further rounds, and half way back to the shared one.
+
+        `stages` has the number of rounds of each stage, which continues from the one before.
 
         Raises:
             OutOfTime: the deadline has passed.
@@ -119,8 +126,8 @@ class LocalTrainer:
         models = [self.shared]
         for stage, rounds in enumerate(stages, 1):
             models.append(self._train(models[-1], examples, rounds, self.seed + stage) or models[-1])
-        whole = np.eye(len(models))
-        return Candidates(models, np.concatenate([whole, (whole[0] + whole[1:]) / 2]))
+        unmixed = np.eye(len(models))
+        return Candidates(models, np.concatenate([unmixed, (unmixed[0] + unmixed[1:]) / 2]))
 
     def _train(self, start: Tensors, examples: Examples, rounds: int, seed: int) -> Tensors | None:
         """Return the model after these rounds, or None if it diverges."""

@@ -1,6 +1,11 @@
-"""Plan how the weights of a version become the first weights of a task's current model.
+"""Plan how the weights of a version become the first weights of a task's current model (ADR 65).
 
-Runs and training jobs both use this.
+Since that version, the task may have gained or lost classes and columns, or got other scales or a larger network.
+Classes and inputs are matched by name. The weights are then rewritten so that the new model answers as the old one did
+on what remains: `inputs.py` adapts the first layer, `outputs.py` the last, `growing.py` those between, and `trees.py` a
+forest.
+
+Planning needs no trained weights, and `Carry.apply` then changes them. Runs and training jobs both use this.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -24,6 +29,7 @@ from edgetrain.models.warm_start.trees import plan_trees
 @dataclass(frozen=True)
 class Carry:
     """The `changes` that a version's weights need, and `notes` about them for the user.
+
     Both are empty if the weights fit as they are.
     """
 
@@ -48,9 +54,12 @@ def plan_carry(
 ) -> Carry:
     """Plan the weights with which the new model answers as the old one did, for the classes and inputs that remain.
 
-    `fronts` are the frozen layers of the two, if both have some.
-    The old model may lack statistics and the `optional` weights.
-    With `only_old`, the weights are for measuring the old model: they never give a new class.
+    Args:
+        old: the spec of the version.
+        new: the spec of the task's current model.
+        fronts: functions that run the frozen layers of the old and of the new model, if both have some.
+        optional: names of weights that the old model may lack. It may always lack statistics.
+        only_old: whether the weights are for measuring the old model. They then never predict a new class.
 
     Raises:
         CannotCarry: the message has the cause and the remedy.
@@ -67,12 +76,13 @@ def plan_carry(
     wanted = {tensor.name: tensor.shape for tensor in new.weights if tensor.name not in may_lack}
     if old.model != new.model and shapes.keys() != wanted.keys():
         raise _refuse_other_model(old, new, shapes, wanted)
-    first = plan_inputs(old, new, inputs, fronts, shapes)
-    last = plan_outputs(old, new, classes, shapes, only_old=only_old)
+    # Both calls update `shapes` to what the weights will have after their change.
+    first_layer = plan_inputs(old, new, inputs, fronts, shapes)
+    last_layer = plan_outputs(old, new, classes, shapes, only_old=only_old)
     growth = None
     if shapes != wanted and (growth := plan_growth(old, new, shapes)) is None:
         raise _refuse_other_model(old, new, shapes, wanted)
-    changes = tuple(change for change in (first, last, growth) if change is not None)
+    changes = tuple(change for change in (first_layer, last_layer, growth) if change is not None)
     if not changes and old.weights == new.weights:
         return Carry()
     fresh: list[str] = []
@@ -114,14 +124,17 @@ def _check_related(old: TaskSpec, new: TaskSpec, classes: NameMatch, inputs: Inp
 
 
 def _refuse_other_model(old: TaskSpec, new: TaskSpec, shapes: Shapes, wanted: Shapes) -> CannotCarry:
+    """Return the error for weights that do not fit the new model. It names the first tensor that differs."""
     name = next(name for name in wanted | shapes if shapes.get(name) != wanted.get(name))
-    own, other = (list(one[name]) if name in one else "missing" for one in (shapes, wanted))
+    old_shape, new_shape = (list(one[name]) if name in one else "missing" for one in (shapes, wanted))
     remedy = "restore its layers" if old.model == new.model else f"return to model {old.model}"
     if new.constants and shapes.keys() > wanted.keys():
         remedy = "if its backbone was tuned, train with tune_backbone again"
     elif old.x != new.x and match_inputs(old, new) is None:
         remedy = f"inputs without names cannot be matched, so restore the input shape {list(old.x.shape)}"
-    return CannotCarry(f"its weights belong to another model ({name} is {own} there, and {other} now)", remedy)
+    return CannotCarry(
+        f"its weights belong to another model ({name} is {old_shape} there, and {new_shape} now)", remedy
+    )
 
 
 def _describe(new: TaskSpec, classes: NameMatch, inputs: InputMatch | None, fresh: list[str]) -> Iterator[str]:

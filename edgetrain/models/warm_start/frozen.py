@@ -1,4 +1,9 @@
-"""Compare the frozen layers of two models on made-up examples, because `task.json` does not describe them."""
+"""Compare the frozen layers of two models on made-up examples, because `task.json` does not describe them.
+
+A version's trained weights only make sense on the features that its frozen layers computed. They can still be carried
+over if the new model's features differ from those by a factor and an offset each, because the next layer can make up
+for that. `layers.py` describes the array, called a *scaling*, in which these are returned.
+"""
 
 from collections.abc import Callable
 from typing import Final
@@ -19,12 +24,11 @@ LEVELS: Final = (0.0, 2.0**20, -(2.0**20), 2.0**18)
 
 
 def measure_normalization(spec: TaskSpec, front: Front) -> Array | None:
-    """Return the scaling of frozen layers that only scale each input, as an adapted `Normalization` does;
-    otherwise None.
-    """
+    """Return the scaling of frozen layers that only scale each input, as a `Normalization` does; otherwise None."""
     if spec.seen.shape != spec.x.shape or spec.x.dtype != "float32":
         return None
     x = np.outer(LEVELS, np.ones(spec.x.size))
+    # The first three probes determine the factor and the offset. The last one checks that nothing else happens.
     x[-1] *= np.random.default_rng(0).uniform(-1, 1, spec.x.size)
     features = _compute_features(spec, front, x)
     scale = (features[1] - features[2]) / (x[1] - x[2])
@@ -45,6 +49,7 @@ def compare_features(spec: TaskSpec, old: Front, new: Front) -> Array:
     before, after = (_compute_features(spec, front, x) for front in (old, new))
     if _agree(after, before):
         return make_scaling(spec.seen.shape)
+    # Fit a line for each feature by least squares, and accept it only if it fits up to rounding.
     centred = after - after.mean(0)
     if (spread := (centred**2).sum(0)).all():
         scale = (centred * before).sum(0) / spread

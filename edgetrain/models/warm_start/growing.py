@@ -1,6 +1,7 @@
 """Put a network of dense layers into a wider or deeper one that gives the same answers.
 
-More rows generate such a task.
+A task that is generated from a table gets a larger network if the table has more rows. A version of the smaller
+network can then still be the starting point (`carry.py`).
 """
 
 from collections.abc import Mapping
@@ -24,15 +25,17 @@ def plan_growth(old: TaskSpec, new: TaskSpec, shapes: Shapes) -> Change | None:
         return None
     wanted = {tensor.name: tensor.shape for tensor in new.weights}
     width = shapes[before[-1][0]][0]
+    # For each new layer, the old one that it takes over. Further layers (None) come just before the last.
     sources = [*before[:-1], *[None] * (len(after) - len(before)), before[-1]]
-    own = [(width, width) if source is None else shapes[source[0]] for source in sources]
-    room = np.array([wanted[kernel] for kernel, _ in after]) - np.array(own)
+    carried_shapes = [(width, width) if source is None else shapes[source[0]] for source in sources]
+    room = np.array([wanted[kernel] for kernel, _ in after]) - np.array(carried_shapes)
+    # No layer may shrink, and the numbers of inputs and of outputs must stay.
     if room.min() < 0 or room[0, 0] or room[-1, 1]:
         return None
 
     def change(weights: Weights, fresh: Mapping[str, Array]) -> None:
         grown = {name: array.copy() for name, array in fresh.items()}
-        for source, (kernel, bias), (rows, units) in zip(sources, after, own, strict=True):
+        for source, (kernel, bias), (rows, units) in zip(sources, after, carried_shapes, strict=True):
             grown[kernel][:, :units] = 0
             grown[kernel][:rows, :units] = np.eye(width) if source is None else weights[source[0]]
             grown[bias][:units] = 0 if source is None else weights[source[1]]
@@ -42,8 +45,9 @@ def plan_growth(old: TaskSpec, new: TaskSpec, shapes: Shapes) -> Change | None:
 
 
 def _list_dense_layers(spec: TaskSpec) -> list[tuple[str, str]]:
-    """Return the kernels and biases of a model that is a chain of dense layers with ReLU between them;
-    otherwise none.
+    """Return the names of each layer's kernel and bias, if the model is a chain of dense layers with ReLU between.
+
+    For any other model, the list is empty.
     """
     numbers = [number for number, step in enumerate(spec.plan) if step.weights]
     layers = list[tuple[str, str]]()
@@ -53,7 +57,8 @@ def _list_dense_layers(spec: TaskSpec) -> list[tuple[str, str]]:
             return []
         if step.operator in NEUTRAL:
             continue
-        if step.operator != "dense" or step.relu == (number == numbers[-1]) or step.leak or step.cap or step.activation:
+        is_last = number == numbers[-1]  # every layer but the last must have a plain ReLU
+        if step.operator != "dense" or step.relu == is_last or step.leak or step.cap or step.activation:
             return []
         if (layer := get_layer(spec, step)).bias is None:
             return []

@@ -1,4 +1,12 @@
-"""Adapt a model's first layer to other inputs, and to other scales of them. A new input starts without effect."""
+"""Adapt a model's first layer to other inputs, and to other scales of them. A new input starts without effect.
+
+The weights of a version expect its own columns, in their order, and standardised by its own means and deviations. If
+the first trained layer is linear, its kernel and bias can make up for changes of all these (ADR 65).
+
+A *scaling* (`layers.py`) says for each number that this layer reads which input it comes from, with which factor and
+offset. An `InputMatch` says how each old input follows from the new ones. If the spec has no plan of the model's
+operators, the weights' shapes have to identify the layer, and only the order of the inputs can change.
+"""
 
 from collections.abc import Mapping
 from typing import Final
@@ -44,9 +52,9 @@ def plan_inputs(
     starts = make_scaling(old.seen.shape), make_scaling(new.seen.shape)
     if old.features or new.features:
         if fronts is not None:
-            own, other = map(measure_normalization, (old, new), fronts)
-            if own is not None and other is not None:
-                return _plan_first_layer(old, new, match, (own, other), shapes)
+            old_scaling, new_scaling = map(measure_normalization, (old, new), fronts)
+            if old_scaling is not None and new_scaling is not None:
+                return _plan_first_layer(old, new, match, (old_scaling, new_scaling), shapes)
         if match is not None and not match.keeps_places:
             raise CannotCarry("the columns have changed, and frozen layers read them", RESTORE)
         if fronts is None or (old.x, old.features) != (new.x, new.features):
@@ -69,19 +77,25 @@ def _plan_first_layer(
         if not _keeps_scales(match, *starts):
             raise CannotCarry("its frozen layers have other scales, and its next layer is not known", "restore them")
         return None if match is None or match.keeps_places else _plan_by_shape(old, new, match, shapes)
-    step, own = before[0]
-    other_step, other = after[0]
-    is_single = len(before) == len(after) == 1 and step.operator == other_step.operator
-    if is_single and step.operator == "dense" and match is not None:
-        return _plan_dense(get_layer(old, step), match, own.reshape(-1, 3), other.reshape(-1, 3), shapes)
+    old_step, old_scaling = before[0]
+    new_step, new_scaling = after[0]
+    is_single = len(before) == len(after) == 1 and old_step.operator == new_step.operator
+    if is_single and old_step.operator == "dense" and match is not None:
+        return _plan_dense(
+            get_layer(old, old_step), match, old_scaling.reshape(-1, 3), new_scaling.reshape(-1, 3), shapes
+        )
     if match is None or match.keeps_places:
         if {one.tobytes() for _, one in before} == {one.tobytes() for _, one in after}:
             return None
-        if is_single and step.operator in LINEAR and np.array_equal(own[..., PLACE], other[..., PLACE]):
-            return _plan_rescaling(get_layer(old, step), step, own, other)
-    elif is_single and step.operator == "batch_normalization" and _keeps_scales(match, own, other):
+        if (
+            is_single
+            and old_step.operator in LINEAR
+            and np.array_equal(old_scaling[..., PLACE], new_scaling[..., PLACE])
+        ):
+            return _plan_rescaling(get_layer(old, old_step), old_step, old_scaling, new_scaling)
+    elif is_single and old_step.operator == "batch_normalization" and _keeps_scales(match, old_scaling, new_scaling):
         return _plan_by_shape(old, new, match, shapes)
-    first = listed([step.operator for step, _ in after])
+    first = listed([old_step.operator for old_step, _ in after])
     raise CannotCarry(
         f"the inputs or their scales have changed, and the model reads them with {first} instead of one Dense layer",
         "restore the layers before that" if match is None else RESTORE,
@@ -89,31 +103,37 @@ def _plan_first_layer(
 
 
 def _plan_dense(layer: Layer, match: InputMatch, old: Array, new: Array, shapes: Shapes) -> Change | None:
-    """Plan a dense layer that read the scaling `old` [rows, 3], and now reads `new`."""
+    """Plan a dense layer that read the scaling `old` [rows, 3], and now reads `new`.
+
+    Each number that the old layer read is a linear function of those that the new layer reads. Its row of the kernel is
+    therefore added to their rows, with these factors, and the constant goes into the bias.
+    """
     if np.array_equal(old, new) and match.inputs == tuple(OldInput({at: 1.0}) for at in range(match.new.width)):
         return None
     rows = {int(place): row for row, place in enumerate(new[:, PLACE]) if new[row, SCALE]}
     columns = [column for column in match.old.columns for _ in range(len(column.scales) + column.gaps)]
-    terms = list[tuple[int, int, float]]()
+    terms = list[tuple[int, int, float]]()  # the old row, the new row, and the factor
     shifts = np.zeros(len(old))
     for row, (place, scale, offset) in enumerate(old):
-        one = match.inputs[int(place)]
+        old_input = match.inputs[int(place)]
         column = columns[int(place)]
-        if not one.factors and isinstance(column, Number) and column.mean is None:
+        if not old_input.factors and isinstance(column, Number) and column.mean is None:
             continue  # only the model knows the mean of this removed column, which it scales to 0
-        if not one.factors.keys() <= rows.keys():
+        if not old_input.factors.keys() <= rows.keys():
             raise CannotCarry(f"the model no longer reads column {column.name}", "remove that column from the task")
-        own = [(row, rows[at], scale * factor / new[rows[at], SCALE]) for at, factor in one.factors.items()]
-        shifts[row] = scale * one.offset + offset - sum(factor * new[to, OFFSET] for _, to, factor in own)
-        terms += own
+        row_terms = [(row, rows[at], scale * factor / new[rows[at], SCALE]) for at, factor in old_input.factors.items()]
+        shifts[row] = (
+            scale * old_input.offset + offset - sum(factor * new[new_row, OFFSET] for _, new_row, factor in row_terms)
+        )
+        terms += row_terms
     _check_shifts(layer, shifts)
     resize(shapes, layer.kernel, 0, len(new))
 
     def change(weights: Weights, _: Mapping[str, Array]) -> None:
         kernel = weights[layer.kernel].astype(np.float64)
         weights[layer.kernel] = np.zeros((len(new), kernel.shape[1]))
-        for row, to, factor in terms:
-            weights[layer.kernel][to] += factor * kernel[row]
+        for row, new_row, factor in terms:
+            weights[layer.kernel][new_row] += factor * kernel[row]
         if layer.bias is not None:
             weights[layer.bias] = weights[layer.bias] + (shifts[:, None] * kernel).sum(0)
 
@@ -201,6 +221,7 @@ def _check_column_scales(match: InputMatch | None) -> None:
 
 
 def _check_shifts(layer: Layer, shifts: Array, *, is_padded: bool = False) -> None:
+    """Refuse shifted inputs that the layer's bias cannot make up for: it has none, or pads its input with zeros."""
     if (layer.bias is None or is_padded) and np.abs(shifts).max() > NO_SHIFT:
         why = "pads them with zeros" if is_padded else "has no bias"
         raise CannotCarry(f"the inputs have other means, and the layer of {layer.kernel} {why}", "restore the means")

@@ -1,4 +1,9 @@
-"""Find a model's first and last layers, and the fixed scaling around them, in its `task.json`."""
+"""Find a model's first and last layers, and the fixed scaling around them, in its `task.json`.
+
+The spec's *plan* lists the model's operators as steps. A step's `sources` are the results that it reads: 0 is the
+model's input, and n is the result of the n-th step. Steps before the first trained layer often only select, scale or
+shift the input. Their combined effect is called a *scaling*, and `trace_inputs` computes it.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
@@ -12,8 +17,8 @@ from edgetrain.contracts import PlanStep, TaskSpec
 LINEAR: Final = ("dense", "pointwise", "convolution")
 #: Operators that change no number at inference.
 NEUTRAL: Final = ("flatten", "reshape", "dropout")
-#: A result that only scales the input is an array [height, width, channels, 3]:
-#: each number is input PLACE times SCALE plus OFFSET.
+#: A scaling is an array [height, width, channels, 3]. Its last axis describes one number of a step's result:
+#: that number is the input at position PLACE, times SCALE, plus OFFSET.
 PLACE, SCALE, OFFSET = range(3)
 
 Weights = dict[str, Array]
@@ -49,8 +54,9 @@ def make_scaling(shape: Sequence[int], scale: Array | float = 1.0, offset: Array
 
 
 def trace_inputs(spec: TaskSpec, start: Array) -> list[tuple[PlanStep, Array]]:
-    """Return the first steps that do more than scale or rearrange the plan's input `start`,
-    each with the scaling that it reads.
+    """Return the first steps that do more than scale or rearrange the input, each with the scaling that it reads.
+
+    `start` is the scaling of the plan's input.
     """
     scalings = {0: start}
     first = list[tuple[PlanStep, Array]]()
@@ -68,10 +74,13 @@ def trace_outputs(spec: TaskSpec) -> tuple[PlanStep, Array, Array]:
     step = spec.plan[-1]
     scale = np.ones(1)
     offset = np.zeros(1)
-    while (own := _read_scaling(spec, step)) is not None and step.sources[0]:
-        if len({scale.size, offset.size, own[0].size, own[1].size} - {1}) > 1:
+    while (step_scaling := _read_scaling(spec, step)) is not None and step.sources[0]:
+        step_scale, step_offset = step_scaling
+        if len({scale.size, offset.size, step_scale.size, step_offset.size} - {1}) > 1:
             break
-        scale, offset = scale * own[0].ravel(), offset + scale * own[1].ravel()
+        # This step comes before those seen so far, so their scale applies to its offset.
+        offset = offset + scale * step_offset.ravel()
+        scale = scale * step_scale.ravel()
         step = spec.plan[step.sources[0] - 1]
     return step, scale, offset
 
@@ -106,10 +115,11 @@ def _pass_through(spec: TaskSpec, step: PlanStep, read: Sequence[Array]) -> Arra
         return part if part.shape[:-1] == step.shape else None
     if step.operator in ("flatten", "reshape"):
         return read[0].reshape(*(step.shape or (1, 1, -1)), 3)
-    if (own := _read_scaling(spec, step)) is None:
+    if (step_scaling := _read_scaling(spec, step)) is None:
         return None
+    step_scale, step_offset = step_scaling
     place, scale, offset = np.moveaxis(read[0], -1, 0)
-    return np.stack([place, scale * own[0], offset * own[0] + own[1]], -1)
+    return np.stack([place, scale * step_scale, offset * step_scale + step_offset], -1)
 
 
 def _read_scaling(spec: TaskSpec, step: PlanStep) -> tuple[Array, Array] | None:

@@ -1,4 +1,9 @@
-"""Adapt a model's last layer to other classes, and to another scale of the numbers that it predicts."""
+"""Adapt a model's last layer to other classes, and to another scale of the numbers that it predicts.
+
+Each class's column of the kernel, and its bias, move to that class's new position (ADR 65). The layer is found in the
+spec's plan of operators, which also shows any fixed scaling after it. Without a plan it is found by the weights'
+shapes.
+"""
 
 from collections.abc import Mapping
 from typing import Final
@@ -31,7 +36,14 @@ OF_SINGLE_LOGIT: Final = (-0.5, 0.5)
 def plan_outputs(
     old: TaskSpec, new: TaskSpec, classes: NameMatch, shapes: Shapes, *, only_old: bool = False
 ) -> Change | None:
-    """Return the change of the last layer, if it needs one, and record its new `shapes`.
+    """Return the change of the last layer, or None if it needs none.
+
+    Args:
+        old: the spec of the version.
+        new: the spec of the task's current model.
+        classes: matches their labels by name.
+        shapes: the shapes of the version's weights. They are updated to those after the change.
+        only_old: whether the changed model must never predict a new class.
 
     Raises:
         CannotCarry: that layer is not known, or cannot make up for another scale.
@@ -47,6 +59,7 @@ def plan_outputs(
         scalings = [one[1:] for one in traced]
         is_rescaled = not all(map(np.array_equal, *scalings))
         is_same &= not is_rescaled
+        # The plan identifies the last layer only if it is linear in both models, and its scaling can be undone.
         if all(
             step.operator in LINEAR
             and spec.weights[step.weights[0]].shape[-1] == size
@@ -94,6 +107,7 @@ def move_outputs(values: Array, initial: Array, classes: NameMatch, new: TaskSpe
     """
     if classes.is_same and values.shape[-1] == len(initial):
         return values
+    # A single logit for two classes is split into two here, and is joined again at the end if the new model has one.
     if values.shape[-1] < len(classes.old):
         values = values * np.array(OF_SINGLE_LOGIT)
     moved = np.empty((*values.shape[:-1], max(len(initial), len(classes.new))))

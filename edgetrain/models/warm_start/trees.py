@@ -1,4 +1,11 @@
-"""Renumber the features, categories and scores of a forest for a task with other columns or labels."""
+"""Renumber the features, categories and scores of a forest for a task with other columns or labels.
+
+This lets a version of boosted trees be continued or measured after its task has changed (`carry.py`). A split on a
+removed column is replaced by the child that the column's mean would reach, and new columns are not used yet.
+
+A *feature* is what a split tests: a number, or a category that spans several one-hot inputs. `places` always has the
+new position of each old input, or -1 if it was removed.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -68,26 +75,26 @@ def _move_terms(
     feature = np.zeros_like(part.feature)
     code = part.code.copy()
     is_kept = part.code == CONSTANT
-    for at in np.flatnonzero(~is_kept):
-        old = before[part.feature[at]]
-        own = places[old.input : old.input + (old.categories or 1)]
-        if max(own) < 0:
+    for term in np.flatnonzero(~is_kept):
+        old = before[part.feature[term]]
+        new_places = places[old.input : old.input + (old.categories or 1)]
+        if max(new_places) < 0:
             continue
-        feature[at] = owners[max(own)]
-        new = after[feature[at]]
-        if code[at] == NUMBER:
-            is_kept[at] = True
-        elif code[at] == GAP or code[at] > old.categories:
-            is_kept[at] = new.mark >= 0
-            code[at] = new.categories + 1 if new.categories else GAP
+        feature[term] = owners[max(new_places)]
+        new = after[feature[term]]
+        if code[term] == NUMBER:
+            is_kept[term] = True
+        elif code[term] == GAP or code[term] > old.categories:
+            is_kept[term] = new.mark >= 0
+            code[term] = new.categories + 1 if new.categories else GAP
         else:
-            is_kept[at] = own[code[at] - 1] >= 0
-            code[at] = own[code[at] - 1] - new.input + 1
+            is_kept[term] = new_places[code[term] - 1] >= 0
+            code[term] = new_places[code[term] - 1] - new.input + 1
     return replace(part, feature=feature, code=code).select(is_kept)
 
 
 def _find_owners(features: Sequence[Feature]) -> dict[int, int]:
-    """Return the number of each input's feature, except for the marks of gaps."""
+    """Return the number of the feature to which each input belongs. Inputs that mark gaps are left out."""
     return {one.input + at: number for number, one in enumerate(features) for at in range(one.categories or 1)}
 
 
@@ -105,25 +112,25 @@ def _move_splits(
     for node in np.flatnonzero(forest.left != np.arange(len(forest.left))).tolist():
         old = before[forest.feature[node]]
         turns = forest.subsets[forest.subset[node]]
-        own = places[old.input : old.input + (old.categories or 1)]
-        usual = int(turns[0] if old.categories else np.float32(old.mean) > forest.threshold[node])
-        if max(own) < 0:
-            children[node] = int(forest.left[node]) + usual
+        new_places = places[old.input : old.input + (old.categories or 1)]
+        default_turn = int(turns[0] if old.categories else np.float32(old.mean) > forest.threshold[node])
+        if max(new_places) < 0:
+            children[node] = int(forest.left[node]) + default_turn
             continue
-        weights["feature"][node] = owners[max(own)]
-        new = after[owners[max(own)]]
+        weights["feature"][node] = owners[max(new_places)]
+        new = after[owners[max(new_places)]]
         if old.categories:
             codes = np.zeros(new.categories + 2, np.intp)
             row = np.zeros_like(subsets[0])
             codes[-1] = (old.categories + 1) * (old.mark >= 0)
-            for code, place in enumerate(own, 1):
+            for code, place in enumerate(new_places, 1):
                 if place >= 0:
                     codes[place - new.input + 1] = code
             row[: len(codes)] = turns[codes]
             weights["subset"][node] = len(subsets)
             subsets.append(row)
         elif old.mark < 0:  # its gaps were filled with the mean
-            weights["missing_right"][node] = usual
+            weights["missing_right"][node] = default_turn
     weights["subsets"] = np.stack(subsets)
     return children
 

@@ -1,4 +1,13 @@
-"""Make a model's `Assessment` from its answers for test examples, or from the counts and sums that clients share."""
+"""Make a model's `Assessment` from its answers for test examples, or from the counts and sums that clients share.
+
+An assessment has the figures on which a verdict rests (`models/evaluation/assessments.py`): the scores with their 95 %
+confidence intervals, the *baseline* (the scores of the best constant answer), the results of each class or number, and
+the worst examples. It is built up in steps, each of which returns a copy with more fields:
+
+- `assess_metrics` needs only the metrics.
+- `assess_counts` and `assess_errors` add what follows from counts and sums, which sites and devices can share.
+- `assess_answers` adds everything else, and needs the answer for each example.
+"""
 
 import math
 from collections.abc import Callable, Mapping, Sequence
@@ -57,10 +66,10 @@ PERIODS: Final = 10
 def assess_metrics(
     spec: TaskSpec, metrics: Mapping[str, float], examples: int, clients: Sequence[int] = ()
 ) -> Assessment:
-    """Return the assessment of a model of which only the metrics are known,
-    and on how many examples they were measured.
+    """Return the assessment of a model of which only the metrics and the number of test examples are known.
 
-    If these are whole `clients`, the metrics alone give no interval.
+    If the test set consists of whole `clients`, there is no interval, because the examples of one client are not
+    independent.
     """
     metric = main_metric({name: metrics[name] for name in ("loss", *spec.metrics) if name in metrics}, len(spec.labels))
     is_accuracy = spec.kind == "classification" and SHORT_METRICS.get(metric, metric) in ACCURACIES
@@ -89,14 +98,18 @@ def assess_answers(
     owners: Sequence[str] = (),
     x: Array | None = None,
 ) -> Assessment:
-    """Return the assessment for test examples with these labels and logits or numbers.
+    """Return the full assessment of a model from its answers for the test examples.
 
-    `counted` says which labels are not padding.
-
-    `clients` has the client of each example, if whole clients are tested.
-    Their intervals are never narrower than those over examples.
-    `owners` has the name of each example's client, for the results by client.
-    The inputs `x` give a regression's naive answers.
+    Args:
+        spec: the task's spec.
+        metrics: the model's metrics on these examples.
+        labels: the true labels.
+        answers: the model's logits or predicted numbers.
+        counted: which labels are not padding; None if all count.
+        clients: the client of each example, if whole clients were held out for the test. The intervals then reflect how
+            clients differ, and are never narrower than those over examples.
+        owners: the name of each example's client, for the results by client.
+        x: the inputs, from which a regression's naive answers are taken.
     """
     if spec.heads:
         whole = assess_metrics(spec, metrics, len(labels), clients).model_copy(
@@ -107,32 +120,35 @@ def assess_answers(
                 spec.model_copy(update={"heads": ()}), metrics, labels, answers, counted, clients, owners, x
             )
         by_head = {
-            name: assess_answers(one.spec, {}, one.labels, one.answers, clients=clients)
-            for name, one in split_heads(spec, labels, answers).items()
+            name: assess_answers(head.spec, {}, head.labels, head.answers, clients=clients)
+            for name, head in split_heads(spec, labels, answers).items()
         }
         return with_head_results(whole, by_head)
-    found = _assess_examples(spec, metrics, labels, answers, counted)
-    count = len({*clients})
+    assessment = _assess_examples(spec, metrics, labels, answers, counted)
+    client_count = len({*clients})
     if x is not None and spec.kind == "regression" and counted is None and len(x) == len(labels):
-        naive = score_naive_answers(spec, found.metric, compute_naive_answers(spec, x), labels)
+        naive = score_naive_answers(spec, assessment.metric, compute_naive_answers(spec, x), labels)
         timeline = _make_timeline(spec, x, labels, answers, owners)
-        found = found.model_copy(update={"naive": naive, "timeline": timeline})
+        assessment = assessment.model_copy(update={"naive": naive, "timeline": timeline})
     if spec.kind == "classification":
-        found = _assess_probabilities(found, spec, labels, answers, counted, clients)
+        assessment = _assess_probabilities(assessment, spec, labels, answers, counted, clients)
     if owners:
         by_client = rank_clients(*score_clients(spec.kind, labels, answers, counted, owners, spec.thresholds))
-        found = found.model_copy(update={"by_client": by_client})
-    if not count and not is_forecast(spec):
-        return found
-    units = np.asarray(clients) if count else _number_periods(owners or [""] * len(labels))
+        assessment = assessment.model_copy(update={"by_client": by_client})
+    if not client_count and not is_forecast(spec):
+        return assessment
+    # The examples are not independent, so the intervals are over groups: clients, or a forecast's periods of time.
+    units = np.asarray(clients) if client_count else _number_periods(owners or [""] * len(labels))
     kept = slice(None) if counted is None else counted
     intervals = {}
     groups = np.repeat(units, math.prod(answers.shape[1:-1])).reshape(answers.shape[:-1])[kept].ravel()
-    for name, score in _make_scorers(spec, labels[kept], answers[kept]).items() if np.ptp(groups) else ():
+    # A single group cannot show how groups differ.
+    scorers = _make_scorers(spec, labels[kept], answers[kept]) if np.ptp(groups) else {}
+    for name, score in scorers.items():
         ends = compute_client_interval(score, groups, math.inf if spec.kind == "regression" else 1.0)
-        low, high = found.intervals.get(name, ends)
+        low, high = assessment.intervals.get(name, ends)
         intervals[name] = min(low, ends[0]), max(high, ends[1])
-    return found.model_copy(update={"clients": count or found.clients, "intervals": intervals})
+    return assessment.model_copy(update={"clients": client_count or assessment.clients, "intervals": intervals})
 
 
 def with_head_results(whole: Assessment, by_head: Mapping[str, Assessment]) -> Assessment:
@@ -150,7 +166,7 @@ def _assess_probabilities(
 ) -> Assessment:
     """Add what other thresholds would find, and whether the probabilities are clearly off.
 
-    An example's steps are too alike for that.
+    The second test is left out if each step of an example has a class, because these steps are not independent.
     """
     has_steps = counted is not None or answers.ndim > 2
     if has_steps and spec.thresholds is None:
@@ -192,9 +208,9 @@ def score_clients(
         signed = add_up(errors) if answers.shape[-1] == 1 else None
         return MAE, average_by_client(owners, add_up(np.abs(errors).mean(-1)), counts, signed)
     answered = answers_of(kind, labels, answers, thresholds)
-    given = answered.given
+    truth = answered.given
     raw = answered.raw
-    right = ((raw > 0) == given.round()).mean(1) if kind == "multilabel" else given == answered.decided
+    right = ((raw > 0) == truth.round()).mean(1) if kind == "multilabel" else truth == answered.decided
     return "accuracy", average_by_client(owners, add_up(right), counts)
 
 
@@ -223,6 +239,7 @@ def _make_scorers(spec: TaskSpec, labels: Array, answers: Array) -> dict[str, Ca
 def _assess_examples(
     spec: TaskSpec, metrics: Mapping[str, float], labels: Array, answers: Array, counted: Array | None
 ) -> Assessment:
+    """Return the assessment as if the examples were independent: results by class or number, and the worst ones."""
     known = assess_metrics(spec, metrics, len(labels))
     kept = slice(None) if counted is None else counted
     labels = labels[kept]
@@ -242,36 +259,44 @@ def _assess_examples(
     truth = answered.given.astype(np.int64)
     chosen = answered.decided
     counts = np.stack([np.bincount(one, minlength=len(names)) for one in (truth[truth == chosen], truth, chosen)])
-    found: dict[str, Any] = {"confusion": _count_confusion(names, truth, chosen, counts)}
+    fields: dict[str, Any] = {"confusion": _count_confusion(names, truth, chosen, counts)}
     if is_one_row_each:
-        own = answered.log_chances[np.arange(len(truth)), truth]
+        true_class_log_chances = answered.log_chances[np.arange(len(truth)), truth]
         wrong = np.flatnonzero(truth != chosen)
-        found["worst"] = tuple(
+        fields["worst"] = tuple(
             WorstExample(row=row, truth=names[truth[row]], answer=names[chosen[row]])
-            for row in wrong[np.argsort(own[wrong], kind="stable")][:WORST_EXAMPLES].tolist()
+            for row in wrong[np.argsort(true_class_log_chances[wrong], kind="stable")][:WORST_EXAMPLES].tolist()
         )
-    return assess_counts(known, spec.kind, names, counts, len(truth)).model_copy(update=found)
+    return assess_counts(known, spec.kind, names, counts, len(truth)).model_copy(update=fields)
 
 
 def assess_counts(known: Assessment, kind: Kind, names: Sequence[str], counts: Array, rows: int) -> Assessment:
-    """Add what follows from each label's right answers, examples and answers, [3, labels],
-    in `rows` examples or steps.
+    """Return the assessment `known` with the scores, baseline and results by class that follow from counts.
+
+    Args:
+        known: the assessment so far.
+        kind: classification or multilabel.
+        names: the names of the classes or labels.
+        counts: [3, labels]: each label's right answers, its examples, and how often it was answered.
+        rows: how many examples, or steps of examples, were counted.
     """
     right, true, chosen = np.maximum(counts, 0)  # clients report their counts, which may contradict one another
     right = np.minimum(right, np.minimum(true, chosen))
+    # The class with the lowest recall comes first, and classes without examples come last.
     classes = {
-        names[at]: ClassCounts(examples=int(true[at]), answers=int(chosen[at]), right=int(right[at]))
-        for at in sorted(
-            np.flatnonzero(true + chosen).tolist(), key=lambda at: (not true[at], right[at] / max(true[at], 1))
+        names[label]: ClassCounts(examples=int(true[label]), answers=int(chosen[label]), right=int(right[label]))
+        for label in sorted(
+            np.flatnonzero(true + chosen).tolist(),
+            key=lambda label: (not true[label], right[label] / max(true[label], 1)),
         )
     }
     never = tuple(name for name, one in classes.items() if one.examples >= MIN_MISSED_EXAMPLES and not one.answers)
-    found: dict[str, Any] = {"classes": classes, "never_given": never}
+    fields: dict[str, Any] = {"classes": classes, "never_given": never}
     if kind == "multilabel":
         wrong = (true + chosen - 2 * right).sum()
         wrong_if_constant = np.minimum(true, rows - true).sum()
         scores, baseline = ({"accuracy": float(1 - one / rows / len(names))} for one in (wrong, wrong_if_constant))
-        return known.model_copy(update={**found, "scores": scores, "baseline": baseline})
+        return known.model_copy(update={**fields, "scores": scores, "baseline": baseline})
     if not true.any():
         return known
     # The steps of one example depend on each other, so they count as one for the intervals.
@@ -282,9 +307,9 @@ def assess_counts(known: Assessment, kind: Kind, names: Sequence[str], counts: A
         "accuracy": compute_wilson_interval(accuracy, sizes.sum()),
         "balanced_accuracy": _combine_intervals(recalls, sizes),
     }
-    found["scores"] = {"accuracy": accuracy, "balanced_accuracy": float(recalls.mean())}
-    found["baseline"] = {"accuracy": float(true.max() / true.sum()), "balanced_accuracy": 1 / len(recalls)}
-    return known.model_copy(update={**found, "constant": names[true.argmax()], "intervals": intervals})
+    fields["scores"] = {"accuracy": accuracy, "balanced_accuracy": float(recalls.mean())}
+    fields["baseline"] = {"accuracy": float(true.max() / true.sum()), "balanced_accuracy": 1 / len(recalls)}
+    return known.model_copy(update={**fields, "constant": names[true.argmax()], "intervals": intervals})
 
 
 def assess_errors(known: Assessment, numbers: Mapping[str, NumberErrors]) -> Assessment:
@@ -294,6 +319,7 @@ def assess_errors(known: Assessment, numbers: Mapping[str, NumberErrors]) -> Ass
     )
     scores = {RMSE: math.sqrt(squares.mean())}
     baseline = {RMSE: math.sqrt(variances.mean())}
+    # R² is undefined for a number that does not vary.
     if variances.all():
         scores["r2_score"] = float(np.mean(1 - squares / variances))
         baseline["r2_score"] = 0.0
@@ -319,44 +345,44 @@ def _combine_intervals(shares: Array, examples: Array) -> Interval:
 def _assess_numbers(
     known: Assessment, names: Sequence[str], truth: Array, predicted: Array, *, with_worst: bool
 ) -> Assessment:
+    """Add a regression's errors, intervals and plotted answers. `truth` and `predicted` are [rows, numbers]."""
     errors = predicted - truth
     numbers = {
         name: NumberErrors(
             mean=float(true.mean()),
             deviation=float(true.std()),
-            rmse=math.sqrt(np.mean(own**2)),
-            bias=float(own.mean()),
-            mae=float(np.abs(own).mean()),
-            p90=float(np.quantile(np.abs(own), 0.9)),
+            rmse=math.sqrt(np.mean(error**2)),
+            bias=float(error.mean()),
+            mae=float(np.abs(error).mean()),
+            p90=float(np.quantile(np.abs(error), 0.9)),
         )
-        for name, true, own in zip(names, truth.T, errors.T, strict=True)
+        for name, true, error in zip(names, truth.T, errors.T, strict=True)
     }
-    found = assess_errors(known, numbers)
+    assessment = assess_errors(known, numbers)
     sizes = np.abs(errors).mean(1)
     low, high = _estimate_mean(np.mean(errors**2, 1), known.examples)
     intervals = {MAE: _estimate_mean(sizes, known.examples), RMSE: (math.sqrt(low), math.sqrt(high))}
+    worst_count = WORST_EXAMPLES if with_worst else 0
     worst = (
         WorstExample(row=row, truth=_format_numbers(truth[row]), answer=_format_numbers(predicted[row]))
-        for row in np.argsort(-sizes, kind="stable")[: WORST_EXAMPLES * with_worst].tolist()
+        for row in np.argsort(-sizes, kind="stable")[:worst_count].tolist()
     )
-    return found.model_copy(
+    return assessment.model_copy(
         update={
-            "scores": {MAE: float(sizes.mean()), **found.scores},
-            "baseline": {**_score_constant(truth), **found.baseline},
+            "scores": {MAE: float(sizes.mean()), **assessment.scores},
+            "baseline": {**_score_constant(truth), **assessment.baseline},
             "intervals": intervals if known.examples > 1 else {},
             "worst": tuple(worst),
             "plotted": {
                 name: _sample_answers(truth[:, names.index(name)], predicted[:, names.index(name)])
-                for name in [*found.numbers][:MAX_PLOTTED_NUMBERS]
+                for name in [*assessment.numbers][:MAX_PLOTTED_NUMBERS]
             },
         }
     )
 
 
 def _score_constant(truth: Array) -> dict[str, float]:
-    """Return the errors of the best answer that is the same for all examples: the median for absolute errors,
-    or else the mean.
-    """
+    """Return the errors of the best constant answer: the median for the MAE, and the mean for the RMSE."""
     return {MAE: float(np.abs(truth - np.median(truth, axis=0)).mean()), RMSE: math.sqrt(truth.var(0).mean())}
 
 
@@ -373,8 +399,8 @@ def _make_timeline(spec: TaskSpec, x: Array, labels: Array, answers: Array, owne
     if not settings.is_forecast:
         return None
     client = owners[0] if owners else None
-    own = np.flatnonzero(np.array(owners) == client) if owners else np.arange(len(x))
-    rows = own[-MAX_TIMELINE_ANSWERS:]
+    client_rows = np.flatnonzero(np.array(owners) == client) if owners else np.arange(len(x))
+    rows = client_rows[-MAX_TIMELINE_ANSWERS:]
     seconds = settings.estimate_times(x[rows])
     if seconds is None or not seconds[-1]:
         return None
@@ -401,6 +427,7 @@ def _estimate_mean(values: Array, examples: int) -> Interval:
 
 
 def _count_confusion(names: Sequence[str], truth: Array, chosen: Array, counts: Array) -> dict[str, dict[str, int]]:
+    """Return the confusion matrix as true class -> answered class -> count; empty if there are too many classes."""
     if np.count_nonzero(counts.any(0)) > MAX_CONFUSED_CLASSES:
         return {}
     confusion: dict[str, dict[str, int]] = {}

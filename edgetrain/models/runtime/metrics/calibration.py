@@ -1,5 +1,8 @@
-"""Find out whether a classifier's probabilities are clearly off:
-beyond chance, and by a factor that matters (ADR 53).
+"""Find out whether a classifier's probabilities are clearly off (ADR 53).
+
+Two faults are looked for. A class is *shifted* if its mean probability differs from its share of the test examples. The
+model is *overconfident* if it makes more errors than its probabilities predict. A fault is reported only if it is large
+enough to matter, and too large to be chance.
 """
 
 import math
@@ -27,10 +30,13 @@ MIN_EXTRA_ERRORS: Final = 0.05
 def find_miscalibration(
     spec: TaskSpec, truth: Array, probabilities: Array, clients: Sequence[int] = ()
 ) -> Miscalibration | None:
-    """Return the class whose probabilities [examples, classes] are furthest off,
-    or else the model's overconfidence, or None.
+    """Return the most shifted class, or else the model's overconfidence, or None.
 
-    `clients` has the client of each example, if whole clients are tested.
+    Args:
+        spec: the task's spec.
+        truth: each example's class.
+        probabilities: the model's probabilities, [examples, classes].
+        clients: the client of each example, if whole clients are tested.
     """
     examples, classes = probabilities.shape
     if examples < limits.MIN_GROUP:
@@ -56,30 +62,35 @@ def find_miscalibration(
 def find_shifted_class(
     spec: TaskSpec, expected: Array, observed: Array, examples: int, effects: Array | None = None
 ) -> Miscalibration | None:
-    """Return the class whose mean probability differs most from its share, if that is clear.
+    """Return the class whose mean probability differs most from its share, if that difference is clear.
 
-    A class that is given too much comes first.
+    A class whose probabilities are too high is preferred to one whose probabilities are too low.
 
-    `expected` has the sums of the probabilities and `observed` the examples, of each class;
-    of two classes, only of the second.
-    `effects` are the factors by which dependent examples raise the variance of each class's count.
+    Args:
+        spec: the task's spec.
+        expected: the sum of each class's probabilities. If there are two classes, only that of the second.
+        observed: the number of examples of the same classes.
+        examples: the number of all examples.
+        effects: the factors by which dependent examples raise the variance of each class's count.
     """
     if examples < limits.MIN_GROUP:
         return None
     labels = spec.labels[-len(expected) :]
-    found = []
-    for at, label in enumerate(labels):
-        mean = float(expected[at]) / examples
-        share = float(observed[at]) / examples
+    shifted = []
+    for index, label in enumerate(labels):
+        mean = float(expected[index]) / examples
+        share = float(observed[index]) / examples
         if not 0 < share < 1:  # a test set that lacks a class was not drawn like the training data
             continue
         factor = _compute_odds(mean) / _compute_odds(share)
-        size = examples if effects is None else examples / effects[at]
-        if max(factor, 1 / factor) >= MIN_CLASS_FACTOR and _is_beyond_chance(share, mean, size, tests=2 * len(labels)):
-            found.append((factor > 1, max(factor, 1 / factor), label, mean, share))
-    if not found:
+        effective_examples = examples if effects is None else examples / effects[index]
+        if max(factor, 1 / factor) >= MIN_CLASS_FACTOR and _is_beyond_chance(
+            share, mean, effective_examples, tests=2 * len(labels)
+        ):
+            shifted.append((factor > 1, max(factor, 1 / factor), label, mean, share))
+    if not shifted:
         return None
-    _, _, label, mean, share = max(found)
+    _, _, label, mean, share = max(shifted)
     if len(spec.labels) == 2 and share > 1 / 2:  # the rare class shows the factor
         label = spec.labels[0]
         mean = 1 - mean
@@ -98,11 +109,10 @@ def _compute_odds(probability: float) -> float:
 
 
 def _is_beyond_chance(share: float, mean: float, examples: float, *, tests: int) -> bool:
-    """Return whether a share of so many independent examples is too far from their mean probability,
-    in one of several `tests`.
+    """Return whether a `share` of independent examples is too far from their `mean` probability to be chance.
 
-    This is Chernoff's bound (W.
-    Hoeffding, 1963, theorem 1), which also holds for few examples with unequal probabilities.
+    This is Chernoff's bound (W. Hoeffding, 1963, theorem 1), which also holds for few examples with unequal
+    probabilities. The allowed rate of false alarms is divided among the `tests`.
     """
     share = _keep_inside(share)
     mean = _keep_inside(mean)
@@ -111,8 +121,10 @@ def _is_beyond_chance(share: float, mean: float, examples: float, *, tests: int)
 
 
 def _estimate_design_effects(happened: Array, probabilities: Array, clients: Sequence[int]) -> Array:
-    """Return for each column by which factor, at least 1,
-    the differences between whole clients raise the variance of its sum.
+    """Return each column's design effect: the factor by which differences between clients raise its sum's variance.
+
+    It is at least 1. Dividing the number of examples by it gives the number of independent examples that they are
+    worth.
     """
     _, codes, sizes = np.unique(np.asarray(clients, np.int64), return_inverse=True, return_counts=True)
     if len(sizes) < 2:

@@ -1,4 +1,9 @@
-"""Metrics for classes, and for several labels per example."""
+"""Metrics for classes, and for several labels per example.
+
+The metrics have Keras's names, and are computed in NumPy from logits. Each is a function of `Answers`, which derives
+the probabilities, predictions and counts that they share. The functions that take `counts` also serve tallies, so that
+the counts of many sites give the same metric as their pooled examples.
+"""
 
 import math
 from collections.abc import Callable, Iterator, Sequence
@@ -20,11 +25,15 @@ EPSILON: Final = 1e-7
 
 @dataclass(frozen=True)
 class Answers:
-    """Labels, and the logits that a model returned for them, [examples, labels].
+    """Labels, and the logits that a model returned for them.
 
-    `given` has each example's class number; or, if several labels may apply, 1 for each label that applies
-    and 0 for the others. With `only_defined`, a metric that would divide by 0 is NaN. `thresholds` decide the classes.
-    `choices` are predictions that were made already, and do not follow from these logits.
+    Attributes:
+        given: each example's class number. If several labels may apply: [examples, labels], with 1 for each label that
+            applies and 0 for the others.
+        raw: the logits, [examples, labels].
+        only_defined: whether a metric that would divide by 0 is NaN.
+        thresholds: the decision threshold of each class; without them the most likely class is predicted.
+        choices: predictions that were made already, and do not follow from these logits.
     """
 
     given: npt.NDArray[Any]
@@ -112,8 +121,8 @@ def accuracy(answers: Answers) -> float:
 
 def top_k_categorical_accuracy(answers: Answers) -> float:
     """Return the fraction of examples whose class is among the five most likely."""
-    own = np.where(answers.truth, answers.raw, -np.inf).max(1, keepdims=True)
-    return float(np.mean((answers.raw > own).sum(1) < TOP))
+    true_logit = np.where(answers.truth, answers.raw, -np.inf).max(1, keepdims=True)
+    return float(np.mean((answers.raw > true_logit).sum(1) < TOP))
 
 
 def precision(answers: Answers) -> float:
@@ -142,7 +151,8 @@ def f1_score(answers: Answers) -> float:
 def mean_io_u(answers: Answers) -> float:
     """Return intersection over union, averaged over the classes.
 
-    For a class, the examples that belong to it and are predicted so are divided by those for which one of both holds.
+    For each class, the intersection is the examples that have it and are predicted to have it. The union is those that
+    have it or are predicted to.
     """
     return overlap_of(answers.counts)
 
@@ -169,8 +179,10 @@ def pr_auc(answers: Answers) -> float:
     """Return the area under the curve of precision over recall (the average precision), with all labels pooled."""
     ((has, chances),) = _columns(answers.pooled)
     _, places, counts = np.unique(-chances, return_inverse=True, return_counts=True)
-    found = np.bincount(places, has)
-    return answers.mean([found @ (found.cumsum() / counts.cumsum()) / has.sum()] if has.any() else [], 0.0)
+    positives_at_score = np.bincount(places, has)
+    return answers.mean(
+        [positives_at_score @ (positives_at_score.cumsum() / counts.cumsum()) / has.sum()] if has.any() else [], 0.0
+    )
 
 
 def _count(answers: Answers, *, has: bool, chosen: bool) -> float:
@@ -185,9 +197,7 @@ def categorical_crossentropy(answers: Answers) -> float:
 
 
 def binary_crossentropy(answers: Answers) -> float:
-    """Return the mean over all labels of -log(probability of the true value,
-    which is that the example has the label or not).
-    """
+    """Return the mean over all labels of -log(the probability of the truth: that the label applies, or does not)."""
     if not answers.is_exclusive:
         return float(np.mean(np.logaddexp(0, np.where(answers.truth, -answers.logits, answers.logits))))
     if answers.raw.shape[1] == 2:
@@ -207,12 +217,13 @@ def squared_hinge(answers: Answers) -> float:
 
 
 def categorical_hinge(answers: Answers) -> float:
-    """Return the mean of max(1 + z' - z, 0): z is the logit of the example's class,
-    z' the highest of the others, at least 0.
+    """Return the mean of max(1 + z' - z, 0).
+
+    z is the logit of the example's class, and z' is the highest of the other logits, but at least 0.
     """
-    own = np.where(answers.truth, answers.logits, -np.inf).max(1)
-    other = np.where(answers.truth, 0, answers.logits).max(1)
-    return float(np.mean(np.maximum(1 + other - own, 0)))
+    true_logit = np.where(answers.truth, answers.logits, -np.inf).max(1)
+    best_other_logit = np.where(answers.truth, 0, answers.logits).max(1)
+    return float(np.mean(np.maximum(1 + best_other_logit - true_logit, 0)))
 
 
 CLASS_METRICS: Final[dict[str, Callable[[Answers], float]]] = {
@@ -272,15 +283,16 @@ def overlap_of(counts: Counts, *, only_defined: bool = True) -> float:
 
 
 def share_of(counts: Counts, *, of_truth: float, only_defined: bool) -> float:
-    """Return a label's correct predictions, divided by its examples (`of_truth` is 1),
-    by its predictions (0) or by their mean.
+    """Return the precision, the recall or the F1 score for `Answers.counts`.
 
-    The result is the mean over the labels that occur in the truth or in the predictions.
+    Each label's correct predictions are divided by its examples (`of_truth` is 1: recall), by its predictions (0:
+    precision), or by the mean of both (0.5: F1). The result is the mean over the labels that occur in the truth or in
+    the predictions.
     """
     right, true, chosen = counts
-    of = of_truth * true + (1 - of_truth) * chosen
-    shares = np.divide(right, of, out=np.zeros(len(right)), where=of > 0)
-    return mean_of(shares[of > 0 if only_defined else counts.any(0)], 0.0, only_defined=only_defined)
+    divisors = of_truth * true + (1 - of_truth) * chosen
+    shares = np.divide(right, divisors, out=np.zeros(len(right)), where=divisors > 0)
+    return mean_of(shares[divisors > 0 if only_defined else counts.any(0)], 0.0, only_defined=only_defined)
 
 
 def _columns(answers: Answers) -> Iterator[tuple[Flags, Float64]]:

@@ -1,5 +1,7 @@
-"""Measure a solved last layer on new clients:
-each fold of clients tests the layer that the others' sums give (ADR 61).
+"""Measure how a solved last layer does on new clients, by cross-validation over clients (ADR 61).
+
+Such a layer is computed from sums over the examples. So the layer without a fold of clients needs no further training:
+it follows from the total of all sums minus those of the fold. That fold's clients then test it.
 """
 
 import hashlib
@@ -40,16 +42,20 @@ class FoldClient(NamedTuple):
 def assess_folds(head: TrainingProgram, model: Model, clients: Sequence[FoldClient]) -> AnswerResults | None:
     """Return the results of all folds together, or None if fewer than two clients can be tested.
 
-    `head` takes features. A fold is not tested on a class that all other folds lack,
-    because the run's `model` has learned it.
-    Nor is it tested on copies of the other folds' training examples.
+    A fold is not tested on a class that all other folds lack, because the run's real model has learned that class. Nor
+    is it tested on copies of the other folds' training examples.
+
+    Args:
+        head: the program of the last layer, which takes features.
+        model: the run's model.
+        clients: each client's features and labels.
     """
     spec = head.spec
     has_classes = spec.kind == "classification"
     classes = [set(one.y[spec.y[0].name].tolist() if has_classes else ()) for one in clients]
     every_class = set[int]().union(*classes)
     folds = deal_clients(classes)
-    sums = [_add_sums(head, model, [clients[at] for at in fold]) for fold in folds]
+    sums = [_add_sums(head, model, [clients[number] for number in fold]) for fold in folds]
     total = np.sum(sums, axis=0)
     learner = load_learner(spec)
     learner.is_exact = False
@@ -59,13 +65,13 @@ def assess_folds(head: TrainingProgram, model: Model, clients: Sequence[FoldClie
     naive: list[dict[str, Array]] = []
     hashes = [_hash_features(one.x) for one in clients]
     copies = 0
-    for fold, own_sums in zip(folds, sums, strict=True):
-        layer = learner.compute_next_model(model, total - own_sums, STEP)
-        learned = {label for at, own in enumerate(classes) if at not in fold for label in own}
+    for fold, fold_sums in zip(folds, sums, strict=True):
+        layer = learner.compute_next_model(model, total - fold_sums, STEP)
+        learned = {label for number, of_client in enumerate(classes) if number not in fold for label in of_client}
         unlearned = sorted(every_class - learned)
-        trained = {key for at, own in enumerate(hashes) if at not in fold for key in own}
-        for at in fold:
-            client = clients[at]
+        trained = {key for number, of_client in enumerate(hashes) if number not in fold for key in of_client}
+        for number in fold:
+            client = clients[number]
             rows = np.flatnonzero([key not in trained for key in _hash_features(client.test_x)])
             copies += len(client.test_x) - len(rows)
             if unlearned:
@@ -73,26 +79,33 @@ def assess_folds(head: TrainingProgram, model: Model, clients: Sequence[FoldClie
             labels.append(client.test_labels[rows])
             answers.append(head.infer(layer, client.test_x)[rows])
             naive.append({name: one[rows] for name, one in client.naive.items()})
-            owners += [at] * len(rows)
+            owners += [number] * len(rows)
     if len({*owners}) <= 1:
         return None
-    found = assess_answers(spec, {}, np.concatenate(labels), np.concatenate(answers), clients=owners)
+    assessment = assess_answers(spec, {}, np.concatenate(labels), np.concatenate(answers), clients=owners)
     metric = spec.score
     naive_errors = score_naive_answers(spec, metric, join_naive_answers(naive), np.concatenate(labels))
-    found = drop_examples(found.model_copy(update={"metric": metric, "naive": naive_errors}))
-    if untested := {spec.labels[label] for label in every_class} - found.list_tested_classes():
-        found = add_caveats(found, [f"This leaves out {listed(sorted(untested))}, which too few clients have."])
+    assessment = drop_examples(assessment.model_copy(update={"metric": metric, "naive": naive_errors}))
+    if untested := {spec.labels[label] for label in every_class} - assessment.list_tested_classes():
+        assessment = add_caveats(
+            assessment, [f"This leaves out {listed(sorted(untested))}, which too few clients have."]
+        )
     if copies:
-        found = add_caveats(found, [f"This leaves out {counted(copies, 'example')} that another client has, too."])
-    return AnswerResults(**found.model_dump(include={*AnswerResults.model_fields}))
+        assessment = add_caveats(
+            assessment, [f"This leaves out {counted(copies, 'example')} that another client has, too."]
+        )
+    return AnswerResults(**assessment.model_dump(include={*AnswerResults.model_fields}))
 
 
 def deal_clients(classes: Sequence[set[int]]) -> list[list[int]]:
-    """Divide the numbers of clients with these classes into folds,
-    so that those with a rare class are in different ones.
+    """Divide clients into folds, so that those with a rare class are in different ones.
+
+    `classes` has each client's classes. The result has the clients' positions in each fold.
     """
-    holders = Counter(label for own in classes for label in own)
-    rarest_first = [sorted((holders[label], label) for label in own if holders[label] > 1) for own in classes]
+    holders = Counter(label for client_classes in classes for label in client_classes)
+    rarest_first = [
+        sorted((holders[label], label) for label in client_classes if holders[label] > 1) for client_classes in classes
+    ]
     order = sorted(range(len(classes)), key=rarest_first.__getitem__)
     return [order[first::FOLDS] for first in range(min(FOLDS, len(order)))]
 

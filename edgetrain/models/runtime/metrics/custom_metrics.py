@@ -1,4 +1,9 @@
-"""Compute the metrics that a task defines as functions, with its program's signature for them."""
+"""Compute the metrics that a task defines as functions, with its program's signature for them.
+
+Such functions are written with Keras, which does not run where models are evaluated. So they are compiled into the
+training program, as its signature `measure`. That takes batches of a fixed size, so the last batch is padded and
+masked.
+"""
 
 from collections.abc import Callable
 
@@ -13,19 +18,25 @@ from edgetrain.models.runtime.weighting import weighting_of
 def own_metrics(
     run: Callable[..., dict[str, Array]], spec: TaskSpec, labels: Array, answers: Array, counted: Array | None
 ) -> dict[str, float]:
-    """Return the mean of each metric over the labels that are `counted`, or over all;
-    `run` calls the signature `measure`.
+    """Return the mean of each of the task's custom metrics.
+
+    Args:
+        run: calls the program's signature `measure`.
+        spec: the task's spec, which names the metrics.
+        labels: the true labels.
+        answers: the model's logits or numbers.
+        counted: which labels are not padding; None if all count.
     """
     size = spec.program_batch
     (y,) = spec.y
-    whole = {y.name: labels, signatures.LOGITS: answers, signatures.MASK: np.ones(len(labels))}
+    inputs = {y.name: labels, signatures.LOGITS: answers, signatures.MASK: np.ones(len(labels))}
     if spec.weighted:
-        whole[SAMPLE_WEIGHT] = weighting_of(labels, spec.steps, counted).of(np.arange(len(labels)))
+        inputs[SAMPLE_WEIGHT] = weighting_of(labels, spec.steps, counted).of(np.arange(len(labels)))
     totals = np.zeros(len(spec.own_metrics))
     for begin in range(0, len(labels), size):
         count = min(size, len(labels) - begin)
-        arguments = {name: np.zeros((size, *rows.shape[1:]), np.float32) for name, rows in whole.items()}
-        for name, rows in whole.items():
+        arguments = {name: np.zeros((size, *rows.shape[1:]), np.float32) for name, rows in inputs.items()}
+        for name, rows in inputs.items():
             arguments[name][:count] = rows[begin : begin + count]
         results = run(**arguments)
         totals += [count * float(results[signatures.metric(i)]) for i in range(len(totals))]

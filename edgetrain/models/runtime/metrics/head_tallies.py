@@ -1,4 +1,8 @@
-"""The parts of a tally for a model with several heads. Each head is counted as a model of its own would be."""
+"""The parts of a tally for a model with several outputs, or *heads*.
+
+A tally is a vector of counts and sums that clients can add up, and from which the metrics follow (`tallies.py`). Each
+head is counted as if it were a separate model, in parts that are named `HEAD/PART`.
+"""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
@@ -31,6 +35,7 @@ def select_head_sums(head: Head, sums: Mapping[str, Counts]) -> dict[str, Counts
 
 
 def _adapt_recipe(spec: TaskSpec, head: Head, metric: str) -> tuple[Part, Formula]:
+    """Return a metric's part and formula for one head: the usual ones, applied to only that head's answers."""
     part, formula = recipe_of(describe_as_task(spec, head), metric)
     adapted = replace(
         part, name=f"{head.name}/{part.name}", count=lambda sample, bins: part.count(sample.heads[head.name], bins)

@@ -1,5 +1,7 @@
-"""Look at each head of a model as a model of its own,
-so that it is measured by the usual code (`edgetrain.contracts.heads`).
+"""Split the answers of a model with several outputs (*heads*), so that each is measured like a separate model.
+
+The heads' labels and answers follow each other in one flat row of numbers (`edgetrain.contracts.heads`). This module
+cuts out each head's part, and converts it into the format that the usual metrics take.
 """
 
 from typing import Final, NamedTuple
@@ -28,40 +30,40 @@ class HeadAnswers(NamedTuple):
 def describe_as_task(spec: TaskSpec, head: Head) -> TaskSpec:
     """Return the `task.json` by which a head is measured and compared with its constant answer."""
     shape = head.steps if head.kind == "classification" else (head.size,)
-    own = {
+    head_fields = {
         "kind": head.kind,
         "labels": head.labels,
         "y": (spec.y[0].model_copy(update={"shape": shape}),),
         "metrics": (MAE if head.kind == "regression" else "accuracy",),
     }
-    return spec.model_copy(update={**own, "heads": (), "preprocessing": {}})
+    return spec.model_copy(update={**head_fields, "heads": (), "preprocessing": {}})
 
 
 def split_heads(spec: TaskSpec, labels: Array, answers: Array) -> dict[str, HeadAnswers]:
     """Return the labels and the answers of each head that has a loss, by its name."""
-    found = {}
+    by_name = {}
     for head, place in locate_heads(spec.heads):
         if not head.has_loss:
             continue
         truth = labels[:, place]
-        own = answers[:, place]
+        outputs = answers[:, place]
         if head.kind == "classification":
             truth = truth.reshape(-1, *head.shape)
             truth = truth.argmax(-1) if head.is_one_hot else (truth[..., 0] >= 0.5).astype(np.int64)
-            own = own.reshape(-1, *head.shape)
+            outputs = outputs.reshape(-1, *head.shape)
         if head.are_probabilities:
-            own = _convert_to_logits(head, own)
-        found[head.name] = HeadAnswers(head, describe_as_task(spec, head), truth, own)
-    return found
+            outputs = _convert_to_logits(head, outputs)
+        by_name[head.name] = HeadAnswers(head, describe_as_task(spec, head), truth, outputs)
+    return by_name
 
 
 def measure_heads(spec: TaskSpec, labels: Array, answers: Array, *, only_defined: bool = False) -> dict[str, float]:
     """Return the metrics that are computed from the answers of single heads. For `only_defined` see `measured`."""
-    found: dict[str, float] = {}
-    for head, _, truth, own in split_heads(spec, labels, answers).values():
-        values = measured(head.kind, head.metrics.values(), truth, own, only_defined=only_defined)
-        found |= {name: values[plain] for name, plain in head.metrics.items() if plain in values}
-    return found
+    metrics: dict[str, float] = {}
+    for head, _, truth, outputs in split_heads(spec, labels, answers).values():
+        values = measured(head.kind, head.metrics.values(), truth, outputs, only_defined=only_defined)
+        metrics |= {name: values[plain] for name, plain in head.metrics.items() if plain in values}
+    return metrics
 
 
 def _convert_to_logits(head: Head, probabilities: Array) -> Array:

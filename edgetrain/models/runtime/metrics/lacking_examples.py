@@ -1,6 +1,7 @@
-"""Count the test examples of classes that the task lacks as wrong.
+"""Correct a classifier's results for test examples of classes that its task lacks.
 
-Only their number is known, and not the model's answers.
+Sites and devices leave such examples out, and report only their number. The model could never answer them correctly, so
+ignoring them would flatter it. They count as wrong, in those metrics that can be corrected without the model's answers.
 """
 
 from collections.abc import Mapping
@@ -24,7 +25,7 @@ BALANCED: Final = "balanced_accuracy"
 
 
 def count_wrong(spec: TaskSpec, omissions: Omissions | None) -> int:
-    """Return the number of further test examples.
+    """Return how many test examples were left out that count as wrong.
 
     A detector is judged on its own classes, whatever else the images show.
     """
@@ -32,9 +33,9 @@ def count_wrong(spec: TaskSpec, omissions: Omissions | None) -> int:
 
 
 def find_factors(spec: TaskSpec, known: Assessment, omissions: Omissions | None) -> dict[str, float]:
-    """Return the factor that turns each metric on the `known` examples into that on all.
+    """Return the factor that turns each metric on the `known` examples into that metric on all examples.
 
-    Others would need the model's answers.
+    Metrics that would need the model's answers for the other examples get no factor.
     """
     wrong = count_wrong(spec, omissions)
     if omissions is None or not wrong:

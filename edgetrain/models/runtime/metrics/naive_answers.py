@@ -1,5 +1,7 @@
-"""The answers that need no model, and that a regression has to beat:
-an earlier reading, or one of its inputs (ADR 53).
+"""Compute and score the *naive answers* that a regression has to beat (ADR 53).
+
+A naive answer needs no model. For a forecast it is an earlier reading, and for a table it is a copy of one input
+column. A slow series makes any model look good against a constant, but not against these.
 """
 
 import math
@@ -71,7 +73,7 @@ def measure_errors(answers: Array, labels: Array) -> dict[str, float]:
 def _is_autoencoder(spec: TaskSpec, answers: Mapping[str, Array], truths: Array) -> bool:
     """Return whether the labels are the inputs, by their columns' names or their values.
 
-    Then copying is the aim, and no rival.
+    Copying the input is then the model's aim, so it cannot be expected to beat a copy.
     """
     if not 1 < len(truths) == len(answers):
         return False

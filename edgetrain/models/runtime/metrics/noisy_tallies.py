@@ -1,8 +1,11 @@
-"""Tallies with noise: a site counts its right and its wrong answers, and adds Gaussian noise to both.
+"""Tallies with differential privacy, from which a classifier's accuracy follows.
 
-A site without noise sends the same two counts into such a sum, and nothing else: any other place would be its own.
-In place of its rows, such a tally has the variance of its noise as a large negative number.
-So a sum says itself how much noise it has.
+A tally is a vector of counts that the sites add up (`tallies.py`). Here a site counts only its right and its wrong
+answers, and adds Gaussian noise to both. A site without noise sends the same two counts into such a sum, and nothing
+else: any other entry would come from that site alone, and so reveal its value.
+
+In place of its number of rows, such a tally has the variance of its noise, as a large negative number. Variances add
+up, so a sum itself shows how much noise it has.
 """
 
 import math
@@ -21,7 +24,8 @@ from edgetrain.models.runtime.metrics.tallies import EXAMPLES, MAX_EXAMPLES, ROW
 from edgetrain.models.runtime.metrics.task_metrics import complete_logits
 from edgetrain.models.runtime.training_program import TrainingProgram
 
-#: A variance is counted in this fraction, and each fraction outweighs the rows of all exact tallies.
+#: A variance is stored in steps of 1 / FRACTION. Each step counts as -UNIT rows, which outweighs the rows of all
+#: exact tallies.
 FRACTION: Final = 16
 UNIT: Final = MAX_EXAMPLES
 
@@ -77,4 +81,5 @@ def noisy_accuracy_of(spec: TaskSpec, total: Tally) -> NoisyAccuracy | None:
         return None
     share = min(max(share, 0.0), 1.0)
     variance = -(int(total[ROWS]) // UNIT) / FRACTION
+    # The accuracy is right / (right + wrong). Its deviation is the first-order effect of the noise on both counts.
     return NoisyAccuracy({name: share}, math.sqrt(variance * (share**2 + (1 - share) ** 2)) / examples)

@@ -54,16 +54,14 @@ def r2_score(truth: Float64, predicted: Float64) -> float:
 
     For a constant number it is 1 if predicted exactly, otherwise 0.
     """
-    left = ((truth - predicted) ** 2).sum(0)
-    whole = ((truth - truth.mean(0)) ** 2).sum(0)
-    varies = whole > 0
-    return _mean(np.where(varies, 1 - left / np.where(varies, whole, 1), left == 0))
+    residual = ((truth - predicted) ** 2).sum(0)
+    total = ((truth - truth.mean(0)) ** 2).sum(0)
+    varies = total > 0
+    return _mean(np.where(varies, 1 - residual / np.where(varies, total, 1), residual == 0))
 
 
 def pearson_correlation(truth: Float64, predicted: Float64) -> float:
-    """Return the correlation of truth and prediction over the examples, averaged over the numbers;
-    0 if either is constant.
-    """
+    """Return the correlation of truth and prediction, averaged over the numbers; 0 if either is constant."""
     return _mean(_ratio(_covariance(truth, predicted), np.sqrt(truth.var(0) * predicted.var(0))))
 
 

@@ -1,4 +1,8 @@
-"""Convert a model's answers to the classes of examples that were labelled for another version."""
+"""Convert a model's answers to the classes of examples that were labelled for another version.
+
+Two versions are compared on the same examples, although one may lack a class, or have its classes in another order. A
+class that the model lacks gets the logit `NEVER_LOGIT`, so it is never predicted.
+"""
 
 from collections.abc import Sequence
 
@@ -12,7 +16,7 @@ from edgetrain.models.runtime.metrics.task_metrics import complete_logits, is_si
 
 
 def move_answers(kind: Kind, answers: Array, places: Sequence[int], width: int) -> Array:
-    """Return answers for `width` classes, of which the model's own are at `places`. It never gives the others."""
+    """Return the model's logits rearranged for `width` classes, of which the model's own are at `places`."""
     if is_single_logit(kind, len(places), answers.shape[-1]):
         answers = complete_logits(answers)
     if kind == "classification":
@@ -23,9 +27,9 @@ def move_answers(kind: Kind, answers: Array, places: Sequence[int], width: int) 
 
 
 def reduce_to_two(answers: Array, labels: Array, thresholds: Sequence[float] | None) -> Array:
-    """Return answers for the first two classes, in which any further class is the wrong one of these.
+    """Return logits for only the first two classes. An answer of any further class becomes the wrong one of these.
 
-    Precision, recall and AUC count only the second of two classes, so a third would change their meaning.
+    Precision, recall and AUC count only the second of two classes, so a third class would change their meaning.
     """
     wrong = np.where(labels[..., None] == np.arange(2), NEVER_LOGIT, 0).astype(answers.dtype)
     return np.where(decide_classes(answers, thresholds, are_logits=True)[..., None] > 1, wrong, answers[..., :2])

@@ -1,12 +1,19 @@
-"""Tallies: whole numbers that add exactly over sites or devices,
-and from whose sum the metrics of all their test examples follow.
+"""Tallies: vectors of whole numbers from which a model's test metrics follow, and which clients can add up.
 
-A tally has the number of examples and of rows, then the parts that the task's metrics need
-(`edgetrain.models.runtime.metrics.tally_parts`). With `constant_box`,
-a detector's tally also has the counts for its baseline. Devices send these; sites keep the layout of earlier releases.
-A `detailed` tally also has the counts of each class, or the sums of each number, whichever metrics the task names.
-It is never sent. A forecast's tally always has the sums for its constant and its naive answers,
-and that of a model with several heads those for the constant answer of each.
+Most metrics cannot be averaged over sites or devices: the mean of their F1 scores is not the F1 score of all their
+examples. So each client counts what the metrics need, the counts are added exactly, and the metrics are computed from
+the sum.
+
+A tally begins with the number of examples and of rows. The *parts* that the task's metrics need follow
+(`tally_parts.py`). Every client derives the same layout from the task's spec, and these options add to it:
+
+- `constant_box`: a detector's tally also has the counts for its baseline. Devices send these; sites keep the layout of
+  earlier releases.
+- `detailed`: it also has the counts of each class, or the sums of each number, whichever metrics the task names. Such a
+  tally is never sent.
+
+A forecast's tally always has the sums for its constant and its naive answers. That of a model with several heads has
+those for the constant answer of each.
 """
 
 import math
@@ -59,9 +66,10 @@ from edgetrain.models.runtime.own_data import Inputs, as_array
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
 
 Tally = npt.NDArray[np.int64]
-#: Positions of the examples, and of the rows: the examples, or their steps that are not padding.
+#: The positions of the number of examples, of the number of rows, and of the first part.
+#: Rows are the examples, or their steps that are not padding.
 EXAMPLES, ROWS, HEAD = range(3)
-#: Bins of a histogram of scores. A metric whose histograms would get fewer than the fewest is left out.
+#: Bins of a histogram of scores. A metric whose histograms would get fewer than MIN_BINS is left out.
 MAX_BINS: Final = 1024
 MIN_BINS: Final = 64
 #: More than all clients of a sum can have.
@@ -89,7 +97,9 @@ class _Layout:
         """Yield each part with its place in a tally."""
         begin = HEAD
         for part in self.parts.values():
-            yield part, slice(begin, begin := begin + part.size(self.bins))
+            end = begin + part.size(self.bins)
+            yield part, slice(begin, end)
+            begin = end
 
 
 def tally_size(spec: TaskSpec, *, constant_box: bool = False) -> int:
@@ -106,7 +116,17 @@ def tally_of(
     constant_box: bool = False,
     detailed: bool = False,
 ) -> Tally:
-    """Return a model's tally on test examples; zeros if there are none, or only padding. 2,047 tallies can be added.
+    """Return a model's tally on test examples; zeros if there are none, or only padding.
+
+    Up to 2,047 tallies can be added without an overflow.
+
+    Args:
+        program: the task's program.
+        weights: the model's weights.
+        x: the test examples.
+        y: their labels, by name.
+        constant_box: whether a detector's tally has the counts for its baseline.
+        detailed: whether it has the counts of each class, or the sums of each number.
 
     Raises:
         DataInvalid: examples or weights do not match `program.spec`.
@@ -118,19 +138,21 @@ def tally_of(
     if not examples:
         return tally
     if isinstance(program, SelfTrainingProgram):
-        own = evaluated(program, weights, x, y)
-        examples = int(own.get(trainers.EXAMPLES, examples))
-        with closing(predicted(program, weights, x, y, for_loss="loss" not in own)) as pieces:
+        # A user's trainer reports some metrics itself. The others are counted from its predictions, piece by piece.
+        reported = evaluated(program, weights, x, y)
+        examples = int(reported.get(trainers.EXAMPLES, examples))
+        with closing(predicted(program, weights, x, y, for_loss="loss" not in reported)) as pieces:
             for piece in pieces:
                 begin = int(tally[ROWS])
                 inputs = x[begin : begin + len(piece.labels)] if isinstance(x, np.ndarray) else None
-                _count(tally, layout, Sample(program.spec, piece, x=inputs), own)
-        tally[ROWS] = rows = int(tally[ROWS]) if program.spec.predicts else examples
+                _count(tally, layout, Sample(program.spec, piece, x=inputs), reported)
+        rows = int(tally[ROWS]) if program.spec.predicts else examples
+        tally[ROWS] = rows
         for part, place in layout.places():
-            if part.name in own and rows:
-                tally[place] = counted_mean(own[part.name], rows)
-    elif (found := tested(program, weights, x, y)) is not None:
-        _count(tally, layout, Sample(program.spec, found, program.measure, as_array(x)))
+            if part.name in reported and rows:
+                tally[place] = counted_mean(reported[part.name], rows)
+    elif (results := tested(program, weights, x, y)) is not None:
+        _count(tally, layout, Sample(program.spec, results, program.measure, as_array(x)))
     tally[EXAMPLES] = examples if tally[ROWS] else 0
     return tally
 
@@ -162,8 +184,7 @@ def _count(tally: Tally, layout: _Layout, sample: Sample, given: Collection[str]
 def metrics_of(
     spec: TaskSpec, tally: Tally, *, only_defined: bool = False, constant_box: bool = False, detailed: bool = False
 ) -> dict[str, float]:
-    """Return the metrics of a tally or a sum of tallies, as `evaluate` does for all their examples together;
-    none without examples.
+    """Return the metrics that `evaluate` would give for all examples of a tally or a sum; none without examples.
 
     AUC and average precision come from histograms, and so are approximate. Metrics that do not fit into a tally,
     or are not numbers, are left out. For `only_defined` see `edgetrain.models.runtime.metrics.task_metrics.measured`.
@@ -203,9 +224,7 @@ def metrics_on(
 def counted_metrics(
     program: Program, weights: Mapping[str, npt.NDArray[np.float32]], x: Inputs, y: Mapping[str, Array]
 ) -> tuple[dict[str, float], int]:
-    """Return a model's defined metrics as `metrics_on` does, and the number of test examples,
-    which a trainer may count itself.
-    """
+    """Return a model's defined metrics, and the number of test examples, which a trainer may count itself."""
     if not program.spec.counts_own_data:
         return metrics_on(program, weights, x, y, only_defined=True), len(x)
     tally = tally_of(program, weights, x, y)
@@ -232,8 +251,7 @@ def contradiction_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False
 
 
 def thresholds_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False) -> Thresholds | None:
-    """Return a detector's thresholds from a tally or a sum of tallies: within a histogram's bin,
-    those of all their images together.
+    """Return a detector's thresholds from a tally or a sum of tallies, to the precision of a histogram's bin.
 
     None: it is not a detector, its histograms do not fit into a tally, or no detection was right.
 
@@ -275,9 +293,11 @@ def assess_tally(spec: TaskSpec, tally: Tally, *, detailed: bool = False) -> Ass
     known = assess_metrics(spec, metrics_of(spec, tally, detailed=detailed), examples_of(tally))
     by_head = {}
     for head in filter(lambda one: one.has_loss, spec.heads):
-        alone = describe_as_task(spec, head)
-        own = assess_metrics(alone, {}, examples_of(tally))
-        by_head[head.name] = _assess_sums(own, alone, select_head_sums(head, sums), rows * math.prod(head.steps))
+        head_spec = describe_as_task(spec, head)
+        of_head = assess_metrics(head_spec, {}, examples_of(tally))
+        by_head[head.name] = _assess_sums(
+            of_head, head_spec, select_head_sums(head, sums), rows * math.prod(head.steps)
+        )
     return with_head_results(_assess_sums(known, spec, sums, rows), by_head)
 
 
@@ -294,8 +314,9 @@ def _assess_sums(known: Assessment, spec: TaskSpec, sums: Mapping[str, Tally], r
 
 
 def _assess_histograms(found: Assessment, spec: TaskSpec, sums: Mapping[str, Tally], rows: int) -> Assessment:
-    """Add what a classifier's histograms of scores show, if its metrics need some:
-    a shifted class, and the trade of two classes.
+    """Add what a classifier's histograms of scores show, if the tally has any.
+
+    They can show a class whose probabilities are shifted, and for two classes what other thresholds would find.
     """
     is_binary = len(spec.labels) == 2
     ranks = sums.get("ranks", sums.get("pooled ranks") if is_binary else None)
@@ -380,7 +401,11 @@ def _sums(spec: TaskSpec, layout: _Layout, tally: Tally) -> dict[str, Tally]:
 
 
 def _layout_of(spec: TaskSpec, constant_box: bool, detailed: bool = False) -> _Layout:
-    """Take the metrics in their order, as far as they fit, and share the remaining room among their histograms."""
+    """Lay out a task's tally within `limits.TALLY_NUMBERS`.
+
+    The metrics are taken in their order, as far as they fit with `MIN_BINS` bins. The remaining room is then shared
+    among their histograms.
+    """
     parts = dict[str, Part]()
     metrics = dict[str, tuple[Part, Formula]]()
     for metric in ("loss", *(("ap50", "ap") if spec.kind == "detection" else spec.metrics)):

@@ -1,4 +1,16 @@
-"""The parts of a tally: what a site counts for a metric, and how the metric follows from the sum over sites."""
+"""The parts of a tally: what a site counts for a metric, and how the metric follows from the sum over sites.
+
+A tally is a vector of whole numbers that clients can add up (`tallies.py`). `recipe_of` returns two things for a
+metric: the `Part` that each client counts, and the `Formula` that turns the part's sum into the metric. There are four
+kinds of part:
+
+- a sum over the examples, for metrics that are means, such as the loss;
+- counts of right answers, examples and answers for each label, for precision, recall and the like;
+- sums of values and their products (*moments*), for R² and correlations;
+- histograms of scores, for AUC and average precision, which are therefore approximate.
+
+A sum of real numbers is stored in fixed point, as `WIDTH` digits, so that adding it is exact.
+"""
 
 import math
 from collections.abc import Callable, Sequence
@@ -109,8 +121,10 @@ class Sample:
 
 @dataclass(frozen=True)
 class Part:
-    """`fixed` numbers and some `histograms` in a tally. `count` returns them for a number of bins.
-    Metrics share parts of one `name`.
+    """A section of a tally: `fixed` numbers, followed by some `histograms`.
+
+    `count` returns its numbers for a sample and a number of bins. Metrics that need the same counts share the part with
+    that `name`.
     """
 
     name: str
@@ -153,10 +167,10 @@ def recipe_of(spec: TaskSpec, metric: str) -> tuple[Part, Formula]:
     moments = Part("moments", _count_moments, 5 * WIDTH * width, digits_from=0)
     ranks = Part("pooled ranks", lambda sample, bins: _count_ranks(sample.classes.pooled, bins), histograms=2)
     recipes: dict[str, tuple[Part, Formula]] = {
-        **{one: (by_label, partial(_share, of_truth, slice(first, None), 0)) for one, of_truth in SHARES.items()},
-        **{f"micro_{one}": (pooled, partial(_share, of_truth, slice(None), 1)) for one, of_truth in SHARES.items()},
+        **{key: (by_label, partial(_share, of_truth, slice(first, None), 0)) for key, of_truth in SHARES.items()},
+        **{f"micro_{key}": (pooled, partial(_share, of_truth, slice(None), 1)) for key, of_truth in SHARES.items()},
         **{cell: (pooled, partial(_cell, factors)) for cell, factors in CELLS.items()},
-        **{one: (moments, partial(_of_moments, one)) for one in OF_VARIANCE},
+        **{key: (moments, partial(_of_moments, key)) for key in OF_VARIANCE},
         "balanced_accuracy": (by_label, lambda sums, *_: mean_recall(sums.reshape(3, -1))),
         "mean_io_u": (by_label, lambda sums, *_: overlap_of(sums.reshape(3, -1))),
         "dice": (by_label, partial(_share, SHARES["f1_score"], foreground, 0)),
@@ -169,9 +183,9 @@ def recipe_of(spec: TaskSpec, metric: str) -> tuple[Part, Formula]:
         "pr_auc": (ranks, _pr_auc),
         "root_mean_squared_error": (_mean_part("mean_squared_error"), lambda *sums: float(np.sqrt(_mean(*sums)))),
     }
-    for one, overlaps in (("ap50", 1), ("ap", OVERLAPS)):
-        part = Part(one, partial(_count_detections, overlaps), width, 2 * overlaps * width)
-        recipes[one] = part, partial(_average_precision, overlaps, width)
+    for key, overlaps in (("ap50", 1), ("ap", OVERLAPS)):
+        part = Part(key, partial(_count_detections, overlaps), width, 2 * overlaps * width)
+        recipes[key] = part, partial(_average_precision, overlaps, width)
     return recipes.get(name) or (_mean_part(name), _mean)
 
 
@@ -214,6 +228,7 @@ def _count_pooled(sample: Sample, _: int) -> Counts:
 
 
 def _share(of_truth: float, counted: slice, begin: int, sums: Counts, _: int, only_defined: bool) -> float:
+    """Return `share_of` for the `counted` labels, whose counts begin at position `begin` of the sums."""
     return share_of(sums[begin:].reshape(3, -1)[:, counted], of_truth=of_truth, only_defined=only_defined)
 
 
@@ -229,7 +244,7 @@ def _cell(factors: tuple[int, ...], sums: Counts, *_: int) -> float:
 
 
 def _count_moments(sample: Sample, _: int) -> Counts:
-    """Return for each number the sums of t, t², of the errors e, e², and of t e."""
+    """Return for each number the sums of t, t², e, e² and t e, where t is the truth and e the prediction minus t."""
     truth, predicted = numbers_of(
         sample.labels, sample.answers, None if sample.spec.kind == "regression" else sample.classes
     )
@@ -249,8 +264,8 @@ def _count_moments(sample: Sample, _: int) -> Counts:
 def errors_in(sums: Counts, rows: int) -> list[NumberErrors]:
     """Return the errors of each predicted number, from the sums of the part `moments`."""
     errors = []
-    for own in sums.reshape(-1, 5 * WIDTH):
-        t, tt, e, ee, _ = (total / rows for total in decode_digits(own))
+    for digits in sums.reshape(-1, 5 * WIDTH):
+        t, tt, e, ee, _ = (total / rows for total in decode_digits(digits))
         variance = tt - t * t if tt - t * t > NO_VARIANCE else 0
         errors.append(
             NumberErrors(
@@ -263,19 +278,26 @@ def errors_in(sums: Counts, rows: int) -> list[NumberErrors]:
 def _of_moments(metric: str, sums: Counts, rows: int, only_defined: bool) -> float:
     """Return R² or a correlation (`edgetrain.models.runtime.metrics.number_metrics`), averaged over the numbers."""
     values = []
-    for own in sums.reshape(-1, 5 * WIDTH):
-        t, tt, e, ee, te = (total / rows for total in decode_digits(own))
-        true = tt - t * t if tt - t * t > NO_VARIANCE else Fraction(0)
-        both = true + te - t * e
-        predicted = max(2 * both - true + ee - e * e, Fraction(0))
-        if only_defined and not true:
+    for digits in sums.reshape(-1, 5 * WIDTH):
+        t, tt, e, ee, te = (total / rows for total in decode_digits(digits))
+        true_variance = tt - t * t if tt - t * t > NO_VARIANCE else Fraction(0)
+        # The prediction is t + e, so its covariance with t, and its variance, follow from the moments of t and e.
+        covariance = true_variance + te - t * e
+        predicted_variance = max(2 * covariance - true_variance + ee - e * e, Fraction(0))
+        if only_defined and not true_variance:
             return math.nan
         if metric == "r2_score":
-            values.append(float(1 - ee / true) if true else float(not ee))
+            values.append(float(1 - ee / true_variance) if true_variance else float(not ee))
         elif metric == "pearson_correlation":
-            values.append(max(-1, min(1, both / math.sqrt(true * predicted))) if true and predicted else 0.0)
+            values.append(
+                max(-1, min(1, covariance / math.sqrt(true_variance * predicted_variance)))
+                if true_variance and predicted_variance
+                else 0.0
+            )
         else:
-            values.append(float(2 * both / (true + predicted + e * e)) if true else 0.0)
+            values.append(
+                float(2 * covariance / (true_variance + predicted_variance + e * e)) if true_variance else 0.0
+            )
     return float(np.mean(values))
 
 
@@ -288,9 +310,7 @@ def make_naive_part(names: Sequence[str]) -> Part:
 
 
 def _count_naive_errors(names: Sequence[str], sample: Sample, _: int) -> Counts:
-    """Return for each naive answer the rows that it has answered,
-    and the sums of its absolute and its squared errors.
-    """
+    """Return three sums for each naive answer: the rows that it answered, its absolute and its squared errors."""
     answers = {} if sample.x is None else compute_naive_answers(sample.spec, sample.x)
     sums: list[float] = []
     for name in names:
@@ -305,10 +325,10 @@ def _count_naive_errors(names: Sequence[str], sample: Sample, _: int) -> Counts:
 def read_naive_errors(names: Sequence[str], sums: Counts, rows: int) -> dict[str, dict[str, float]]:
     """Return the errors of the naive answers that cover all `rows`, from the sums of the part `naive`."""
     errors = {}
-    for name, own in zip(names, sums.reshape(len(names), -1), strict=True):
-        answered, sizes, squares = decode_digits(own)
-        if answered == rows and min(sizes, squares) >= 0:  # clients report their sums, which may be impossible
-            errors[name] = {MAE: float(sizes / rows), RMSE: math.sqrt(squares / rows)}
+    for name, digits in zip(names, sums.reshape(len(names), -1), strict=True):
+        answered, absolute, squares = decode_digits(digits)
+        if answered == rows and min(absolute, squares) >= 0:  # clients report their sums, which may be impossible
+            errors[name] = {MAE: float(absolute / rows), RMSE: math.sqrt(squares / rows)}
     return errors
 
 
@@ -359,18 +379,19 @@ def _precisions(right: Counts, wrong: Counts) -> Array:
 
 
 def _count_detections(overlaps: int, sample: Sample, bins: int) -> Counts:
-    """Return the objects of each class, then [classes, overlaps, 2, bins]:
-    the scores of right and of wrong detections.
+    """Return the number of objects of each class, followed by histograms of the detections' scores.
+
+    The histograms are [classes, overlaps, 2, bins], with one for the right detections and one for the wrong ones.
     """
     objects = np.zeros(len(sample.spec.labels), np.int64)
     counts = np.zeros((len(objects), overlaps, 2, bins), np.int64)
-    for label, found in sample.matches.items():
-        scores = np.minimum(found.scores, TOP_SCORE)
+    for label, matches in sample.matches.items():
+        scores = np.minimum(matches.scores, TOP_SCORE)
         places = _bins_of(_logit(scores), float(_logit(MIN_SCORE)), float(_logit(TOP_SCORE)), bins)
-        objects[label] = found.objects
+        objects[label] = matches.objects
         for overlap in range(overlaps):
             counts[label, overlap] = [
-                np.bincount(places[kind[overlap]], minlength=bins) for kind in (found.right, found.wrong)
+                np.bincount(places[kind[overlap]], minlength=bins) for kind in (matches.right, matches.wrong)
             ]
     return np.concatenate([objects, counts.reshape(-1)])
 
@@ -386,7 +407,10 @@ def score_counts_of(sums: Counts, classes: int, images: int) -> ScoreCounts:
 def class_counts_of(sums: Counts, classes: int, images: int) -> dict[int, ScoreCounts]:
     """Return the detections of each class by their scores, from the same sums."""
     histograms = sums[classes:].reshape(classes, -1)
-    return {label: score_counts_of(np.append(sums[label], own), 1, images) for label, own in enumerate(histograms)}
+    return {
+        label: score_counts_of(np.append(sums[label], histogram), 1, images)
+        for label, histogram in enumerate(histograms)
+    }
 
 
 def _logit(scores: Array | float) -> Array:
@@ -396,8 +420,10 @@ def _logit(scores: Array | float) -> Array:
 def _average_precision(overlaps: int, classes: int, sums: Counts, _: int, only_defined: bool) -> float:
     """Return COCO's average precision: at each recall, the best precision at this or a higher one."""
     values = []
-    for objects, own in zip(sums[:classes], sums[classes:].reshape(classes, overlaps, 2, -1), strict=True):
-        for right, wrong in own if objects else ():
+    for objects, by_overlap in zip(sums[:classes], sums[classes:].reshape(classes, overlaps, 2, -1), strict=True):
+        if not objects:
+            continue
+        for right, wrong in by_overlap:
             best = np.maximum.accumulate(_precisions(right, wrong)[::-1])[::-1]
             values.append(np.append(best, 0)[np.searchsorted(right.cumsum() / objects, RECALLS)].mean())
     return mean_of(values, 0.0, only_defined=only_defined)

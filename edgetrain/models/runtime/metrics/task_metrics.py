@@ -1,4 +1,8 @@
-"""Compute a task's metrics for a model's output."""
+"""Compute a task's metrics for a model's output.
+
+`measured` looks up each metric by its Keras name in `class_metrics.py` or `number_metrics.py`, and converts the labels
+and answers into the format that it takes.
+"""
 
 import math
 from collections.abc import Iterable, Sequence
@@ -38,11 +42,17 @@ def measured(
 ) -> dict[str, float]:
     """Return the value of each metric.
 
-    `answers` are [examples, ..., n]. `labels` are [examples, ...] with class numbers, or [examples, ...,
-    n] with one value for each label.
-    Steps count as examples. For metrics of numbers, classes are converted into probabilities.
-    With `only_defined`, a metric that would divide by 0 is left out, and so is such a class in a mean over classes.
-    Otherwise they count as 0, and an AUC as 0.5.
+    If each step of an example has an answer, the steps count as examples. For metrics of numbers, a classifier's logits
+    are converted into probabilities.
+
+    Args:
+        kind: the kind of task.
+        metrics: the metrics' names.
+        labels: class numbers [examples, ...], or one value for each label [examples, ..., n].
+        answers: logits or predicted numbers, [examples, ..., n].
+        thresholds: a classifier's decision threshold for each class.
+        only_defined: whether to leave out a metric that would divide by 0, and such a class in a mean over classes.
+            Otherwise they count as 0, and an AUC as 0.5.
     """
     answered = None
     if kind != "regression":
@@ -73,7 +83,9 @@ def accuracy_by_label(
     right = answered.chosen == answered.truth
     counted = answered.truth if answered.is_exclusive else np.ones_like(answered.truth)
     return {
-        name: float(right[of, i].mean()) for i, (name, of) in enumerate(zip(names, counted.T, strict=True)) if of.any()
+        name: float(right[rows, i].mean())
+        for i, (name, rows) in enumerate(zip(names, counted.T, strict=True))
+        if rows.any()
     }
 
 

@@ -1,4 +1,8 @@
-"""Count what a classifier would find with other thresholds for its rare classes (ADR 53)."""
+"""Count what a classifier would find with other thresholds for its rare classes (ADR 53).
+
+A lower threshold finds more examples of a class, but raises more false alarms. A `Trade` is the table of both for a few
+round thresholds near the current one, from which an operator can choose.
+"""
 
 import math
 from collections.abc import Callable, Sequence
@@ -35,8 +39,8 @@ def count_trades(spec: TaskSpec, truth: Array, logits: Array) -> tuple[Trade, ..
         if threshold != current[label]:
             thresholds = replace_thresholds(spec.labels, current, {spec.labels[label]: threshold})
         truths = truth[decide_classes(logits, thresholds, are_logits=True) == label]
-        found = int(np.count_nonzero(truths == label))
-        return found, len(truths) - found
+        finds = int(np.count_nonzero(truths == label))
+        return finds, len(truths) - finds
 
     trades = (
         _tabulate(spec.labels[label], int(sizes[label]), len(truth), current[label], partial(count_at, label))
@@ -61,14 +65,14 @@ def estimate_trades(spec: TaskSpec, counts: Array, histograms: Array, logits: Ar
     if not is_consistent or not rare:
         return ()
     (label,) = rare
-    own, others = histograms if label else histograms[::-1]
-    own_logits = logits if label else -logits
+    class_histogram, others_histogram = histograms if label else histograms[::-1]
+    class_logits = logits if label else -logits
 
     def count_at(threshold: float) -> tuple[int, int]:
         if threshold == current[label]:
             return right[label], answers[label] - right[label]
-        is_given = own_logits >= math.log(threshold / (1 - threshold))
-        return int(own[is_given].sum()), int(others[is_given].sum())
+        is_given = class_logits >= math.log(threshold / (1 - threshold))
+        return int(class_histogram[is_given].sum()), int(others_histogram[is_given].sum())
 
     trade = _tabulate(spec.labels[label], sizes[label], sum(sizes), current[label], count_at)
     return () if trade is None else (trade.model_copy(update={"is_estimate": True}),)
@@ -88,16 +92,18 @@ def _list_rare_classes(thresholds: Sequence[float], sizes: Sequence[int]) -> lis
 
 
 def _tabulate(label: str, examples: int, total: int, current: float, count_at: CountAt) -> Trade | None:
-    """Return a class's table for the round thresholds that are nearest to the `current` one;
-    None if it would have no other row.
+    """Return a class's table for the round thresholds nearest to the `current` one; None if there is no other row.
 
-    Two rows differ by a whole group of the `total` examples,
-    so that the table does not show the probability of a single one.
+    Any two rows differ by a whole group of the `total` examples, so that the table does not reveal the probability of a
+    single example.
     """
-    nearest = sorted(ROUND_THRESHOLDS, key=lambda one: abs(math.log(one / (1 - one) * (1 - current) / current)))
-    others = [one for one in nearest if one != current][: 2 * MAX_ROWS]
-    counts = {one: count_at(one) for one in (current, *others)}
-    below = [total - sum(counts[one]) for one in others]
+    # Distance is measured between the logits of the thresholds.
+    nearest = sorted(
+        ROUND_THRESHOLDS, key=lambda candidate: abs(math.log(candidate / (1 - candidate) * (1 - current) / current))
+    )
+    others = [candidate for candidate in nearest if candidate != current][: 2 * MAX_ROWS]
+    counts = {candidate: count_at(candidate) for candidate in (current, *others)}
+    below = [total - sum(counts[candidate]) for candidate in others]
     kept = select_cuts(below, total, limits.MIN_GROUP, [total - sum(counts[current])])[: MAX_ROWS - 1]
     if not kept:
         return None

@@ -1,6 +1,9 @@
 """Draw NumPy's uniform numbers in C, which is several times faster.
 
 The numbers, and the generator afterwards, are the same.
+
+Layers such as Dropout need many random numbers in each step. They must equal those that the LiteRT engine gets from
+NumPy, so C runs the same generator, PCG64, from a copy of its state, and NumPy's generator is then advanced.
 """
 
 import ctypes
@@ -25,7 +28,9 @@ def fill_uniform(library: Library, draws: np.random.Generator, out: npt.NDArray[
     first = state["has_uint32"]  # each step gives two numbers, and NumPy may have kept one
     pairs = (len(out) - first) // 2
     draws.random(dtype=np.float32, out=out[:first])
-    (high, low), (more_high, more_low) = (divmod(state["state"][name], 2**64) for name in ("state", "inc"))
-    library.draws_fill((ctypes.c_uint64 * 4)(low, high, more_low, more_high), out[first:].ctypes.data, pairs, threads)
+    state_high, state_low = divmod(state["state"]["state"], 2**64)
+    increment_high, increment_low = divmod(state["state"]["inc"], 2**64)
+    words = (ctypes.c_uint64 * 4)(state_low, state_high, increment_low, increment_high)
+    library.draws_fill(words, out[first:].ctypes.data, pairs, threads)
     bits.advance(pairs)
     draws.random(dtype=np.float32, out=out[first + 2 * pairs :])

@@ -1,4 +1,9 @@
-"""Run a program's steps with the engine in C."""
+"""Run a program's steps with the engine in C (ADR 23).
+
+The spec's *plan* lists the model's operators. `layout.py` checks it and computes all shapes, and `structures.py` turns
+it into C's structs. NumPy then allocates one block of memory, in which C lays out the network. The weights, gradients,
+inputs and answers are NumPy views into that block, so Python fills them in place and calls C once for each batch.
+"""
 
 import ctypes
 import weakref
@@ -32,7 +37,8 @@ NO_RULE: Final = Rule()
 
 
 class NativeEngine:
-    """See `edgetrain.models.runtime.engines.Engine`.
+    """The `Engine` (see `edgetrain.models.runtime.engines`) that computes in C.
+
     NumPy owns all memory, so views stay valid after the engine is deleted.
     """
 
@@ -60,32 +66,32 @@ class NativeEngine:
         self._batch = spec.program_batch
         self._label = spec.y[0].name
         self._room = room = _room(steps, spec)
-        self._about = about = structures.described(steps, spec, room, threads)
-        size = library.network_bytes(ctypes.byref(about))
+        self._about = description = structures.described(steps, spec, room, threads)
+        size = library.network_bytes(ctypes.byref(description))
         if size <= 0:
             raise MemoryError(f"no memory for a network of {len(steps)} steps")
         self._memory = aligned_zeros((size,), np.uint8)
         self._at = ctypes.c_void_p(self._memory.ctypes.data)
         addresses = (ctypes.c_void_p * (4 + len(steps)))()
-        library.network_make(self._at, ctypes.byref(about), addresses)
+        library.network_make(self._at, ctypes.byref(description), addresses)
         labels, factors, noise, x, *results = (address or 0 for address in addresses)
         self._x = self._view(x, room, *spec.seen.shape)
         self._y = self._view(labels, self._batch, spec.y[0].size)
-        self._factors = self._view(factors, self._batch, about.factor_size)
+        self._factors = self._view(factors, self._batch, description.factor_size)
         self._noise = self._view(noise, spec.noise)
         self._answer = self._view(results[-1], room, *(answer or (last.size,)))
         for laid, result in zip(steps, results, strict=True):
             if laid.step.operator == "constant":
                 self._view(result, room, laid.shapes.result.size)[...] = laid.step.values
-        self._weights_in_c = about.weights[: len(spec.weights)]
+        self._weights_in_c = description.weights[: len(spec.weights)]
         pairs = list(zip(self._weights_in_c, spec.weights, strict=True))
-        self._weights = [self._view(own.values, *tensor.shape) for own, tensor in pairs]
-        self._gradients = [self._view(own.gradient, *tensor.shape) for own, tensor in pairs]
+        self._weights = [self._view(weight_in_c.values, *tensor.shape) for weight_in_c, tensor in pairs]
+        self._gradients = [self._view(weight_in_c.gradient, *tensor.shape) for weight_in_c, tensor in pairs]
         self._gradient_scale = spec.plan[-1].gradient_scale
         self._has_statistics = bool(spec.statistics)
         self._has_ids = any(laid.step.operator == "embedding" for laid in steps)
         self._rule = NO_RULE
-        self._rule_in_c = about.rule.contents
+        self._rule_in_c = description.rule.contents
         #: The arrays of the latest rules, with their addresses. Clients that train in turn share an optimiser's.
         self._located: dict[tuple[int, str], tuple[weakref.ref[Float32], int]] = {}
         self._copies = list[Array]()
@@ -96,12 +102,12 @@ class NativeEngine:
 
     def set_weights(self, weights: Sequence[Float32]) -> None:
         """See `Engine`."""
-        for own, new in zip(self._weights, weights, strict=True):
-            self._copy(own, new)
+        for weight, new in zip(self._weights, weights, strict=True):
+            self._copy(weight, new)
 
     def copied_weights(self) -> list[Float32]:
         """See `Engine`."""
-        return [self._copy(np.empty_like(own), own) for own in self._weights]
+        return [self._copy(np.empty_like(weight), weight) for weight in self._weights]
 
     def gradient(self, place: int) -> Float32:
         """See `Engine`."""
@@ -130,8 +136,10 @@ class NativeEngine:
             self._follow(NO_RULE, dict.fromkeys(arrays))
 
     def step(self, batch: Batch, learning_rate: float, draws: np.random.Generator) -> float:
-        """See `Engine`. Unless it must be clipped or has several parts, the gradient is applied block by block,
-        and never stored.
+        """See `Engine`.
+
+        Unless the gradient must be clipped, or the batch has several parts, C applies the gradient block by block while
+        it computes it, and never stores it.
         """
         rule = self._rule
         if batch.size <= self._batch and rule.is_plain:
@@ -185,9 +193,7 @@ class NativeEngine:
             self._library.network_make_copy(self._at, thread, self._copies[-1].ctypes.data)
 
     def _locate(self, key: tuple[int, str], array: Float32) -> int:
-        """Return the address of one of `Rule.arrays`,
-        or raise `DataInvalid` if it has another format than its weight.
-        """
+        """Return the address of one of `Rule.arrays`. Raise `DataInvalid` if its format is not that of its weight."""
         known = self._located.get(key)
         if known is not None and known[0]() is array:
             return known[1]
@@ -201,19 +207,20 @@ class NativeEngine:
         return address
 
     def _follow(self, rule: Rule, addresses: Mapping[tuple[int, str], int | None]) -> None:
+        """Write a rule's settings, and the addresses of its arrays, into the structs that C reads."""
         for (place, name), address in addresses.items():
             setattr(self._weights_in_c[place], name, address)
         self._rule = rule
-        own = self._rule_in_c
+        rule_in_c = self._rule_in_c
         settings = {} if rule.optimizer is None else rule.optimizer.settings
-        own.optimizer = structures.OPTIMIZERS.index(None if rule.optimizer is None else rule.optimizer.name)
-        own.pull = rule.proximal_mu
-        own.longest = rule.clip_norm or 0
-        own.momentum = settings.get("momentum", 0)
-        own.nesterov = bool(settings.get("nesterov"))
-        own.first_share = 1 - settings.get("beta_1", 0)
-        own.second_share = 1 - settings.get("beta_2", 0)
-        own.epsilon = settings.get("optimizer_epsilon", 0)
+        rule_in_c.optimizer = structures.OPTIMIZERS.index(None if rule.optimizer is None else rule.optimizer.name)
+        rule_in_c.pull = rule.proximal_mu
+        rule_in_c.longest = rule.clip_norm or 0
+        rule_in_c.momentum = settings.get("momentum", 0)
+        rule_in_c.nesterov = bool(settings.get("nesterov"))
+        rule_in_c.first_share = 1 - settings.get("beta_1", 0)
+        rule_in_c.second_share = 1 - settings.get("beta_2", 0)
+        rule_in_c.epsilon = settings.get("optimizer_epsilon", 0)
 
     def _set_rate(self, learning_rate: float) -> None:
         optimizer = self._rule.optimizer
@@ -245,6 +252,11 @@ class NativeEngine:
         return to
 
     def _learn(self, count: int, mode: int, rate: float, share: float = 1.0) -> float:
+        """Run the forward and backward pass on the `count` examples that were filled in, and return their loss.
+
+        `mode` says what happens to the gradients, which are multiplied by `rate`. `share` is these examples' fraction
+        of the batch.
+        """
         loss: float = self._library.network_learn(self._at, count, mode, rate * self._gradient_scale, share)
         self._check_ids()
         return loss
@@ -254,6 +266,7 @@ class NativeEngine:
             raise DataInvalid(UNKNOWN_ID)
 
     def _view(self, address: int, *shape: int) -> Float32:
+        """Return the float32 array of this shape that begins at an address within the network's memory."""
         begin = address - self._memory.ctypes.data
         return self._memory[begin : begin + 4 * prod(shape)].view(np.float32).reshape(shape)
 

@@ -1,6 +1,7 @@
 """Check a plan against its task, and compute the shapes of all that its steps read and write.
 
-The C code trusts the result.
+A *plan* is the list of a model's operators in `task.json`, which the engine in C executes. It arrives in a file, and
+the C code checks nothing itself. So every shape and index is checked here, before C sees it.
 """
 
 from collections.abc import Sequence
@@ -47,7 +48,9 @@ def laid_out(spec: TaskSpec) -> list[LaidStep]:
     """
     _check_sizes(spec)
     results = [image_of(spec.seen.shape)]
-    numbers = [0]
+    # For each result of the plan, the number of the computed step that holds it. 0 is the input, and a step that only
+    # reshapes shares its source's number.
+    numbers_in_c = [0]
     steps = list[LaidStep]()
     noise = 0
     for place, step in enumerate(spec.plan, 1):
@@ -57,14 +60,14 @@ def laid_out(spec: TaskSpec) -> list[LaidStep]:
             raise ProgramInvalid(f"step {place} of the plan in task.json ({step.operator}): {error}") from None
         results.append(shapes.result)
         if step.operator not in VIEWS:
-            sources = tuple(numbers[i] for i in step.sources)
+            sources = tuple(numbers_in_c[i] for i in step.sources)
             images = tuple(results[i] for i in step.sources)
             steps.append(LaidStep(step, sources, images, shapes, noise))
             noise += shapes.noise * spec.program_batch
-        numbers.append(numbers[step.sources[0]] if step.operator in VIEWS else len(steps))
+        numbers_in_c.append(numbers_in_c[step.sources[0]] if step.operator in VIEWS else len(steps))
     _check_weights(spec)
     unused = set(range(1, len(steps))) - {source for laid in steps for source in laid.sources}
-    if not steps or numbers[-1] != len(steps) or unused:
+    if not steps or numbers_in_c[-1] != len(steps) or unused:
         raise ProgramInvalid("the plan in task.json has no last step, or a step whose result is not used")
     if noise != spec.noise:
         raise ProgramInvalid(f"the plan in task.json needs {noise} random numbers: task.json has {spec.noise}")
@@ -84,6 +87,7 @@ def _check_sizes(spec: TaskSpec) -> None:
 
 
 def _shapes(step: PlanStep, results: Sequence[Image], spec: TaskSpec) -> Shapes:
+    """Check one step against its operator's `Kind`, and return its shapes. `results` are those of earlier steps."""
     kind = KINDS[step.operator]
     if max(step.sources, default=0) >= len(results):
         raise Misfit("it needs the result of a later step")
@@ -99,7 +103,9 @@ def _shapes(step: PlanStep, results: Sequence[Image], spec: TaskSpec) -> Shapes:
     if others := step.model_dump().keys() - {*OF_EVERY_STEP, *kind.settings}:
         raise Misfit(f"it has {min(others)}: expected none")
     is_relu = step.relu or step.operator == "relu"
-    if step.activation if is_relu else step.leak or step.cap:
+    # `leak` and `cap` are settings of a ReLU, and `activation` names another function.
+    has_conflict = step.activation if is_relu else (step.leak or step.cap)
+    if has_conflict:
         raise Misfit("it has settings of two activations")
     sources = [results[source] for source in step.sources]
     shapes = kind.shapes(step, sources, [spec.weights[weight].shape for weight in step.weights])

@@ -1,4 +1,8 @@
-"""Find and load the engine built for this machine, and declare its functions for ctypes."""
+"""Find and load the engine built for this machine, and declare its functions for ctypes.
+
+The engine is a shared library in C that runs training steps (ADR 23). It is optional: without it, programs run in
+LiteRT. On x86-64, one file has builds for several processor levels, whose functions differ by a suffix such as `_v3`.
+"""
 
 import ctypes
 import platform
@@ -53,6 +57,7 @@ class Library:
         single = ctypes.c_float
         whole = ctypes.c_int64
         small = ctypes.c_int
+        # This number follows from the sizes of the structs, so it shows whether C and Python agree on them.
         if function("network_format", whole)() != FORMAT:
             raise LibraryOutdated(f"{path} has another format")
         self.network_bytes = function("network_bytes", whole, description)

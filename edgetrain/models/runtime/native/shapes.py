@@ -1,4 +1,9 @@
-"""The shape of each operator's result, and what the operator needs of its sources, its weights and its settings."""
+"""The shape of each operator's result, and what the operator needs of its sources, its weights and its settings.
+
+The engine in C trusts these shapes, so `layout.py` checks every step of a plan with its operator's entry in `KINDS`.
+Each rule takes the step, the shapes of its sources, and the shapes of its weights. It returns `Shapes`, or raises
+`Misfit`. In C, every result is an `Image`, with a height, a width and channels.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -38,7 +43,10 @@ class Image(NamedTuple):
 
 
 class Window(NamedTuple):
-    """The struct `Window` of `network.h`."""
+    """The struct `Window` of `network.h`: how a kernel or a pool moves over an image.
+
+    `down` and `right` are the strides, `top` and `left` the zeros of padding, and `apart_...` the dilation.
+    """
 
     height: int = 1
     width: int = 1
@@ -83,12 +91,13 @@ def image_of(shape: Dimensions) -> Image:
 
 
 def _expect(found: Sequence[Dimensions], *wanted: Sequence[float]) -> None:
+    """Raise `Misfit` unless the weights have the `wanted` shapes. The last ones, such as a bias, may be absent."""
     if list(found) != list(wanted[: len(found)]):
         raise Misfit(f"its weights are {[*map(list, found)]}: expected {[*map(list, wanted[: len(found)])]}")
 
 
 def _moved(source: Image, window: Window, padding: str) -> tuple[Image, Window]:
-    """Return a window's positions in an image, and the window with its zeros before the first, as in Keras."""
+    """Return the size of the result when a window moves over `source`, and the window with Keras's padding."""
     places = list[int]()
     zeros = list[int]()
     for extent, size, stride, apart in zip(source[:2], window[:2], window[2:4], window[6:], strict=True):
@@ -104,10 +113,14 @@ def _convolution(step: PlanStep, sources: Sequence[Image], weights: Sequence[Dim
     if len(kernel) not in (RANK_OF_IMAGE, RANK_OF_KERNEL):
         raise Misfit(f"its kernel is {list(kernel)}")
     height, width, _, last = (1, *kernel)[-RANK_OF_KERNEL:]
-    filters = last if step.operator == "convolution" else source.channels
-    channels = (
-        source.channels if step.operator == "convolution" else source.channels / last
-    )  # the source repeats each `last` times
+    channels: float
+    if step.operator == "convolution":
+        filters = last
+        channels = source.channels
+    else:
+        # A depthwise kernel's last axis is its depth multiplier. The source has each channel that many times already.
+        filters = source.channels
+        channels = source.channels / last
     _expect(weights, (*kernel[:-2], channels, last), (filters,))
     places, window = _moved(source, Window(height, width, *step.strides, 0, 0, *step.dilation), step.padding)
     if step.activation and step.size != (1, 1):
@@ -157,7 +170,9 @@ def _upsampling(step: PlanStep, sources: Sequence[Image], _: Sequence[Dimensions
 def _combining(_: PlanStep, sources: Sequence[Image], __: Sequence[Dimensions]) -> Shapes:
     """Lay out a sum or a product. Of two sources, the second may have axes of length 1."""
     first, *others = sources
-    is_repeated = len(others) == 1 and all(own in (1, whole) for own, whole in zip(others[0], first, strict=True))
+    is_repeated = len(others) == 1 and all(
+        side in (1, first_side) for side, first_side in zip(others[0], first, strict=True)
+    )
     if not is_repeated and len(set(sources)) > 1:
         raise Misfit("its sources have different shapes")
     return Shapes(first)
@@ -174,7 +189,12 @@ def _given(step: PlanStep, sources: Sequence[Image], weights: Sequence[Dimension
     if step.shape is None and step.operator != "flatten":
         raise Misfit("it has no shape")
     result = Image(*(step.shape or (1, 1, sources[0].size)))
-    size = prod(sources[0] if sources else weights[0] if weights else (len(step.values),))
+    if sources:
+        size = sources[0].size
+    elif weights:
+        size = prod(weights[0])
+    else:
+        size = len(step.values)
     if size != result.size and len(step.values) != 1:
         raise Misfit(f"it has {size} numbers for {result}")
     return Shapes(result)
@@ -227,9 +247,9 @@ def _recurrent(step: PlanStep, sources: Sequence[Image], weights: Sequence[Dimen
     _expect(weights, (series.channels, gates * units), (units, gates * units), bias)
     if series.height > 1 or mask.size != series.width:
         raise Misfit(f"its input is {series}, and its mask {mask}: expected a series, and a number for each step")
-    for own, count in zip(factors, (series.channels, units), strict=True):
-        if own not in (Image(1, 1, count), Image(1, gates, count)):
-            raise Misfit(f"its factors are {own}: expected {count} for all gates, or for each of {gates}")
+    for factor_shape, count in zip(factors, (series.channels, units), strict=True):
+        if factor_shape not in (Image(1, 1, count), Image(1, gates, count)):
+            raise Misfit(f"its factors are {factor_shape}: expected {count} for all gates, or for each of {gates}")
     row = max(KEPT_OF_UNIT * units, factors[0].size) + ROW_PADDING
     return Shapes(Image(1, series.width if cell.sequences else 1, units), largest=(series.width + 1) * row)
 

@@ -1,4 +1,8 @@
-"""The structures of `source/network.h` that Python fills."""
+"""The structures of `source/network.h` that Python fills.
+
+They describe a model to the engine in C: its steps, its weights, and the rule by which a step changes them. The fields,
+and the tuples whose positions are C's enums, must have the same order as in that header.
+"""
 
 import ctypes
 from collections.abc import Sequence
@@ -17,7 +21,8 @@ OPERATORS: Final = (
 )
 ACTIVATIONS: Final = (None, "relu", *get_args(PlannedActivation))
 OPTIMIZERS: Final = (None, "momentum", "rmsprop", "adam")
-#: What a pass does with gradients.
+#: What a pass does with gradients: add them to the weights (with a negative rate), store them, add them to the stored
+#: ones, apply them by the rule, or compute only the loss.
 DESCEND, STORE, ACCUMULATE, UPDATE, MEASURE = range(5)
 MAX_THREADS: Final = 32
 #: Work counts this many times when C decides whether to split it. Tests raise it, so that small networks are split too.
@@ -94,10 +99,15 @@ def described(steps: Sequence[LaidStep], spec: TaskSpec, batch: int, threads: in
 
 
 def _in_c(laid: LaidStep) -> Step:
+    """Return a step as C's struct. A weight that the step lacks has the index -1."""
     step = laid.step
     shapes = laid.shapes
     is_activation = step.operator in ("relu", "sigmoid")
-    activation = step.operator if is_activation else "relu" if step.relu else step.activation
+    activation: str | None = step.activation
+    if is_activation:
+        activation = step.operator
+    elif step.relu:
+        activation = "relu"
     first, other, *_ = (*laid.images, shapes.result, shapes.result)
     learned = step.weights
     statistics = (-1, -1)
@@ -111,6 +121,7 @@ def _in_c(laid: LaidStep) -> Step:
     missing_scale = [-1] if step.unscaled else []
     weight, bias, *_ = (*missing_scale, *learned, -1, -1)
     pool = (1, 1) if shapes.computed is None else step.size
+    # The arguments follow the order of `Step._fields_`.
     return Step(
         OPERATORS.index("activation" if is_activation else _operator(laid)),
         len(laid.sources),

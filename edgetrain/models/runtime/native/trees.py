@@ -1,4 +1,9 @@
-"""Walk a forest and fill its histograms in C."""
+"""Walk a forest and fill its histograms in C.
+
+Boosted trees spend their time in two loops: finding the leaf that each example reaches, and adding its terms to that
+leaf's histograms. `Kernels` defines both in NumPy. This subclass packs the same arrays for `source/trees.c`, in the
+order of its arguments.
+"""
 
 import numpy as np
 

@@ -1,5 +1,8 @@
-"""Check what a trainer's `predict` returns, and convert it into the logits and labels from which
-metrics are computed.
+"""Check what a trainer's `predict` returns, and convert it into the logits and labels that the metrics take.
+
+A trainer is a user's own training code, and frameworks answer in different forms: logits, probabilities, a single
+probability for two classes, or class numbers. The form is recognised from the shapes and values, and anything that does
+not fit raises `Misused` with a remedy.
 """
 
 from collections.abc import Iterable, Iterator
@@ -28,17 +31,21 @@ MIN_PROBABILITY: Final = float(np.finfo(np.float64).eps)
 
 
 def pieces_of(spec: TaskSpec, returned: Any, labels: Array | None, *, for_loss: bool) -> Iterator[Rows]:
-    """Yield logits, or predicted numbers, [rows, labels] with their labels.
+    """Yield logits or predicted numbers [rows, labels] with their labels, in pieces of a bounded size.
 
-    Without `labels`, they are part of what was `returned`.
+    The pieces are copies. Answers that are not finite stay so.
 
-    The pieces are copies. Answers that are not finite stay so. With `for_loss`, the loss will be computed from them.
+    Args:
+        spec: the task's spec.
+        returned: what the trainer's `predict` has returned.
+        labels: the true labels; None if the trainer reads its own data, and returns them with its answers.
+        for_loss: whether the loss will be computed from the answers, for which class numbers are not enough.
 
     Raises:
         Misused: they are not answers to these labels, or not the kind that the metrics need.
     """
     batches = _pairs(returned) if labels is None else [(_joined(returned), labels)]
-    are_chances: bool | None = None
+    are_probabilities: bool | None = None
     for answers, truth in _regrouped((_rows(spec, *batch) for batch in batches), max(1, PIECE // len(spec.labels))):
         if spec.kind == "regression":
             yield answers.astype(np.float64), truth
@@ -48,10 +55,12 @@ def pieces_of(spec: TaskSpec, returned: Any, labels: Array | None, *, for_loss: 
             yield _of_single_chances(spec, answers.astype(np.float64)), truth
         else:
             scores = answers.astype(np.float64)
-            are_chances = _add_up(scores) if are_chances is None else are_chances  # a short last piece cannot tell
-            if are_chances and not _add_up(scores):
+            if are_probabilities is None:  # the first piece decides, because a short last one may add up by chance
+                are_probabilities = _add_up(scores)
+            if are_probabilities and not _add_up(scores):
                 raise Misused("predict returns probabilities, and later other scores: expected one of the two")
-            yield np.log(np.maximum(scores, MIN_PROBABILITY)) if are_chances else scores, truth
+            logits = np.log(np.maximum(scores, MIN_PROBABILITY)) if are_probabilities else scores
+            yield logits, truth
 
 
 def _pairs(returned: Any) -> Iterator[tuple[Any, Any]]:
@@ -101,18 +110,19 @@ def _rows(spec: TaskSpec, given_answers: Any, given_labels: Any) -> Rows:
     answers = _numbers("answers", given_answers)
     labels = _numbers("labels", given_labels)
     width = len(spec.labels)
-    found = _sides(answers.shape)
-    wanted = _sides(labels.shape)
+    answer_sides = _sides(answers.shape)
+    label_sides = _sides(labels.shape)
     shapes = f"predict returns the answers {list(answers.shape)} for the labels {list(labels.shape)}"
     if spec.kind != "classification":
-        if found != wanted or (width > 1 and labels.shape[-1:] != (width,)):
+        if answer_sides != label_sides or (width > 1 and labels.shape[-1:] != (width,)):
             raise Misused(f"{shapes}: expected both in one shape, whose last axis has the file's {width} `labels`")
         answers = answers.reshape(-1, width)
         labels = labels.reshape(-1, width)
     else:
-        is_single = found == wanted and (width == 2 or answers.dtype.kind != "f")  # no, yes
-        if not is_single and found != (*wanted, width):
-            is_moved = sorted(found) == sorted((*wanted, width))
+        # One number for each label is either a class number, or the probability of the second of two classes.
+        is_single = answer_sides == label_sides and (width == 2 or answers.dtype.kind != "f")
+        if not is_single and answer_sides != (*label_sides, width):
+            is_moved = sorted(answer_sides) == sorted((*label_sides, width))
             remedy = ": in PyTorch, answers.movedim(1, -1)" if is_moved else ""
             raise Misused(
                 f"{shapes}: expected a class number as each label, and answers {[*labels.shape, width]} with a score "
@@ -156,7 +166,9 @@ def _regrouped(batches: Iterable[Rows], size: int) -> Iterator[Rows]:
             raise Misused("predict returns another kind of answers than for an earlier batch: expected the same")
         begin = 0
         while begin < len(labels):
-            rows = slice(begin, begin := begin + size - count)
+            end = begin + size - count
+            rows = slice(begin, end)
+            begin = end
             held.append((answers[rows].copy(), labels[rows].astype(np.float64)))
             count += len(held[-1][1])
             if count == size:
@@ -188,7 +200,10 @@ def _of_single_chances(spec: TaskSpec, chances: Array) -> Array:
 
 
 def _of_choices(spec: TaskSpec, chosen: Array, *, for_loss: bool) -> Array:
-    """Return logits whose choices are these classes or labels."""
+    """Return logits for a `predict` that returns class numbers or flags: 1 for what it chose, and -1 for the rest.
+
+    That serves only metrics which depend on the choices. For any other, or for the loss, `Misused` is raised.
+    """
     computed = [name for name in spec.metrics if name not in spec.own_metrics]
     needing = [name for name in computed if SHORT_METRICS.get(name, name) not in OF_CHOICES]
     remedy = ""

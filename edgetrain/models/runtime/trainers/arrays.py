@@ -1,5 +1,7 @@
-"""Convert between a round's float32 tensors and the arrays of a user's framework,
-which is known only by its methods.
+"""Convert between a round's float32 tensors and the arrays of a user's framework.
+
+Edgetrain imports no such framework here. PyTorch's tensors and modules are recognised by their methods, and everything
+else goes through `np.asarray`.
 """
 
 from collections.abc import Mapping
@@ -61,8 +63,7 @@ def named_arrays(what: str, returned: Any) -> dict[str, Array]:
 
 
 def like(what: str, returned: Any, given: Mapping[str, Array]) -> dict[str, Float32]:
-    """Return float32 copies of the weights that the function `what` has returned,
-    in the order of those that it was `given`.
+    """Return float32 copies of the weights that the function `what` has returned, in the order of those `given`.
 
     Raises:
         Misused: their names or shapes differ, or see `named_arrays`.

@@ -1,5 +1,8 @@
-"""Give a trainer that is a detector its objects,
-and read the boxes that its `predict` returns (docs/own_trainer.md#detectors).
+"""Convert boxes for a user's trainer that is a detector (docs/own_trainer.md#detectors).
+
+Our arrays have a fixed number of rows for each image, and pad the unused ones. The trainer's `train` gets the true
+objects without that padding. Its `predict` may answer as Ultralytics, torchvision or `transformers` do, and these
+answers are converted back into padded rows.
 """
 
 from collections.abc import Iterator, Mapping

@@ -35,10 +35,15 @@ class Misused(Exception):
 def blamed(
     what: str, function: Callable[..., Any] | None, files: Collection[str], kind: type[EdgetrainError]
 ) -> Iterator[None]:
-    """Convert whatever the block raises into a `kind` of error,
-    with the last line of the user's `files` that it has passed.
+    """Convert whatever the block raises into an error that names the place in the user's code.
 
     The block's standard output goes to standard error, because commands print their results there.
+
+    Args:
+        what: names the call in the message, such as "train".
+        function: the user's function. Its definition is named if the error has not passed through the user's code.
+        files: the paths of the user's files, with the main one first.
+        kind: the class of the error that is raised.
     """
     try:
         with redirect_stdout(sys.stderr):
@@ -86,7 +91,8 @@ def seeded(seed: int) -> Iterator[None]:
 
 class _SeedingFinder(MetaPathFinder):
     """Seeds PyTorch as soon as it is imported.
-    Otherwise a process's first call would draw other numbers than the next ones.
+
+    Otherwise a process's first call, which imports PyTorch, would draw other numbers than its later ones.
     """
 
     def __init__(self, seed: int) -> None:

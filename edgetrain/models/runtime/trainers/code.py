@@ -1,5 +1,9 @@
-"""A trainer's code: its Python files and the files that it names, the hash that owners allow,
-and its import from memory.
+"""A trainer's code: its files, the hash by which owners allow it, and its import from memory (ADR 34).
+
+A trainer is a user's own training code. `Code.of_file` collects it on the operator's machine, and it travels to clients
+as an archive. There, `Code.of_program` checks its hash without executing anything. `Code.run` then imports the modules
+from the checked bytes in memory, through a finder on `sys.meta_path`. A copy on disk exists for code that opens files
+next to its `__file__`.
 """
 
 import json
@@ -37,9 +41,13 @@ with _seeded(0), open(__file__, "rb") as _source:
 
 @dataclass(frozen=True)
 class Code:
-    """The Python `files` of a trainer by their paths. `main` is the one with the three functions.
+    """The files of a trainer.
 
-    `named` are the other files that it names, which may not fit in memory. Their content comes from the `delivery`.
+    Attributes:
+        main: the path of the file that defines the trainer's functions, such as `train`.
+        files: the content of each Python file, by its path.
+        named: the hash and size of each other file that it lists in `files = [...]`. These may not fit in memory.
+        delivery: provides the content of the `named` files.
     """
 
     main: str
@@ -49,10 +57,9 @@ class Code:
 
     @classmethod
     def of_file(cls, file: Path) -> Self:
-        """Read a file with the modules of its folder that it imports and the files that it names,
-        without executing anything.
+        """Read a trainer's file, the modules of its folder that it imports, and the files that it names.
 
-        Other files may be data, and stay.
+        Nothing is executed. The folder's other files may be data, so they are left out.
 
         Raises:
             TaskInvalid: its `files` are invalid, or cannot be read.
@@ -82,11 +89,12 @@ class Code:
         if code.sha256 != trainer.code:
             raise ProgramInvalid(f"the trainer's code has the hash {code.sha256}, and task.json names {trainer.code}")
         # The hash does not cover the name of the main file.
-        odd = [
+        invalid = [
             name for name in (*code.files, *code.named) if not is_inside(name) or (name == code.main and "/" in name)
         ]
-        if odd := odd or [name for name in code.named if name.endswith(".py")]:
-            raise ProgramInvalid(f"the trainer has a file with the path {odd[0]!r}, which no build writes")
+        invalid += [name for name in code.named if name.endswith(".py")]
+        if invalid:
+            raise ProgramInvalid(f"the trainer has a file with the path {invalid[0]!r}, which no build writes")
         return code
 
     @classmethod
@@ -144,8 +152,8 @@ class Code:
         if name in self.files:
             return [self.files[name]]
         file = self.named[name]
-        other = ProgramInvalid(f"the trainer's file {name} has other content than its hash covers")
-        return verified(self.delivery.pieces(file.sha256), file.size, file.sha256, other)
+        mismatch = ProgramInvalid(f"the trainer's file {name} has other content than its hash covers")
+        return verified(self.delivery.pieces(file.sha256), file.size, file.sha256, mismatch)
 
     def run(self) -> ModuleType:
         """Execute the main file as a new module, which can import the other files. Raises whatever the code raises."""
@@ -169,9 +177,9 @@ class Code:
 
     @contextmanager
     def importable_by_children(self) -> Iterator[None]:
-        """Let processes that the block starts without a fork import the code's modules.
+        """Let processes that the block starts without a fork, such as a data loader's, import the code's modules.
 
-        They inherit only `sys.path`.
+        They inherit only `sys.path`, and not our finder, so folders with the files are added to it.
         """
         source = CHILDS_MAIN.format(file=str(self._own.path / self.main)).encode()
         self._for_children.fill([f"{self._module_name}.py"], lambda _: [source])
@@ -184,8 +192,9 @@ class Code:
 
     @contextmanager
     def before_originals(self) -> Iterator[None]:
-        """Use this code's modules in the block even if Python finds others in the current folder,
-        or in the one that it was read from.
+        """Prefer this code's modules, within the block, to their originals on `sys.path`.
+
+        Python might otherwise find those in the current folder, or in the one from which the code was read.
         """
         finder = _BeforeOriginals(self)
         sys.meta_path.insert(sys.meta_path.index(PathFinder), finder)
@@ -196,8 +205,10 @@ class Code:
 
 
 class _BeforeOriginals(MetaPathFinder):
-    """A script, a notebook and `python -m` have such a folder on `sys.path`.
-    Its modules would find files that no client gets.
+    """Answers an import with the trainer's module if Python would otherwise load its original from disk.
+
+    A script, a notebook and `python -m` have the trainer's folder on `sys.path`. Modules from there would find files
+    that no client gets.
     """
 
     def __init__(self, code: Code) -> None:
@@ -230,7 +241,8 @@ class _Loader(SourceFileLoader):
 
 
 class _Finder(TaskFinder):
-    """Finds the modules of the latest trainer.
+    """Finds the modules of the trainer that ran last.
+
     As for a task's file, modules that Python finds elsewhere take precedence.
     """
 

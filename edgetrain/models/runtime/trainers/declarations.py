@@ -1,6 +1,8 @@
-"""Read what a trainer's file declares.
+"""Read and check the variables by which a trainer's file describes itself.
 
-A build and each client read its settings and figures, so the code's hash binds them.
+These are the settings that a run may tune, the figures that `train` reports, and how an image is prepared for the
+exported graph. The build and each client read the first two from the code itself, and not from `task.json`, because the
+code's hash is what an owner has allowed.
 """
 
 import json
@@ -24,7 +26,7 @@ MAX_IMAGE_MEAN: Final = 2
 
 
 def read_tunable(module: ModuleType) -> dict[str, Tunable]:
-    """Return the file's settings. A variable of that name that is not a dict is something else.
+    """Return the settings that a run may tune. A variable of that name that is not a dict is ignored.
 
     Raises:
         Misused: a name or its values are invalid.

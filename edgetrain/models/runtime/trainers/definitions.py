@@ -1,4 +1,9 @@
-"""Compare and search a trainer's sources without executing them."""
+"""Compare and search a trainer's sources without executing them.
+
+A trained version is exported to ONNX from the user's local file, which may have been edited since the run.
+`model_change` compares the syntax trees of both, to notice edits after which the trained weights might mean something
+else.
+"""
 
 import ast
 from collections.abc import Iterator, Mapping
@@ -35,11 +40,12 @@ def model_change(trained: Mapping[str, bytes], now: Mapping[str, bytes]) -> str 
         if path not in now or now[path] == source:
             continue
         expected = [*_of_the_model(source)]
-        taken = {name for statement in expected for name in _names(statement)}
+        model_names = {name for statement in expected for name in _names(statement)}
+        # The trained statements must all recur in their order. Between them, only new names may be defined.
         for statement in _of_the_model(now[path]):
             if expected and ast.dump(statement) == ast.dump(expected[0]):
                 del expected[0]
-            elif not (names := _names(statement)) or names & taken:
+            elif not (names := _names(statement)) or names & model_names:
                 return f"{path}, line {statement.lineno}"
         if expected:
             return f"{path}, which had `{ast.unparse(expected[0]).splitlines()[0]}`"

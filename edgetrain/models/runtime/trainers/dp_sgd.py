@@ -1,7 +1,10 @@
 """A trainer's own DP-SGD: what a round allows it, its secret random numbers, and the check of what it declares.
 
-Ledgers charge what the round allows, before any data are read. So a failure has a known cost,
-and no charge depends on the data. Nothing here can see whether the code has clipped and added noise as it declares.
+A user's `train` may do DP-SGD itself, for example with Opacus. It gets the allowed steps in its parameter `dp_sgd`,
+and declares in its result which steps it has taken.
+
+Privacy budgets are charged what the round allows, before any data are read. So a failure has a known cost, and no
+charge depends on the data. Nothing here can see whether the code has clipped and added noise as it declares.
 """
 
 import random
@@ -72,8 +75,8 @@ def call_train(train: Callable[[], Any], settings: ClientSettings) -> tuple[Any,
         returned = train()
     match returned:
         case (weights, Mapping() as report) if isinstance(returned, tuple):
-            taken = (DP_SGD, "loss") if is_private else (DP_SGD,)
-            rest = {name: value for name, value in report.items() if name not in taken}
+            removed = (DP_SGD, "loss") if is_private else (DP_SGD,)
+            rest = {name: value for name, value in report.items() if name not in removed}
             return (weights, rest), _declared_in(report.get(DP_SGD, []))
     return returned, []
 
@@ -87,6 +90,7 @@ def _declared_in(entry: Any) -> Declared:
 
 
 def _steps_of(triple: Any) -> tuple[ExamplePrivacy, int]:
+    """Check one declared `(noise_multiplier, sampling_rate, steps)`, and return it as settings and a count."""
     match triple:
         case (int() | float() | np.number() as noise, int() | float() | np.number() as rate, Integral() as steps):
             if float(noise) >= MIN_EXAMPLE_NOISE and 0 < float(rate) <= 1 and 1 <= int(steps) < 2**53:
@@ -170,6 +174,7 @@ def _secret_words() -> npt.NDArray[np.uint32]:
 
 
 def _fill(torch: Any) -> None:
+    """Overwrite the whole state of PyTorch's generator with secret bits."""
     torch.manual_seed(secrets.randbits(64))  # the generators of GPUs keep all these bits
     state = torch.get_rng_state()
     if len(state) != TORCH_STATE:

@@ -1,5 +1,7 @@
-"""A trainer's functions for a `ClientApp` or a `NumPyClient` of Flower,
-which Edgetrain does not import (docs/own_trainer.md).
+"""Wrap a `ClientApp` or a `NumPyClient` of Flower as a trainer, so that it runs unchanged (docs/own_trainer.md).
+
+`from_flower` returns the functions that a trainer's file has to define. Edgetrain learns from the signature of `train`
+which settings it uses, so the wrappers get made-up signatures (`_sign`). Flower itself is never imported here.
 """
 
 import inspect
@@ -41,8 +43,7 @@ def from_flower(
     overrides: Given = None,
     node_config: Values | None = None,
 ) -> tuple[Function, Function, Function]:
-    """Return `initial_weights, train, evaluate` for a task's file,
-    which call an unchanged `ClientApp` or `NumPyClient` of Flower.
+    """Return `initial_weights, train, evaluate` for a task's file, which call an unchanged client of Flower.
 
     Args:
         client: A `ClientApp`, which loads its own data. Or
@@ -63,24 +64,24 @@ def from_flower(
     if isinstance(metrics, str):
         raise Misused(f"metrics is {metrics!r}: expected a list of names, or a dict")
     names = dict(metrics) if isinstance(metrics, Mapping) else {name: name for name in metrics or ()}
-    own = tuple(name for name in names if name != "loss")
-    of_train = Config("config", config)
-    of_evaluate = of_train if evaluate_config is None else Config("evaluate_config", evaluate_config)
+    metric_names = tuple(name for name in names if name != "loss")
+    train_config = Config("config", config)
+    of_evaluate = train_config if evaluate_config is None else Config("evaluate_config", evaluate_config)
     if is_client_app(client):
-        given = file_beside_caller(run_config) if isinstance(run_config, str | Path) else run_config or {}
-        app = App(client, of_run := run_config_of(given), Config("overrides", overrides), node_config or {})
-        train, evaluate = _of_app(app, initial, of_train, of_evaluate, names)
-        supplied = Supplied(
-            own, _reader(evaluates=metrics is not None), given if isinstance(given, Path) else None, of_run
-        )
+        run_config_source = file_beside_caller(run_config) if isinstance(run_config, str | Path) else run_config or {}
+        run_values = run_config_of(run_config_source)
+        app = App(client, run_values, Config("overrides", overrides), node_config or {})
+        train, evaluate = _of_app(app, initial, train_config, of_evaluate, names)
+        run_config_file = run_config_source if isinstance(run_config_source, Path) else None
+        supplied = Supplied(metric_names, _reader(evaluates=metrics is not None), run_config_file, run_values)
     elif metrics is None or (run_config, overrides, node_config) != (None, None, None):
         raise Misused(
             f"the client is a {type(client).__name__}: expected a ClientApp with run_config, overrides, "
             "node_config or metrics=None"
         )
     else:
-        train, evaluate = _of_numpy_client(client, of_train, of_evaluate, names)
-        supplied = Supplied(own)
+        train, evaluate = _of_numpy_client(client, train_config, of_evaluate, names)
+        supplied = Supplied(metric_names)
 
     def initial_weights() -> Any:
         first = initial()
@@ -179,25 +180,24 @@ def _report(metrics: Values) -> dict[str, Any]:
 
 
 def _chosen(metrics: Values, names: Mapping[str, str], function: Function | None = None) -> dict[str, Any]:
-    """Return metrics under our `names`.
+    """Return the client's metrics under the task's names. `names` maps each of these to the client's name.
 
-    The loss and the accuracy are also found under a usual name, if there is only one.
+    The loss and the accuracy are also found under a usual name, such as `eval_acc`, if there is only one.
     """
     chosen = {}
-    for ours, theirs in names.items():
-        found = (
-            [theirs]
-            if theirs in metrics
-            else [name for name in metrics if theirs in USUAL and USUAL[theirs].fullmatch(name)]
-        )
-        if len(found) != 1:
+    for task_name, client_name in names.items():
+        if client_name in metrics:
+            matches = [client_name]
+        else:
+            matches = [name for name in metrics if client_name in USUAL and USUAL[client_name].fullmatch(name)]
+        if len(matches) != 1:
             raise Misused(
                 f"evaluate returns the metrics {list(metrics)}: "
-                f"expected {theirs}, or others in from_flower(metrics=...), such as "
-                f'{{"{ours}": "ITS_NAME"}}',
+                f"expected {client_name}, or others in from_flower(metrics=...), such as "
+                f'{{"{task_name}": "ITS_NAME"}}',
                 function,
             )
-        chosen[ours] = metrics[found[0]]
+        chosen[task_name] = metrics[matches[0]]
     return chosen
 
 
@@ -210,6 +210,7 @@ def _unwrapped(client: Any) -> Any:
 
 
 def _three(what: str, method: Function, returned: Any, first: str) -> tuple[Any, Any, Values]:
+    """Check that a `NumPyClient`'s method has returned its result, a number of examples and a dict of metrics."""
     match returned:
         case (result, examples, Mapping() as report):
             return result, examples, report

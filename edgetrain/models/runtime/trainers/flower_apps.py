@@ -1,6 +1,7 @@
 """Send messages to a `ClientApp` of Flower, and read its replies.
 
-Flower's classes come from the app's own import of it.
+`App` plays the part of Flower's server for one message, in this process. `flower.py` builds a trainer's functions
+on it. Flower's classes come from the app's own import, so Edgetrain does not depend on Flower.
 """
 
 import sys
@@ -69,22 +70,25 @@ class App:
         flower = self._flower
         node_id = zlib.crc32(node.name.encode())
         tuned = {name: value for name, value in settings.items() if name in self._run_config and name not in PARAMETERS}
-        of_run = overridden(self._run_config, self.overrides.values(settings, {**self._run_config, **tuned})) | tuned
-        of_node = node_config_of(node.folder, node.number, node.count, self._node_config)
-        sent = config.values(settings, of_run)
+        run_config = (
+            overridden(self._run_config, self.overrides.values(settings, {**self._run_config, **tuned})) | tuned
+        )
+        node_config = node_config_of(node.folder, node.number, node.count, self._node_config)
+        message_config = config.values(settings, run_config)
+        # An app that wraps a `client_fn` expects its records under other names than one with message handlers.
         keys = f"{OF_CLIENT_FN[kind]}ins.parameters", f"{OF_CLIENT_FN[kind]}ins.config"
         if not self._has_client_fn:
             keys = "arrays", "config"
-            sent |= {"server-round": settings["round"]} if settings["round"] is not None else {}
+            message_config |= {"server-round": settings["round"]} if settings["round"] is not None else {}
         arrays = flower.ArrayRecord({name: flower.Array(values) for name, values in weights.items()})
-        content = flower.RecordDict(dict(zip(keys, (arrays, flower.ConfigRecord(sent)), strict=True)))
+        content = flower.RecordDict(dict(zip(keys, (arrays, flower.ConfigRecord(message_config)), strict=True)))
         group = str(settings["round"] or "")
         metadata = flower.Metadata(1, "1", 0, node_id, "", group, time.time(), LIFETIME, kind)
-        context = flower.Context(1, node_id, of_node, flower.RecordDict(), of_run)
+        context = flower.Context(1, node_id, node_config, flower.RecordDict(), run_config)
         try:
             reply = self._app(flower.Message(content=content, metadata=metadata), context)
         except KeyError as error:
-            error.add_note(_offered(config.name, sent, of_run, of_node))
+            error.add_note(_offered(config.name, message_config, run_config, node_config))
             raise
         except ValueError as error:
             if str(error).startswith("No evaluate function"):
@@ -99,6 +103,7 @@ class App:
         return self._parts(kind, reply)
 
     def _parts(self, kind: str, reply: Any) -> Reply:
+        """Check the app's reply, and split it into its arrays, its number of examples and its metrics."""
         if not isinstance(reply, self._flower.Message):
             raise Misused(f"the ClientApp's {kind} returns {type(reply).__name__}: expected a Message")
         if reply.has_error():

@@ -1,5 +1,7 @@
-"""The configurations that a client of Flower gets: from its server, of its run,
-and of its node (docs/own_trainer.md#flower-apps).
+"""Build the three configurations that a client of Flower gets (docs/own_trainer.md#flower-apps).
+
+Flower's server sends a `config` with each message, a run has a `run_config`, and each node has a `node_config`. Here
+they come from the arguments of `from_flower`, the app's `pyproject.toml`, and a file in the client's folder.
 """
 
 import inspect
@@ -23,8 +25,9 @@ Given = Values | Callable[..., Values] | None
 
 
 class Config:
-    """The argument `name` of `from_flower`: a dict, or a function of settings.
-    `parameters` are those that `train` needs for it.
+    """One configuration argument of `from_flower`: a dict, or a function of the round's settings that returns one.
+
+    `name` is the argument's name, for messages. `parameters` are the settings that `train` must accept to call it.
     """
 
     def __init__(self, name: str, given: Given) -> None:
@@ -47,7 +50,7 @@ class Config:
 
 
 def file_beside_caller(path: str | Path) -> Path:
-    """Return a path as the module that has called this function's caller means it: from its own folder."""
+    """Resolve a path relative to the file that has called `from_flower`, two frames up from here."""
     return Path(inspect.stack(0)[2].frame.f_globals.get("__file__", "")).absolute().parent / path
 
 
@@ -83,8 +86,8 @@ def node_config_of(folder: Path, number: int | None, count: int | None, shared: 
     As in Flower, only a simulation knows its `number` among a `count`.
     """
     partition = {} if number is None else {"partition-id": number, "num-partitions": count}
-    own = _toml(folder / NODE_FILE) if (folder / NODE_FILE).is_file() else {}
-    return {"data-path": str(folder), **_flat("node_config", shared), **partition, **_flat(NODE_FILE, own)}
+    from_owner = _toml(folder / NODE_FILE) if (folder / NODE_FILE).is_file() else {}
+    return {"data-path": str(folder), **_flat("node_config", shared), **partition, **_flat(NODE_FILE, from_owner)}
 
 
 def _toml(file: Path) -> dict[str, Any]:

@@ -1,6 +1,8 @@
 """A trainer's frozen weights.
 
-They are a file that is delivered with its code, and no part of a round's model or of an update.
+These never change, as with the base model of a LoRA adapter. So they are delivered once, as a file next to the code,
+and are not part of a round's model or of an update. The trainer's functions still get all weights: `joined` adds the
+frozen ones before a call, and `removed` takes them out of its result.
 """
 
 import hashlib
@@ -22,8 +24,7 @@ from edgetrain.models.runtime.trainers.calls import Misused
 
 
 def frozen_names(returned: Mapping[str, Any], patterns: Collection[str]) -> set[str]:
-    """Return those weights of `initial_weights` that match a pattern,
-    or are parameters of PyTorch without `requires_grad`.
+    """Return the names of the weights that match a pattern, or are PyTorch parameters without `requires_grad`.
 
     Raises:
         Misused: a pattern matches none.
@@ -70,15 +71,15 @@ class FrozenWeights:
         if trainer.frozen is None:
             return cls()
         file = trainer.frozen.file
-        other = ProgramInvalid("the frozen weights are not those that task.json describes")
+        mismatch = ProgramInvalid("the frozen weights are not those that task.json describes")
         try:
             arrays = safetensors.numpy.load(
-                b"".join(verified(delivery.pieces(file.sha256), file.size, file.sha256, other))
+                b"".join(verified(delivery.pieces(file.sha256), file.size, file.sha256, mismatch))
             )
         except safetensors.SafetensorError as error:
-            raise other from error
+            raise mismatch from error
         if arrays.keys() != trainer.frozen.positions.keys():
-            raise other
+            raise mismatch
         return cls(arrays, trainer.frozen.positions)
 
     def packed(self, delivery: Delivery) -> tuple[FrozenPart | None, Delivery]:
@@ -107,10 +108,12 @@ class FrozenWeights:
         if not self.arrays or not isinstance(weights := by_name(returned), Mapping):
             return returned
         for name, array in self.arrays.items():
-            now = array_of(weights.get(name, given[name]))
-            if not (
-                np.array_equal(now, array) or (now.dtype.kind == "f" and np.array_equal(now, array, equal_nan=True))
-            ):
+            # A weight that was not returned may have been changed in place.
+            after = array_of(weights.get(name, given[name]))
+            is_same = np.array_equal(after, array)
+            if not is_same and after.dtype.kind == "f":
+                is_same = np.array_equal(after, array, equal_nan=True)
+            if not is_same:
                 raise Misused(
                     f"train changes {name}, which is frozen: leave it as it is; "
                     "or let it travel, by removing it from `frozen` and keeping its requires_grad in initial_weights"

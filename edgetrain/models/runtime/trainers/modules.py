@@ -1,6 +1,8 @@
 """Run a trainer's modules anew for each call, so that no call sees what another has left in them (docs/own_trainer.md).
 
-The rule is the same in a simulation, on a device and at a site. Installed packages are imported only once.
+A site's job is a new process in each round, and a simulation or a device has to give the same result as it does.
+So everywhere, only the trainer's arguments carry anything from one call to the next. Installed packages are imported
+only once.
 """
 
 import gc
@@ -52,12 +54,12 @@ def _take_modules(code: Code, paths: dict[str, str]) -> dict[str, ModuleType]:
     Then they have the same source.
     """
     loaded = [name for name in paths if name in sys.modules and name != "__main__"]
-    own = {
+    top_level_names = {
         name.partition(".")[0]
         for name in loaded
         if is_of_a_task(name) or _has_source(sys.modules[name], code.files[paths[name]])
     }
-    names = [name for name in list(sys.modules) if name.partition(".")[0] in own] if own else []
+    names = [name for name in list(sys.modules) if name.partition(".")[0] in top_level_names] if top_level_names else []
     return {name: sys.modules.pop(name) for name in names}
 
 

@@ -1,4 +1,8 @@
-"""The files that a trainer names in `files = [...]`, found without executing it."""
+"""The files that a trainer names in `files = [...]`, found without executing it.
+
+Clients get a trainer's Python modules, and only those other files that this list names, such as a base model. The list
+must be a literal, because an owner has to know what it allows without running the code (ADR 34).
+"""
 
 import ast
 import glob
@@ -24,8 +28,8 @@ def declared(source: bytes) -> tuple[str, ...] | None:
 
     Any other variable of this name is the code's own, and may list data, which must not reach clients.
     """
-    found = _assignments(tree_of(source))
-    node = found[0] if len(found) == 1 else None
+    assignments = _assignments(tree_of(source))
+    node = assignments[0] if len(assignments) == 1 else None
     if not isinstance(node, ast.Assign | ast.AnnAssign) or not isinstance(node.value, ast.List | ast.Tuple):
         return None
     targets = node.targets if isinstance(node, ast.Assign) else [node.target]
@@ -52,7 +56,7 @@ def named_files(file: Path, source: bytes) -> dict[str, Path]:
         TaskInvalid: an entry is outside the folder or has no files, or there are too many.
     """
     folder = file.parent
-    found = dict[str, Path]()
+    paths = dict[str, Path]()
     for entry in declared(source) or ():
         where = f"{file}: files has {entry!r}"
         name = PurePosixPath(entry).as_posix()
@@ -64,18 +68,20 @@ def named_files(file: Path, source: bytes) -> dict[str, Path]:
         places = [name] if os.path.lexists(folder / name) else sorted(glob.glob(name, root_dir=folder, recursive=True))  # noqa: PTH207
         count = 0
         for path in (path for place in places for path in _files_at(folder / place, where)):
-            found[path.relative_to(folder).as_posix()] = path
-            count = count + 1
-            if len(found) > limits.MAX_TRAINER_FILES:
+            paths[path.relative_to(folder).as_posix()] = path
+            count += 1
+            if len(paths) > limits.MAX_TRAINER_FILES:
                 raise TaskInvalid(
                     f"{where}, which makes more than {limits.MAX_TRAINER_FILES} files: name only what clients need, "
                     "or pack small files into a .zip"
                 )
         if not count:
             raise TaskInvalid(f"{where}, but {folder.absolute()} has no such files: add them, or remove the entry")
-    if odd := [name for name in found if not is_inside(name)]:
-        raise TaskInvalid(f"{file}: files includes {odd[0]!r}: expected a name of printable characters; rename it")
-    return dict(sorted(found.items()))
+    if unprintable := [name for name in paths if not is_inside(name)]:
+        raise TaskInvalid(
+            f"{file}: files includes {unprintable[0]!r}: expected a name of printable characters; rename it"
+        )
+    return dict(sorted(paths.items()))
 
 
 def remarks_on_files(folder: Path, sources: Mapping[str, bytes], main: str, named: Collection[str]) -> Iterator[str]:
@@ -93,20 +99,20 @@ def remarks_on_files(folder: Path, sources: Mapping[str, bytes], main: str, name
 
 
 def _left_out(folder: Path, sources: Mapping[str, bytes], main: str, sent: Collection[str]) -> list[str]:
-    """Return what the sources' strings name in their folder, but clients do not get.
+    """Return the files that strings in the sources name, and that exist in the folder, but that clients do not get.
 
-    `load` and the code's own `files` may name data.
+    Strings in `load` and in the code's own variable `files` are skipped, because they may name data.
     """
-    found = set()
+    mentioned = set()
     possible = find_possible_paths(sources, main)
     for path, source in sources.items():
-        own = _assignments(tree := tree_of(source))
-        statements = [one for one in tree.body if getattr(one, "name", None) != "load" and one not in own]
+        assignments = _assignments(tree := tree_of(source))
+        statements = [one for one in tree.body if getattr(one, "name", None) != "load" and one not in assignments]
         nodes = (node for statement in statements for node in ast.walk(statement))
         texts = {node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)}
         places = {(PurePosixPath(path).parent / text).as_posix() for text in texts & possible[path] if is_inside(text)}
-        found |= {name for name in places if is_inside(name) and os.path.exists(folder / name)}  # noqa: PTH110 (it may be too long)
-    return sorted(name for name in found if not any(f"{one}/".startswith(f"{name}/") for one in sent))
+        mentioned |= {name for name in places if is_inside(name) and os.path.exists(folder / name)}  # noqa: PTH110 (it may be too long)
+    return sorted(name for name in mentioned if not any(f"{one}/".startswith(f"{name}/") for one in sent))
 
 
 def _assignments(tree: ast.Module) -> list[ast.stmt]:

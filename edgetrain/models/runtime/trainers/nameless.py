@@ -1,5 +1,9 @@
-"""Recognise BatchNorm's moving means and variances among weights without names, such as Flower's lists,
-by their order and values.
+"""Guess which weights are BatchNorm's moving means and variances, if the weights have no names.
+
+A Flower client passes its weights as a plain list. Statistics are treated differently from learned weights, so they are
+recognised here by their order and values. Consecutive vectors of one length form a *row*. Each vector becomes a letter,
+and regular expressions then find the layers in the row. For example, a new BatchNorm is `1001`: a scale of ones, an
+offset of zeros, a mean of zeros and a variance of ones.
 """
 
 import re
@@ -35,16 +39,17 @@ def likely_statistics(weights: Mapping[str, Array]) -> tuple[str, ...]:
     arrays = list(weights.values())
     if list(weights) != list(numbered(arrays)):
         return ()
-    found = []
+    positions = []
     for first, end in _rows(arrays):
         before = "[" if first and arrays[first - 1].ndim > 1 else ""
         after = "]" if end < len(arrays) and arrays[end].dtype.kind in "iu" and arrays[end].size == 1 else ""
         row = before + "".join(map(_letter, arrays[first:end])) + after
+        # Take layers off the row's end. The last pattern matches any letter, so the loop always ends.
         while row:
             layer = next(match for pattern in LAYERS if (match := pattern.search(row)))
-            found += [first - len(before) + place for place in range(*layer.span(1))]
+            positions += [first - len(before) + place for place in range(*layer.span(1))]
             row = row[: layer.start()]
-    return tuple(map(str, sorted(found)))
+    return tuple(map(str, sorted(positions)))
 
 
 def _rows(arrays: Sequence[Array]) -> Iterator[tuple[int, int]]:
@@ -59,4 +64,8 @@ def _rows(arrays: Sequence[Array]) -> Iterator[tuple[int, int]]:
 
 def _letter(vector: Array) -> str:
     """Return 0 or 1 for a vector of only this number, p for another without negative numbers, and else x."""
-    return "0" if not vector.any() else "1" if (vector == 1).all() else "p" if (vector >= 0).all() else "x"
+    if not vector.any():
+        return "0"
+    if (vector == 1).all():
+        return "1"
+    return "p" if (vector >= 0).all() else "x"

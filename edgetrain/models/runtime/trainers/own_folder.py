@@ -1,4 +1,9 @@
-"""The folder of a running trainer's `__file__`: its own copy of the code and of the files that it names."""
+"""The folder of a running trainer's `__file__`: its own copy of the code and of the files that it names.
+
+A trainer may open files next to its `__file__`, and may also write there. `OwnFolder.fill` restores the folder before
+each call. To avoid copying large files again, each complete copy gets a fixed modification time, which any write
+changes.
+"""
 
 import fcntl
 import os
@@ -39,7 +44,8 @@ class OwnFolder:
         kept = set(self._tidy(self.path, names, folders))
         for name in names:
             if name not in kept:
-                (path := self.path / name).parent.mkdir(parents=True, exist_ok=True)
+                path = self.path / name
+                path.parent.mkdir(parents=True, exist_ok=True)
                 try:
                     with path.open("wb") as file:
                         file.writelines(content(name))
@@ -63,9 +69,13 @@ class OwnFolder:
 
 
 def _new_folder(parent: Path) -> tuple[Path, int]:
-    """Return a new folder with the handle that locks it. Another process may remove it before it is locked."""
+    """Create a folder, and return it with the handle that locks it.
+
+    Until it is locked, another process may take it for abandoned and remove it. In that case another one is created.
+    """
     while True:
-        (path := parent / f"{PREFIX}{secrets.token_hex(16)}").mkdir(mode=0o700)
+        path = parent / f"{PREFIX}{secrets.token_hex(16)}"
+        path.mkdir(mode=0o700)
         with suppress(FileNotFoundError):
             handle = os.open(path, os.O_RDONLY)
             fcntl.flock(handle, fcntl.LOCK_SH)
@@ -75,6 +85,7 @@ def _new_folder(parent: Path) -> tuple[Path, int]:
 
 
 def _remove_abandoned(parent: Path) -> None:
+    """Remove the folders that no process has locked. A lock ends with its process, even if that is killed."""
     for path in parent.glob(f"{PREFIX}*"):
         if re.fullmatch(NAME, path.name):
             with suppress(OSError):  # it is in use, is another user's, or was just removed

@@ -1,4 +1,9 @@
-"""The parameters of a user's `train`. Its signature says which settings it reads, and has their defaults."""
+"""The parameters of a user's `train`. Its signature says which settings it reads, and has their defaults.
+
+`train` gets only the arguments that it names, so a run can refuse settings that would have no effect. Two of them are
+objects from this module: `batches` yields the rows of each step, and `correct` applies a strategy's change to the
+gradients. Both count their uses, so that the caller notices if `train` ignores them.
+"""
 
 import inspect
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, MutableMapping
@@ -35,15 +40,15 @@ def parameters_of(
     except TypeError as error:
         raise Misused(f"{what} takes {signature}: expected {what}({', '.join(first)}, ...)", function) from error
     named = (Parameter.POSITIONAL_OR_KEYWORD, Parameter.KEYWORD_ONLY)
-    rest = {name: one for name, one in signature.parameters.items() if name not in bound}
-    for name, one in rest.items():
-        is_filled = name in offered and one.kind in named
-        if one.kind is Parameter.VAR_KEYWORD or (not is_filled and one.default is Parameter.empty):
+    rest = {name: parameter for name, parameter in signature.parameters.items() if name not in bound}
+    for name, parameter in rest.items():
+        is_filled = name in offered and parameter.kind in named
+        if parameter.kind is Parameter.VAR_KEYWORD or (not is_filled and parameter.default is Parameter.empty):
             raise Misused(
-                f"{what} has the parameter {one}: expected one with a default, or one of {', '.join(offered)}",
+                f"{what} has the parameter {parameter}: expected one with a default, or one of {', '.join(offered)}",
                 function,
             )
-    return {name: one for name, one in rest.items() if name in offered and one.kind in named}
+    return {name: parameter for name, parameter in rest.items() if name in offered and parameter.kind in named}
 
 
 def defaults_of(parameters: Mapping[str, Parameter]) -> dict[str, Any]:
@@ -61,8 +66,9 @@ def plain_values(settings: ClientSettings) -> dict[str, Any]:
 
 
 class Batches:
-    """The parameter `batches`: the row numbers of each batch of the whole round.
-    It ends early when `is_late` says so.
+    """The parameter `batches`: iterating over it gives the row numbers of each batch of the whole round.
+
+    It ends early, and sets `stopped`, as soon as `is_late` returns True.
     """
 
     def __init__(
@@ -87,8 +93,10 @@ class Batches:
 
 
 class Correct:
-    """The parameter `correct`: adds `constant + mu (w - anchor)` to the gradients of a step,
-    for strategies that need it.
+    """The parameter `correct`: adds `constant + mu (w - anchor)` to the gradients of a step.
+
+    Strategies such as FedProx and SCAFFOLD change each gradient, and Edgetrain cannot see a trainer's steps. So `train`
+    calls this before each step.
     """
 
     def __init__(
@@ -105,8 +113,11 @@ class Correct:
     def __call__(
         self, weights: Mapping[str, Any] | Iterable[tuple[str, Any]], gradients: MutableMapping[str, Any] | None = None
     ) -> None:
-        """Take PyTorch's `named_parameters()` and change their `grad`; or weights and gradients by name,
-        and replace the gradients.
+        """Correct the gradients of one step, in place.
+
+        Args:
+            weights: PyTorch's `named_parameters()`, whose `grad` are changed; or the weights by name.
+            gradients: with weights by name, their gradients by name. The entries are replaced.
         """
         self.calls += 1
         named = self._named(weights)
@@ -129,7 +140,8 @@ class Correct:
     def _add_to(self, name: str, parameter: Any) -> None:
         if name not in self._moved:
             constant = parameter.new_tensor(self._constant[name]) if name in self._constant else 0.0
-            self._moved[name] = constant, parameter.new_tensor(self._anchor[name]) if self._mu else None
+            anchor = parameter.new_tensor(self._anchor[name]) if self._mu else None
+            self._moved[name] = constant, anchor
         constant, anchor = self._moved[name]
         if parameter.grad is None:
             parameter.grad = parameter.new_zeros(parameter.shape)

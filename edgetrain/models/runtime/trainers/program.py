@@ -1,4 +1,12 @@
-"""A user's `read`, `train`, `evaluate` and `predict` behind the methods of a training program."""
+"""Wrap a user's own trainer so that it has the methods of a training program (docs/own_trainer.md, ADR 34).
+
+A trainer is a Python file with functions such as `train`, `evaluate`, `predict` and `read`, in any framework. Every
+call of one of them takes the same steps:
+
+1. The code is imported anew (`modules.py`), and the random generators are seeded.
+2. The function gets copies of the weights and the data, and the settings that its signature names (`parameters.py`).
+3. Its result is checked and copied, and any error is reported with the user's file and line (`calls.py`).
+"""
 
 import math
 import time
@@ -55,7 +63,7 @@ def load_program(body: bytes, spec: TaskSpec, delivery: Delivery = NO_FILES) -> 
 
 
 class TrainerProgram:
-    """`edgetrain.models.runtime.programs.SelfTrainingProgram` for the archive of a trainer's code. Not thread-safe."""
+    """A `SelfTrainingProgram` that runs the archive of a trainer's code. Not thread-safe."""
 
     def __init__(self, body: bytes, spec: TaskSpec, trainer: TrainerSpec, delivery: Delivery) -> None:
         code = self._code = Code.of_program(body, trainer, delivery)
@@ -148,15 +156,17 @@ class TrainerProgram:
                 y[SAMPLE_WEIGHT] if SAMPLE_WEIGHT in y else np.ones((len(x), *self.spec.steps)), np.float32
             )
         try:
-            chosen = {name: offered[name] for name in takes} | convert_values(settings.tunable or {}, self._tunable)
+            keyword_arguments = {name: offered[name] for name in takes} | convert_values(
+                settings.tunable or {}, self._tunable
+            )
         except ValueError as error:
             raise DataInvalid(f"the round's setting {error}") from error
-        given = dict(arguments[0])  # the code may remove entries
+        passed_weights = dict(arguments[0])  # the code may remove entries
         with self._calling("train", arguments, TrainingFailed, seed) as train:
-            returned, declared = call_train(lambda: train(**chosen), settings)
+            returned, declared = call_train(lambda: train(**keyword_arguments), settings)
             examples = examples_in("train", returned[1], least=1) if self._trainer.counts else None
             trained, loss, steps = _parts_of(returned, self.spec.rate_advice)
-            trained = self._frozen.removed(trained, given)
+            trained = self._frozen.removed(trained, passed_weights)
             weights = like("train", trained, {tensor.name: base[tensor.name] for tensor in self.spec.weights})
             steps = steps or correct.calls or batches.taken
             figures, notes = self._read_figures(returned[1] if isinstance(returned, tuple) else {})
@@ -184,8 +194,9 @@ class TrainerProgram:
         return figures, tuple(notes)
 
     def evaluate(self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]) -> dict[str, float]:
-        """Call the user's `evaluate`, if it has one, and return its metrics, which may be NaN;
-        and `EXAMPLES`, if it counts them.
+        """Call the user's `evaluate`, if it has one, and return its metrics, which may be NaN.
+
+        If the trainer counts its examples itself, the result also has their number under `EXAMPLES`.
 
         Raises:
             DataInvalid: the examples or the weights do not match `spec`.
@@ -196,21 +207,20 @@ class TrainerProgram:
         with self._calling("evaluate", self._arguments(weights, x, y), TaskInvalid) as evaluate:
             returned = evaluate(round=x.round) if self._trainer.counts and isinstance(x, OwnData) else evaluate()
             counted = {EXAMPLES: examples_in("evaluate", returned, least=0)} if self._trainer.counts else {}
-            own = {name: _number("evaluate", name, returned[name]) for name in _metrics_in(returned, self.spec)}
-            return {**own, **counted}
+            metrics = {name: _number("evaluate", name, returned[name]) for name in _metrics_in(returned, self.spec)}
+            return {**metrics, **counted}
 
     def predict(
         self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array], *, for_loss: bool
     ) -> Generator[tuple[Array, Array], None, None]:
-        """Call the user's `predict`, and yield its answers with their labels
-        (`edgetrain.models.runtime.trainers.answers`).
+        """Call the user's `predict`, and yield its answers with their labels, as `answers.py` converts them.
 
         Raises:
             DataInvalid: the examples or the weights do not match `spec`.
             TaskInvalid: the code raises, or returns something else.
         """
-        given, inputs, *labels = self._arguments(weights, x, y)
-        with self._calling("predict", (given, inputs), TaskInvalid) as predict:
+        weight_copies, inputs, *labels = self._arguments(weights, x, y)
+        with self._calling("predict", (weight_copies, inputs), TaskInvalid) as predict:
             if self.spec.kind == "detection":
                 yield pad_detections(self.spec, predict(), len(x)), y[self.spec.y[0].name]
             else:
@@ -229,45 +239,46 @@ class TrainerProgram:
     def _calling(
         self, name: str, arguments: tuple[Any, ...], kind: type[EdgetrainError], seed: int = 0
     ) -> Iterator[Callable[..., Any]]:
-        """Yield the user's function of this name, bound to the result of `_arguments`.
+        """Yield the user's function `name`, bound to the result of `_arguments`.
 
-        Whatever the block raises becomes a `kind`.
-
-        Nothing that the function returns may outlive the block, unless it is copied.
+        Whatever the block raises becomes an error of the class `kind`. The user's modules are emptied afterwards, so
+        nothing that the function returns may outlive the block, unless it is copied.
         """
         with self._module(kind) as module:
-            given = list(arguments)
-            if isinstance(data := given[-1], OwnData):
+            positional = list(arguments)
+            if isinstance(data := positional[-1], OwnData):
                 with blamed(f"read of {data.reading.folder}", module.read, self._files, kind):
-                    given[-1] = read_again(module.read, data)
+                    positional[-1] = read_again(module.read, data)
             try:
                 with blamed(name, getattr(module, name, None), self._files, kind), seeded(seed):
-                    yield lambda **settings: getattr(module, name)(*given, **settings)
+                    yield lambda **settings: getattr(module, name)(*positional, **settings)
             finally:
-                given.clear()
+                positional.clear()
 
     def _arguments(self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]) -> tuple[Any, ...]:
-        """Return copies of the weights, the inputs and the labels, which the code may change;
-        with `read`, the weights and the data.
+        """Check the weights and examples, and return the positional arguments of the user's functions.
+
+        These are copies of the weights, the inputs and the labels, which the code may change. For a trainer with
+        `read`, they are the weights and the data.
         """
         spec = self.spec
         if {name: array.shape for name, array in weights.items()} != {one.name: one.shape for one in spec.weights}:
             raise DataInvalid(f"the weights are {sorted(weights)[:20]}: expected the names and shapes of task.json")
-        given = as_given({one.name: weights[one.name] for one in spec.weights}, self._trainer.dtypes)
-        given = self._frozen.joined(given)
+        weight_copies = as_given({one.name: weights[one.name] for one in spec.weights}, self._trainer.dtypes)
+        weight_copies = self._frozen.joined(weight_copies)
         if self._trainer.reads:
             if not isinstance(x, OwnData) or not len(x):
                 raise DataInvalid(f"task {spec.task!r} reads its own data: expected examples from the trainer's read")
-            return given, x
+            return weight_copies, x
         x = as_array(x)
         (tensor,) = spec.y
         labels = y.get(tensor.name)
         if not len(x) or x.shape[1:] != spec.x.shape or labels is None or labels.shape != (len(x), *tensor.shape):
             raise DataInvalid(f"x is {list(x.shape)}: expected examples {list(spec.x.shape)}, each with its label")
         if spec.kind == "detection":
-            return given, np.array(x, np.uint8), list_objects(labels)
-        kind = np.int64 if spec.kind == "classification" else np.float32
-        return given, np.array(x, np.float32), np.array(labels, kind)
+            return weight_copies, np.array(x, np.uint8), list_objects(labels)
+        label_type = np.int64 if spec.kind == "classification" else np.float32
+        return weight_copies, np.array(x, np.float32), np.array(labels, label_type)
 
 
 def _parts_of(returned: Any, advice: str) -> tuple[Any, float | None, int]:

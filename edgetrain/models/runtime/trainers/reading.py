@@ -1,4 +1,9 @@
-"""A trainer's optional `read`: its signature, and what it may return (docs/own_trainer.md#read-your-own-files)."""
+"""A trainer's optional `read`: its signature, and what it may return (docs/own_trainer.md#read-your-own-files).
+
+`read` turns a client's folder into any object whose `len` is its number of examples. That number weights the client's
+update. A common mistake is to return `(x, y)` or a dict of columns, whose length would count as a few examples. Most of
+this module recognises such results, so that they are refused.
+"""
 
 from collections.abc import Callable, Mapping, Sequence, Sized
 from itertools import islice
@@ -78,9 +83,9 @@ def call_read(read: Callable[..., Any], reading: Reading) -> Sized:
 
 
 def _has_columns(returned: Sized) -> bool:
-    """Return whether an object is like `(x, y)`.
+    """Return whether an object holds the columns of the data, as `(x, y)` does, and not its examples.
 
-    A short list may have examples, unless its members differ in what they hold.
+    A short list may really have examples, so it counts only if its members differ in what they hold.
     """
     if not isinstance(returned, list | tuple | Mapping) or not returned:
         return False
@@ -105,7 +110,7 @@ def _are_unlike_columns(members: list[Any]) -> bool:
     if not all(isinstance(member, list | tuple) or hasattr(member, "shape") for member in members):
         return False
     kinds = [{*map(_kind_of, islice(member, LOOKED_AT))} for member in members]
-    return all(len(own) == 1 for own in kinds) and len(set().union(*kinds)) > 1
+    return all(len(member_kinds) == 1 for member_kinds in kinds) and len(set().union(*kinds)) > 1
 
 
 def _kind_of(item: object) -> str:

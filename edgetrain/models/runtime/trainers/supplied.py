@@ -1,4 +1,8 @@
-"""The definitions that `from_flower` attaches to `train`, so that the trainer's file can omit them."""
+"""The definitions that `from_flower` attaches to `train`, so that the trainer's file can omit them.
+
+A Flower app already knows its metrics, and a `ClientApp` loads its own data. `from_flower` can only return functions,
+so it stores these facts in an attribute of `train`. After the trainer's module has run, `complete` copies them into it.
+"""
 
 import os
 from collections.abc import Callable, Collection, Mapping
@@ -15,8 +19,9 @@ SUPPLIED: Final = "supplied"
 
 
 class Supplied(NamedTuple):
-    """The `metrics` that `evaluate` returns.
-    For a `ClientApp` also the file's `read`, and the `file` of its run configuration.
+    """What `from_flower` supplies: the names of the `metrics` that `evaluate` returns.
+
+    For a `ClientApp` it also has the function `read`, and the `file` of the app's run configuration.
     """
 
     metrics: tuple[str, ...] = ()
@@ -35,9 +40,9 @@ class Supplied(NamedTuple):
         if self.read is None:
             return
         defined = vars(module)
-        own = {"read": defined["read"] is not self.read, "predict": "predict" in defined}
-        own["evaluate"] = getattr(defined.get("evaluate"), SUPPLIED, None) is not self
-        if names := [name for name, is_own in own.items() if is_own]:
+        is_redefined = {"read": defined["read"] is not self.read, "predict": "predict" in defined}
+        is_redefined["evaluate"] = getattr(defined.get("evaluate"), SUPPLIED, None) is not self
+        if names := [name for name, redefined in is_redefined.items() if redefined]:
             raise Misused(
                 f"the file has its own {names[0]}, but a ClientApp loads its data and evaluates by itself: "
                 "remove or rename it. The app "

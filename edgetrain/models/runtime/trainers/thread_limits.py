@@ -1,4 +1,8 @@
-"""Keep the libraries that a trainer uses within an owner's limit on cores."""
+"""Keep the libraries that a trainer uses within an owner's limit on cores.
+
+Numerical libraries start a thread for each core that they see. Those that are loaded already are limited through their
+own functions, and those that load later through environment variables.
+"""
 
 import os
 import sys
@@ -26,8 +30,7 @@ VARIABLES: Final = (
 
 @contextmanager
 def libraries_limited_to(cores: int | None) -> Iterator[None]:
-    """Do as `limited_to`, and lower the threads of numerical libraries to the usable cores,
-    if these are fewer than they see.
+    """Limit the usable cores for the block (`limited_to`), and the threads of numerical libraries with them.
 
     A library that has fewer threads keeps them. One that the block loads keeps the limit afterwards.
     """
@@ -47,9 +50,10 @@ def loaded_libraries_limited_to(threads: int) -> Iterator[None]:
 
 
 def thread_variables(default: int) -> dict[str, str]:
-    """Return the variables for a trainer: the user's own, or else the user's for OpenMP, or `default`.
+    """Return the value of each of the `VARIABLES` for a trainer.
 
-    None exceeds a limit on cores.
+    It is the user's value of that variable, or else the user's value for OpenMP, or else `default`. No value exceeds a
+    limit on cores.
     """
     most = usable_cores() if usable_cores() < visible_cores() else sys.maxsize
     return {name: str(min(most, _given(name) or _given(OPENMP) or default)) for name in VARIABLES}
