@@ -1,7 +1,7 @@
 """Show a site's owner what the federation is worth: train on the site's data alone, and compare with the run's model.
 
 `Worker.compare` calls this after a run. If the run has `personal`, the site also makes its personal model here. The
-results go only into the owner's notes.
+models and the results stay at the site.
 """
 
 import math

@@ -1,4 +1,9 @@
-"""Advance or halt the roll-outs whose stage is due. It signs nothing, and is safe to repeat."""
+"""Advance or halt the staged roll-outs whose stage is due to be judged.
+
+WatchFleet calls this each minute. It reads the evidence: the reports of the selected devices, and their counts of
+answers with the new and the previous version. `advance_rollout` decides. Only the roll-out's row changes, so nothing
+has to be signed, and a repeated call is safe.
+"""
 
 from collections.abc import Iterable
 from datetime import datetime
@@ -34,7 +39,11 @@ def advance_stages(
 
     One task's error is raised after the other tasks have been judged.
     """
-    due = [(one, one.stages) for one in rollouts if one.stages and one.is_staged and is_check_due(one.stages, now)]
+    due = [
+        (staged, staged.stages)
+        for staged in rollouts
+        if staged.stages and staged.is_staged and is_check_due(staged.stages, now)
+    ]
     failures = Failures()
     for rollout, stages in ALLOWANCE.take_shuffled(due):
         task = rollout.ordered.task
@@ -47,8 +56,9 @@ def advance_stages(
 
 
 def _store_judgement(devices: DeviceStore, read: Rollout, judged: Rollout) -> bool:
-    """Replace a roll-out and return True, unless an operator,
-    a failure or another tick has changed it since it was `read`.
+    """Store a judged roll-out, and return whether it was stored.
+
+    It is not if an operator, a device's failure or another tick has changed the roll-out since it was `read`.
     """
     return devices.change_rollout(read.ordered.task, lambda row: row if row and row != read else judged) is judged
 
@@ -68,17 +78,19 @@ def _read_reports(devices: DeviceStore, rollout: Rollout, sample: DeviceSample, 
 
 
 def _read_evidence(devices: DeviceStore, models: ObjectStore, rollout: Rollout, now: float) -> Evidence:
-    """Read the counts of the selected devices that have reported last,
-    and of those that the roll-out would select next.
+    """Read the reports and the samples of counts by which a stage is judged.
+
+    Of the selected devices, it prefers those that have reported last. Of the others, which serve as a control group, it
+    prefers those that the roll-out would select next.
     """
     order = rollout.first_order
     monitoring = devices.monitoring
     sample = devices.task_devices.sample(order.task, now)
     reports = _read_reports(devices, rollout, sample, now)
     latest_first = sorted(reports, key=lambda row: row.reported_at, reverse=True)
-    places = {row.device: compute_first_percent(order, row.device) for row in latest_first}
-    chosen = [device for device, place in places.items() if place <= rollout.percent]
-    others = sorted(places.keys() - chosen, key=places.__getitem__)
+    first_percents = {row.device: compute_first_percent(order, row.device) for row in latest_first}
+    chosen = [device for device, place in first_percents.items() if place <= rollout.percent]
+    others = sorted(first_percents.keys() - chosen, key=first_percents.__getitem__)
 
     def read_sample(version: int | None, sources: list[str]) -> dict[str, WatchRow]:
         if version is None:

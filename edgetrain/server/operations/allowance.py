@@ -1,4 +1,8 @@
-"""Bound the work of a tick: by its time, and by the size of its samples (ADR 86)."""
+"""Bound the work of a *tick*, one call of a function that runs each minute (ADR 86).
+
+A fleet may be of any size, but the tick has to end before its time-out. So each of its jobs gets an allowance of time,
+and judgements use samples.
+"""
 
 import random
 import time
@@ -28,8 +32,9 @@ class Allowance(NamedTuple):
                 return
 
     def take_shuffled(self, pieces: Iterable[Piece]) -> Iterator[Piece]:
-        """Yield as `take` does in a random order, so that a piece that fails slowly in each tick cannot keep the
-        others waiting.
+        """Yield as `take` does, but in a random order.
+
+        In a fixed order, a piece that fails slowly in each tick could keep the later ones waiting for ever.
         """
         shuffled = list(pieces)
         random.shuffle(shuffled)

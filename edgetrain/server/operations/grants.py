@@ -1,6 +1,7 @@
-"""The rows and the records of runs that the ticks' code needs.
+"""The access to rows and objects that the code of the periodic functions (the *ticks*) needs.
 
-They are declared here, so that a copy of the application gets new ones.
+Users copy the CDK application and then upgrade the package. If the grants were only in the stacks, newer code would
+lack what it needs in such a copy. So they are declared here, and `add_needs` adds them to whatever a stack grants.
 """
 
 from dataclasses import replace

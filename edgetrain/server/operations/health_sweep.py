@@ -1,4 +1,8 @@
-"""Go through all devices' reports, and ask for attention to those that do not do their job (ADR 86)."""
+"""Go through all devices' reports, and ask for attention to the devices that do not do their job (ADR 86).
+
+WatchFleet calls this each minute. A pass over a large fleet takes several calls, so its position and its findings so
+far are stored between them (`HealthSweep`).
+"""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -106,17 +110,17 @@ def _check_page(
                 findings += _check_report(row, rollout, sources.get((device, task)), entries)
     names = {
         row.device: row.name
-        for row in devices.devices_by_id({one.device for one in findings})
+        for row in devices.devices_by_id({finding.device for finding in findings})
         if row.revoked_at is None
     }
     causes: dict[str, list[str]] = {device: [] for device in page}
-    for one in findings:
-        if one.device not in names:
+    for finding in findings:
+        if finding.device not in names:
             continue
-        causes[one.device] += [f"{one.task} {cause}" for cause in one.causes]
-        if one.words is not None:
-            count = found[one.task].count if one.task in found else 0
-            found[one.task] = UnhealthyDevices(count=count + 1, example=f"{names[one.device]}: {one.words}")
+        causes[finding.device] += [f"{finding.task} {cause}" for cause in finding.causes]
+        if finding.words is not None:
+            count = found[finding.task].count if finding.task in found else 0
+            found[finding.task] = UnhealthyDevices(count=count + 1, example=f"{names[finding.device]}: {finding.words}")
     return causes
 
 

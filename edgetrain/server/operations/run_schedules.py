@@ -1,7 +1,11 @@
-"""RunSchedules: begin the attempts that are due, advance those in progress, and follow their releases (ADR 86).
+"""The function RunSchedules, which runs each minute and carries out the schedules (ADR 86).
 
-Each step replaces the schedule's row on condition that it is unchanged,
-and names in that row what the next step starts. So ticks may be lost, repeated or concurrent.
+When a schedule is due, it begins an *attempt*, which goes through phases: it trains, compares the new version with the
+live one, and rolls it out or promotes it. After that, the attempt is the schedule's *release*, which is followed
+further because its roll-out may still halt. The modules in `schedules/` have the steps.
+
+No call, or *tick*, waits for an execution. Each step replaces the schedule's row on condition that it is unchanged, and
+names in that row what the next step starts. So ticks may be lost, repeated or concurrent.
 """
 
 from collections.abc import Mapping
@@ -57,6 +61,7 @@ def _read_schedules(stores: RetrainingStores, task: str | None, failures: Failur
 def _run_schedule(services: Services, schedule: TaskSchedule, now: datetime) -> None:
     """Take a schedule's steps until it has to wait."""
     ended = services.stores.schedules.ended
+    # Budgets need complete totals. If time runs out while earlier attempts are added up, the next tick continues.
     pages = TOTALS_ALLOWANCE.take(repeat(True))
     while not ended.is_added_up(schedule.task):
         if not next(pages, False):
@@ -74,9 +79,9 @@ def _run_schedule(services: Services, schedule: TaskSchedule, now: datetime) -> 
 def _mirror_setting(
     services: CentralServices, schedules: list[TaskSchedule], due_at: str | None, now: datetime
 ) -> bool:
-    """Keep a row for the setting `-c retrain` while it is deployed, and make it due at `due_at`.
+    """Keep a schedule's row for the setting `-c retrain` while that is deployed, and return whether it has changed.
 
-    Return whether it has changed.
+    The setting's own rule decides when it is due, and passes that time as `due_at`.
     """
     store = services.stores.schedules
     given = services.deployed_input
@@ -135,7 +140,8 @@ def _note_outcome(schedule: TaskSchedule, ended: Attempt, now: datetime) -> Task
 def _advance(services: Services, schedule: TaskSchedule, now: datetime) -> TaskSchedule | None:
     """Take one step of the current attempt.
 
-    Return the changed row, or None if it has to wait or another tick was faster.
+    Returns:
+        The changed row; None if the attempt has to wait, or if another tick was faster.
     """
     stores = services.stores
     store = stores.schedules

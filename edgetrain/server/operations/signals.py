@@ -1,5 +1,7 @@
-"""Judge a version's sources together, and turn the result into a point of its chart, metrics,
-and what needs attention.
+"""Judge the drift of all sources of a version together: its devices, or its endpoint.
+
+WatchFleet calls this when a source has ended a day. The result becomes a point in the version's chart and a metric,
+and, if it is alarming, an entry that asks for an operator's attention.
 """
 
 from dataclasses import dataclass
@@ -50,7 +52,7 @@ class Signals:
         point = self._build_point(due)
         monitoring.add_drift(due.task, point)
         if point.is_alarming:
-            # The sweep announces each device's faults.
+            # Only the endpoint's faults are named, because `sweep_health` announces those of each device.
             causes = [one.cause for one in point.drift.faults or () if due.place == "endpoint"]
             raise_attention(self.devices, self.models, due.task, point, causes)
         else:
@@ -82,6 +84,7 @@ class Signals:
         watches, names = self._read_last_days(due)
         fleet = judge_fleet(watches, read_reference(self.models, due.task, due.version))
         changed = [(names[source], drift) for source in fleet.changed if (drift := watches[source].drift)]
+        # Faulty sources come first, and then the most changed ones.
         changed.sort(key=lambda one: (not one[1].is_faulty, -measure_change(one[1]), one[0]))
         only_device = None
         if due.place != "endpoint" and len(names) == 1:

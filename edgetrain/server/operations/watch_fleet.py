@@ -1,4 +1,15 @@
-"""The tick WatchFleet: add the counts that have arrived, judge them, advance roll-outs, and feed the alarm (ADR 86)."""
+"""The function WatchFleet, which runs each minute and watches the versions on devices and endpoints (ADR 86).
+
+Each call, a *tick*, does these jobs, each within its allowance of time:
+
+1. It adds the parts of counts that have arrived to their sources' rows.
+2. It advances or halts staged roll-outs (`advance_stages.py`).
+3. It judges the drift of the versions whose sources have ended a day (`signals.py`).
+4. It checks the devices' health (`health_sweep.py`).
+5. It publishes the metrics that the alarms watch.
+
+All state is in the state table, so the next tick continues whatever is left.
+"""
 
 import logging
 from collections.abc import Iterable
@@ -22,7 +33,7 @@ from edgetrain.server.state.fleet.monitoring import MonitoringStore, locate_sour
 from edgetrain.storage.base import ObjectStore
 
 logger = logging.getLogger(__name__)
-#: With those of stages and of the sweep, they leave a third of the function's time-out to spare.
+#: Together with the allowances of the stages and of the sweep, these leave a third of the function's time-out spare.
 PARTS_ALLOWANCE: Final = Allowance(processor_seconds=4, seconds=20)
 JUDGEMENTS_ALLOWANCE: Final = Allowance(processor_seconds=2, seconds=6)
 
@@ -73,9 +84,12 @@ def _feed_alarms(signals: Signals, entries: Iterable[Attention], failures: Failu
 
 
 def _add_waiting_parts(devices: DeviceStore, models: ObjectStore, failures: Failures) -> str | None:
-    """Add the parts in the order of their arrival. After an error, the later ones of that source and task wait, too.
+    """Add the waiting parts of counts, in the order of their arrival.
 
-    Return when the oldest part that still waits has arrived, if there is one.
+    After an error, the later parts of that source and task wait too, so that their order is kept.
+
+    Returns:
+        When the oldest part that is still waiting has arrived, or None if there is none.
     """
 
     @cache
@@ -106,9 +120,9 @@ def _add_waiting_parts(devices: DeviceStore, models: ObjectStore, failures: Fail
 def _store_part(
     monitoring: MonitoringStore, received: ReceivedCounts, reference: Counts | None, rollout: Rollout | None
 ) -> None:
-    """Add a part to its source's row, and request the fleet's judgement after a day's end.
+    """Add a part to its source's row, and request the fleet's judgement if the part has ended a day.
 
-    Log one that can never be added.
+    A part that can never be added is logged and dropped.
     """
     task = received.task
     version = received.part.version

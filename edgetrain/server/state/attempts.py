@@ -1,5 +1,8 @@
-"""The ended attempts of a task's schedules, and one row that sums them up,
-so that no reader needs them all (ADR 86).
+"""The ended attempts of a task's schedules, and one row with their totals (ADR 86).
+
+An *attempt* is one occasion on which a schedule trains or measures. Its dollars and its epsilon are *charged* to the
+totals, so that checking a budget reads one row and not all attempts. Storing an attempt and charging it are two writes,
+and either may be repeated. So the totals remember the attempts that were charged last.
 """
 
 from collections.abc import Iterable
@@ -14,7 +17,7 @@ from edgetrain.contracts import Contract
 from edgetrain.contracts.schedules import Attempt, ScheduleName
 from edgetrain.storage.rows import TableRows
 
-#: The attempts in an entry.
+#: The latest attempts that are shown with a schedule.
 MAX_SHOWN_ATTEMPTS: Final = 20
 #: Far more than the paid attempts that can end while one call tries to charge another.
 MAX_REMEMBERED_CHARGES: Final = 20
@@ -71,8 +74,8 @@ class TaskTotals(Contract):
 
     def add(self, attempt: Attempt) -> Self:
         """Return the row with an attempt."""
-        own = self.get(attempt.schedule).add(attempt)
-        return self.model_copy(update={"schedules": self.schedules | {attempt.schedule: own}})
+        totals = self.get(attempt.schedule).add(attempt)
+        return self.model_copy(update={"schedules": self.schedules | {attempt.schedule: totals}})
 
 
 @dataclass(frozen=True)
@@ -90,6 +93,8 @@ class AttemptStore:
 
         def charge(stored: TaskTotals | None) -> TaskTotals:
             totals = stored or TaskTotals(unread_after=None)
+            # An attempt that was stored before may still lack its charge. `Totals.add` skips it if it is among the
+            # latest charges, and one that is older than those was charged long ago.
             return totals.add(attempt) if is_new or key > totals.get(attempt.schedule).charged_before else totals
 
         self.rows.change(row_keys.DYNAMO_ATTEMPT_TOTALS, attempt.task, TaskTotals, charge)

@@ -1,6 +1,7 @@
-"""Carry a stored version's weights over to a stored program (`edgetrain.models.warm_start`).
+"""Start a task's current program from the weights of a stored version, even if the model has changed since.
 
-Importing this module imports NumPy.
+`edgetrain.models.warm_start` plans which weights can be *carried* over, for example if classes were added. This module
+reads the stored files that it needs for that. Importing it imports NumPy.
 """
 
 from functools import partial
@@ -27,6 +28,7 @@ def plan_stored_carry(models: ObjectStore, base: Manifest, program_id: str, *, o
     old, new = (read_record(models, key, TaskSpec) for key in (files[keys.SPEC_FILE].key, of_program(keys.SPEC_FILE)))
     fronts = None
     program = files.get(keys.PROGRAM_FILE)
+    # Both programs have frozen layers. With these functions the plan can check whether they compute the same features.
     if old.features and new.features and program is not None and base.lineage.get("program_id") != program_id:
         fronts = (
             partial(compute_features, read_verified(models, program.key, program.sha256), old),

@@ -1,4 +1,4 @@
-"""The record of changes in the state table, newest first."""
+"""The record of changes that people have made to a deployment, or were refused, in the state table. Newest first."""
 
 import secrets
 from collections.abc import Mapping
@@ -44,8 +44,9 @@ class ChangeStore:
 
 
 def new_position(now: float) -> str:
-    """Return the position of a change.
+    """Return the sort key of a change that is made at the time `now`.
 
-    It cannot be guessed, so a function that cannot read the record cannot overwrite others'.
+    Its random part cannot be guessed, so a function that may write the record but not read it cannot overwrite others'
+    entries.
     """
     return f"{END_OF_TIME - round(now * 10**6):017d}-{secrets.token_hex(8)}"

@@ -1,4 +1,8 @@
-"""Read a task's current data and the program that belongs to it."""
+"""Read a task's current data and the training program that belongs to them.
+
+Data sets and programs are stored under their ids. A task has two *pointers*, which an import or a build replaces: one
+in DataBucket to the *index* that describes its current data, and one in ModelsBucket to its current program.
+"""
 
 from edgetrain import keys
 from edgetrain.contracts import (
@@ -121,8 +125,9 @@ def find_spec_by_hash(models: ObjectStore, task: str, sha256: str) -> TaskSpec |
 
 
 def may_have_notes(models: ObjectStore, wanted: RunInput) -> bool:
-    """Return whether `check_run` chooses among the defaults of the task's current program,
-    or may have other notes on a run.
+    """Return whether `check_run` may have something to tell the user about a run.
+
+    That includes a choice among the defaults of the task's current program.
     """
     if (spec := find_current_spec(models, wanted.task)) is None:
         return False
@@ -144,8 +149,9 @@ def find_base_version(models: ObjectStore, run_input: RunInput) -> Manifest | No
 
 
 def find_job_archive(models: ObjectStore, program: ProgramPointer) -> str | None:
-    """Return the key of the archive that a training job gets for this program (`edgetrain.tasks.files.job_archive`),
-    if there is one.
+    """Return the key of the archive that a training job gets for this program, or None if it has none.
+
+    `edgetrain.tasks.files.job_archive` makes it.
     """
     key = keys.job_archive(program.task, program.program_id, program.task_sha256)
     return None if models.find(key) is None else key

@@ -23,14 +23,17 @@ def content_of(runs: ObjectStore, run_id: str) -> dict[int, RoundContent]:
     for version in runs.versions(keys.rounds_prefix(run_id)):
         if found := keys.ROUND_CONTENT.fullmatch(version.key):
             content = rounds[int(found["round"])]
-            (content.updates if found["client"] else content.sums).append(version)
+            if found["client"]:
+                content.updates.append(version)
+            else:
+                content.sums.append(version)
     return dict(rounds)
 
 
 def delete_content(runs: ObjectStore, run_id: str, deletion: Deletion, content: RoundContent) -> None:
-    """Write the record, then delete the updates, then the sums.
+    """Write the record of a deletion, and then delete the updates and the sums.
 
-    In this order, a verification never misses an object without a cause.
+    The record comes first, so that a verification never finds an object missing without a recorded cause.
     """
     write_record(runs, keys.deletion(run_id, deletion.round, deletion.client), deletion)
     runs.delete(content.updates)

@@ -1,6 +1,13 @@
-"""Choose how a run without rounds measures a version whose task may have changed (ADR 65).
+"""Choose how a run without rounds measures a version, although its task may have changed since (ADR 65).
 
-Importing this module imports NumPy.
+The metrics should be those of the version as it answers. The first of these ways that applies is taken:
+
+1. The task's current program with the version's weights, if nothing that matters has changed.
+2. `export`: the version's own exported model, on an imported test set.
+3. `carried`: the weights carried into the current program, if they lose nothing there. Caveats name what differs.
+4. `own_program`: the program that trained the version, at sites or devices.
+
+Otherwise the run is refused. Importing this module imports NumPy.
 """
 
 from dataclasses import replace
@@ -29,10 +36,10 @@ def plan_evaluation(
     Raises:
         InvalidRunInput: no program there would answer as the version does.
     """
-    own = read_record(models, keys.model_file(base.task, base.version, keys.SPEC_FILE), TaskSpec)
-    plan = _choose_program(models, base, own, program, spec, is_remote=is_remote)
+    version_spec = read_record(models, keys.model_file(base.task, base.version, keys.SPEC_FILE), TaskSpec)
+    plan = _choose_program(models, base, version_spec, program, spec, is_remote=is_remote)
     classes = len(plan.spec.labels)
-    thresholds = move_thresholds(own.thresholds, match_classes(own, plan.spec).places, classes)
+    thresholds = move_thresholds(version_spec.thresholds, match_classes(version_spec, plan.spec).places, classes)
     if thresholds == plan.spec.thresholds or (plan.measured_as is not None and plan.measured_as.model == "export"):
         return plan  # an export is measured with its own task.json
     # The program stays the one that sites have approved, so the run's terms carry the thresholds.
@@ -40,33 +47,38 @@ def plan_evaluation(
 
 
 def _choose_program(
-    models: ObjectStore, base: Manifest, own: TaskSpec, program: ProgramPointer, spec: TaskSpec, *, is_remote: bool
+    models: ObjectStore,
+    base: Manifest,
+    version_spec: TaskSpec,
+    program: ProgramPointer,
+    spec: TaskSpec,
+    *,
+    is_remote: bool,
 ) -> EvaluationPlan:
-    """Return the plan without regard to thresholds.
-
-    `own` is the version's spec, and `spec` that of the task's current `program`.
-    """
-    classes = match_classes(own, spec)
-    inputs = match_inputs(own, spec)
-    loss = _explain_loss(own, spec)
-    cuts_otherwise = find_encoding_settings(own).describe_encoding() != find_encoding_settings(spec).describe_encoding()
+    """Return the plan without regard to thresholds. `spec` describes the task's current `program`."""
+    classes = match_classes(version_spec, spec)
+    inputs = match_inputs(version_spec, spec)
+    obstacle = _explain_loss(version_spec, spec)
+    cuts_otherwise = (
+        find_encoding_settings(version_spec).describe_encoding() != find_encoding_settings(spec).describe_encoding()
+    )
     if is_remote and cuts_otherwise:  # owners draw their test sets from the examples, and remember no sides
-        loss = loss or f"the task takes {find_encoding_settings(spec).describe()} by now"
+        obstacle = obstacle or f"the task takes {find_encoding_settings(spec).describe()} by now"
     program_id = base.lineage.get("program_id")
-    decodes_otherwise = own.averages_boxes != spec.averages_boxes
+    decodes_otherwise = version_spec.averages_boxes != spec.averages_boxes
     if decodes_otherwise and program_id and not classes.added:
-        loss = loss or "the task has another average_boxes by now"
+        obstacle = obstacle or "the task has another average_boxes by now"
     try:
-        is_carried = loss is None and bool(plan_stored_carry(models, base, program.program_id).notes)
+        is_carried = obstacle is None and bool(plan_stored_carry(models, base, program.program_id).notes)
     except InvalidRunInput:
         is_carried = False
-        loss = "its weights do not fit the task's current model"
+        obstacle = "its weights do not fit the task's current model"
     doubts = () if inputs is None else inputs.inexact
-    if not (loss or is_carried or doubts or decodes_otherwise):
+    if not (obstacle or is_carried or doubts or decodes_otherwise):
         return EvaluationPlan(program, spec)
     if not is_remote and any(file.name == keys.MODEL_FILE for file in base.files):
         return EvaluationPlan(program, spec, MeasuredAs(model="export"))
-    if loss is None:
+    if obstacle is None:
         caveats = [*describe_unanswered(base.version, classes.added)]
         if doubts:
             caveats.append(f"If rows have gaps, version {base.version} got them filled as the task does now.")
@@ -80,34 +92,38 @@ def _choose_program(
             )
         return EvaluationPlan(program, spec, MeasuredAs(model="carried", caveats=tuple(caveats)))
     if is_remote and classes.added:
-        loss += f", and its own program cannot count examples of {listed(classes.added)}"
+        obstacle += f", and its own program cannot count examples of {listed(classes.added)}"
     elif is_remote and program_id and models.find(key := keys.program_file(base.task, program_id, keys.SPEC_FILE)):
-        own = read_record(models, key, TaskSpec)  # a version's own copy lacks the learner `Linear`
+        version_spec = read_record(models, key, TaskSpec)  # a version's own copy lacks the learner `Linear`
         has_other_rows = (
             classes.removed or cuts_otherwise or (inputs is not None and (doubts or not inputs.keeps_test_rows))
         )
         own_caveats = (OWN_TEST_SET,) if has_other_rows else ()
         measured_as = MeasuredAs(model="own_program", caveats=own_caveats, caveat_codes=collect_codes(own_caveats))
-        return EvaluationPlan(ProgramPointer(task=base.task, program_id=program_id, files=base.files), own, measured_as)
-    raise InvalidRunInput(f"base_version is {base.version}: {loss}: restore the task's file and build it, {ON_FILES}")
+        return EvaluationPlan(
+            ProgramPointer(task=base.task, program_id=program_id, files=base.files), version_spec, measured_as
+        )
+    raise InvalidRunInput(
+        f"base_version is {base.version}: {obstacle}: restore the task's file and build it, {ON_FILES}"
+    )
 
 
-def _explain_loss(own: TaskSpec, spec: TaskSpec) -> str | None:
+def _explain_loss(version_spec: TaskSpec, spec: TaskSpec) -> str | None:
     """Return what a version would lose in the task's current program, or None."""
-    classes = match_classes(own, spec)
-    inputs = match_inputs(own, spec)
-    if own.kind != spec.kind or (spec.kind == "regression" and classes.added):
+    classes = match_classes(version_spec, spec)
+    inputs = match_inputs(version_spec, spec)
+    if version_spec.kind != spec.kind or (spec.kind == "regression" and classes.added):
         return "the task predicts something else by now"
     if classes.removed:
         return f"the task no longer has {listed(classes.removed)}"
-    if _encodes_otherwise(own, spec):
+    if _encodes_otherwise(version_spec, spec):
         return f"the task takes {find_encoding_settings(spec).describe()} by now"
     if inputs is None:
-        return None if own.x == spec.x else "the task has another input size by now"
+        return None if version_spec.x == spec.x else "the task has another input size by now"
     return next((doubt.reason for doubt in inputs.inexact if not doubt.needs_unmarked_gaps), None)
 
 
-def _encodes_otherwise(own: TaskSpec, spec: TaskSpec) -> bool:
+def _encodes_otherwise(version_spec: TaskSpec, spec: TaskSpec) -> bool:
     """Return whether two models make other examples of the same recording, even if they have one shape."""
-    before, now = map(find_encoding_settings, (own, spec))
+    before, now = map(find_encoding_settings, (version_spec, spec))
     return (before.kind, before.describe_meaning()) != (now.kind, now.describe_meaning())

@@ -1,4 +1,8 @@
-"""Find the version that `live` stands for."""
+"""Find the version that `live` stands for.
+
+That is the version that was promoted last. A task that is only used on devices has no promotion, so its live version is
+the last one whose roll-out has reached all devices.
+"""
 
 from collections.abc import Mapping
 from typing import Any, TypeVar
@@ -37,9 +41,9 @@ def find_live_version(models: ObjectStore, devices: DeviceStore | None, task: st
 def find_live_manifest(models: ObjectStore, devices: DeviceStore | None, task: str) -> Manifest | None:
     """Return the manifest of the version that was promoted or rolled out last, if there is one."""
     version = find_released_version(models, devices, task)
-    return (
-        None if version is None else find_record(models, keys.model_file(task, version, keys.MANIFEST_FILE), Manifest)
-    )
+    if version is None:
+        return None
+    return find_record(models, keys.model_file(task, version, keys.MANIFEST_FILE), Manifest)
 
 
 def require_live_version(models: ObjectStore, devices: DeviceStore | None, task: str) -> int:
@@ -70,7 +74,11 @@ def read_manifest(models: ObjectStore, task: str, version: int) -> Manifest:
 def choose_base(
     models: ObjectStore, given: Mapping[str, Any], live: int | None, spec: TaskSpec | None = None
 ) -> tuple[dict[str, Any], str]:
-    """Return a scheduled run's input with the version to start from, and a remark if that cannot be the live one."""
+    """Choose the version from which a scheduled run starts: the `live` one, unless the input says otherwise.
+
+    Returns:
+        The run's input; and a remark if it starts from new weights although there is a live version.
+    """
     named = given.get("base_version")
     if named not in (None, "live") or given.get("initial_seed") is not None:
         return {**given}, ""

@@ -1,4 +1,9 @@
-"""The mask keeper as a function that the steps of a round call, and the storage of the keeper itself."""
+"""The two sides of the mask keeper on AWS: how a round calls it, and what it stores.
+
+In secure aggregation, clients mask their updates and encrypt the masks' seeds for the keeper, which reveals only the
+sum of a round's masks. `DeployedKeeper` is the caller's side. `read_private_key` and `KeptAnswers` are used by the
+keeper's own function, for its key and for the rounds that it has answered.
+"""
 
 import base64
 import json

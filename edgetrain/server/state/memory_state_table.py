@@ -1,4 +1,4 @@
-"""The state table in memory."""
+"""The state table in memory, for simulations. It follows the same rules as `DynamoStateTable`."""
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field

@@ -30,8 +30,9 @@ def running_runs(state_table: StateTable, budget: PrivacyBudget, describe: Descr
 
 
 def charged_devices(tickets: TicketStore, budget: PrivacyBudget) -> list[DeviceRounds]:
-    """Return the private rounds of a task's devices and browsers; of a large fleet, only those of the busiest,
-    from the index.
+    """Return the private rounds that each of a task's devices and browsers has taken part in.
+
+    For a large fleet, return only those of the busiest ones, from the index.
     """
     if not any(share.has_devices for share in budget.runs):
         return []

@@ -8,10 +8,9 @@ from edgetrain.storage.failures import code_of, translated
 
 
 def concurrency_quota(functions: Any) -> int | None:
-    """Return the concurrent executions that functions without a reservation share,
-    or None if the caller may not read them.
+    """Return how many concurrent executions the account's Lambda functions without a reservation share.
 
-    `functions` is a client of Lambda.
+    `functions` is a client of Lambda. The result is None if the caller may not read the account's settings.
 
     Raises:
         TransientError: Lambda is busy or unreachable.

@@ -1,4 +1,8 @@
-"""Tell what becomes of a version on the API after a halt or a rollback has taken it from the devices."""
+"""Word the warnings after a halt or a rollback has taken a version from the devices.
+
+A roll-out does not change what the API serves, so the rejected version may still answer there. A rollback also pauses
+the task's retraining schedule.
+"""
 
 from collections.abc import Iterable
 
@@ -33,11 +37,11 @@ def warn_if_still_served(models: ObjectStore, schedules: Iterable[TaskSchedule],
 
 def announce_pause(schedules: Iterable[TaskSchedule]) -> str | None:
     """Return a sentence if a rollback will pause one of its task's `schedules`."""
-    for one in schedules:
-        if one.purpose == "retrain" and not (one.is_paused or one.is_removed):
+    for schedule in schedules:
+        if schedule.purpose == "retrain" and not (schedule.is_paused or schedule.is_removed):
             return (
-                f"The schedule that retrains task {one.task} pauses: "
-                f"`edgetrain schedule {one.task} --now` continues it."
+                f"The schedule that retrains task {schedule.task} pauses: "
+                f"`edgetrain schedule {schedule.task} --now` continues it."
             )
     return None
 

@@ -34,9 +34,9 @@ class RunChecker:
 
 
 def settle_default_masks(checker: RunChecker, run_input: dict[str, Any], say: Callable[[str], None]) -> dict[str, Any]:
-    """Say whether a learner's new run masks its sums.
+    """Decide whether a learner's new run masks its sums by default, tell the user, and return the run's input.
 
-    Return its input, which declines masks if only they would need more devices.
+    Masks need a minimum of clients. If the fleet is large enough only without them, they are turned off with a warning.
     """
     wanted = parse_input(run_input)
     spec = find_current_spec(checker.stores.models, wanted.task)

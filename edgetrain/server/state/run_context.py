@@ -1,4 +1,8 @@
-"""Read what a new run is checked against (`edgetrain.server.validation.run`)."""
+"""Read the stored facts against which a new run is checked.
+
+`edgetrain.server.validation.run` has the checks, and asks a `RunContext` for what it needs. `StoredContext` answers
+from the buckets and the state table, so that commands, the API, StartRun and simulations all check alike.
+"""
 
 import time
 from collections.abc import Callable
@@ -111,7 +115,7 @@ class StoredContext:
     def index(self, run_input: RunInput) -> DataIndex:
         """Return the task's current data.
 
-        Only functions need some, but any run uses their test set if there are some.
+        Only a run in which functions train needs imported data. Any other run uses their test set, if there are some.
         """
         task = run_input.task
         if not run_input.devices and not has_trainer(self.stores.models, task):
@@ -146,9 +150,8 @@ class StoredContext:
         return read_record(self.stores.models, file.key, TaskSpec)
 
     def plan_carry(self, base: Manifest, program: ProgramPointer) -> tuple[str, ...]:
-        from edgetrain.server.state.base_weights import (
-            plan_stored_carry,
-        )  # here, so that other runs start without NumPy
+        # Imported here, so that other runs start without NumPy.
+        from edgetrain.server.state.base_weights import plan_stored_carry
 
         return plan_stored_carry(self.stores.models, base, program.program_id).notes
 
@@ -178,9 +181,9 @@ class StoredContext:
         return self.stores.state_table.privacy_budget(task)
 
     def charges(self, budget: PrivacyBudget) -> tuple[list[DeviceRounds], set[str]]:
-        return charged_devices(self.stores.tickets, budget), running_runs(
-            self.stores.state_table, budget, self.describe
-        )
+        devices = charged_devices(self.stores.tickets, budget)
+        running = running_runs(self.stores.state_table, budget, self.describe)
+        return devices, running
 
     def stored_run(self, run_id: str) -> RunRecord | None:
         return find_record(self.stores.runs, keys.run_record(run_id), RunRecord)

@@ -1,4 +1,8 @@
-"""A run's row, record and status, for steps and for readers. `edgetrain.server.history` reads its rounds."""
+"""Read a run's row, record and status, for the steps of a round and for commands.
+
+The *record* (`run.json` in RunsBucket) has what was decided at the run's start. The *row* in the state table has its
+progress and status. `edgetrain.server.history` reads its rounds.
+"""
 
 import time
 from collections.abc import Callable
@@ -35,7 +39,10 @@ class RunState:
 
 
 def assume_execution(row: RunRow, now: float) -> Execution:
-    """Return the likely state of a running row's execution that Step Functions does not know: not yet, or no longer."""
+    """Return the likely state of an execution that Step Functions does not know, although the run's row says RUNNING.
+
+    In a young run it is not visible yet. In an old one, Step Functions has deleted it after its end.
+    """
     age = now - datetime.fromisoformat(row.created_at).timestamp()
     return Execution(row.execution_arn, "RUNNING" if age < limits.EXECUTION_KEPT_DAYS * 86_400 else "ABORTED")
 
@@ -117,9 +124,9 @@ def read_run_record(runs: ObjectStore, run_id: str) -> RunRecord:
 
 def read_index_of(data: ObjectStore, run: RunRecord) -> DataIndex:
     """Read the index of a run's data. That of a run whose data are all at sites is empty."""
-    return (
-        DataIndex.without_data(run.task) if run.dataset_id == AT_SITES else read_record(data, run.index_key, DataIndex)
-    )
+    if run.dataset_id == AT_SITES:
+        return DataIndex.without_data(run.task)
+    return read_record(data, run.index_key, DataIndex)
 
 
 def last_updates(runs: ObjectStore, run: RunRecord, round_number: int) -> dict[str, CountedUpdate]:

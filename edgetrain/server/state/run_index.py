@@ -1,4 +1,8 @@
-"""The index of runs: their numbers, and their order by task and by time. Their own rows are sorted by id."""
+"""The index of runs: their numbers within a task, and their order by time.
+
+The runs' own rows are sorted by id, so a page of the newest would have to read them all. `RunIndex` does just that.
+`StoredRunIndex` keeps each run's *place* (`run_numbers.py`) under three keys: by number, by time, and by id.
+"""
 
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
@@ -150,15 +154,15 @@ class StoredRunIndex(RunIndex):
         return find_cause(row, {place.run_id: place for place in places})
 
     def _claim_number(self, row: RunRow) -> RunPlace:
-        """Take the task's next number.
+        """Give a run its task's next number, or return the one that it has claimed in an earlier attempt.
 
-        Of two runs that start at the same time, one gets it, and the other tries again.
+        If two runs start at the same time, one gets the number, and the other tries again.
         """
         prefix = row_keys.dynamo_run_numbers(row.task)
         while True:
             recent, _ = self._rows.page(INDEX, RunPlace, limit=RECENT_NUMBERS, prefix=prefix)
-            if (own := next((place for place in recent if place.run_id == row.run_id), None)) is not None:
-                return own
+            if (claimed := next((place for place in recent if place.run_id == row.run_id), None)) is not None:
+                return claimed
             place = place_run(row, recent[0].number + 1 if recent else 1)
             if self._rows.add(INDEX, row_keys.dynamo_run_number(row.task, place.number), place):
                 return place

@@ -1,4 +1,8 @@
-"""Number each task's runs in the order of their start, and find the run that caused a comparison. No I/O."""
+"""Number each task's runs in the order of their start. This module does no I/O.
+
+A *comparison* is a run without rounds that measures a new or the live version after a training. It gets no number of
+its own, but is listed under the run that *caused* it, which is recognised from the comparison's id.
+"""
 
 import re
 from collections import Counter
@@ -7,7 +11,7 @@ from typing import Final
 
 from edgetrain.contracts import Contract, Identifier, RunRow
 
-#: Of a run's id in those of its comparisons, which leaves room for a hash and their suffixes.
+#: How much of a run's id is repeated in the ids of its comparisons. It leaves room for a hash and a suffix.
 RUN_CHARACTERS: Final = 48
 #: The ids that `measure_pair` gives. The prefix is the id of a schedule's attempt, or a run's id with a hash added.
 COMPARISON_ID: Final = re.compile(r"(?P<prefix>(?P<beginning>.+)-[0-9a-f]{8})-(new|live)2?")

@@ -18,9 +18,10 @@ SUBJECTS: Final = {
 
 
 def update_attention(schedules: ScheduleStore, monitoring: MonitoringStore, changed: TaskSchedule) -> None:
-    """Set or clear a task's row, by one schedule as it will be stored, and by the task's others.
+    """Set or clear the one entry that a task has for all its schedules.
 
-    The row names every finding. It begins with the newest one, and has that one's `since`.
+    `changed` is a schedule as it is about to be stored, and the others are read. The entry names every finding. It
+    begins with the newest one, and has that one's `since`.
     """
     rows = [changed, *(one for one in schedules.schedules(changed.task) if one.name != changed.name)]
     findings = [finding for one in rows if not one.is_removed for finding in _list_findings(one)]

@@ -94,13 +94,18 @@ def refuse_own_fields(given: Mapping[str, Any]) -> None:
 def split_consent(
     document: Mapping[str, Any], options: Mapping[str, Any], *, has_stages: bool
 ) -> tuple[dict[str, Any], dict[str, Any]]:
-    """Return a run's `document` without `DECIDED_BY_ATTEMPTS`,
-    and the field with the user's answer to a change of interface, if any.
+    """Separate the user's consent to a change of interface from the rest of a scheduled run's input.
 
-    The `options` override the document's fields.
+    Args:
+        document: the run's input from a file or a request.
+        options: fields that override the document's.
+        has_stages: whether the schedule is to roll out in stages.
+
+    Returns:
+        The document without `DECIDED_BY_ATTEMPTS`; and the field `accept_interface_change`, if it was given.
 
     Raises:
-        UsageError: they ask for something that a schedule does not do.
+        UsageError: the input asks for something that a schedule does not do.
     """
     given = {**document, **options}
     rest = {name: value for name, value in document.items() if name not in DECIDED_BY_ATTEMPTS}
@@ -172,23 +177,23 @@ def _describe_attempts(checked: CheckedRun, find_site: places.FindSite) -> list[
     """
     run = checked.input
     spec = checked.spec
-    said = [*checked.notes, *checked.carried, *(checked.site_needs.sentences() if checked.site_needs else ())]
+    notes = [*checked.notes, *checked.carried, *(checked.site_needs.sentences() if checked.site_needs else ())]
     if checked.site_needs is not None and checked.site_needs.noisy:
-        said.append("Each attempt measures the live version with noise, which takes from the sites' own budgets.")
+        notes.append("Each attempt measures the live version with noise, which takes from the sites' own budgets.")
     if run.is_evaluation:
         base = checked.base
         if base and is_private(base) and (why := places.explain_unmeasurable(base, run, checked.index, find_site)):
             raise UsageError(why)
-        return said
+        return notes
     if spec.learner is not None and run.base_version is None:
-        said.append(f"The learner {spec.learner.name} starts anew in each attempt, on all data.")
+        notes.append(f"The learner {spec.learner.name} starts anew in each attempt, on all data.")
     if (place := places.choose_place(run, checked.index, spec, find_site)) is None:
-        said.append(f"Only you can replace the live version, because {places.explain_missing_place(run)}.")
+        notes.append(f"Only you can replace the live version, because {places.explain_missing_place(run)}.")
     else:
-        said.append(f"Each version is compared with the live one {places.WORDS[place]}.")
+        notes.append(f"Each version is compared with the live one {places.WORDS[place]}.")
     if spec.trainer is not None:
-        said.append("Only you can promote a version, because functions do not run a trainer's export.")
-    return said
+        notes.append("Only you can promote a version, because functions do not run a trainer's export.")
+    return notes
 
 
 def make_schedule(

@@ -1,4 +1,9 @@
-"""The rows of schedules, and of the times in which they need devices (ADR 86)."""
+"""The rows of schedules in the state table (ADR 86).
+
+A *schedule* retrains or measures a task at intervals, within budgets. Each time is an *attempt*: the current one is in
+the schedule's row, and ended ones are in `attempts.py`. An *appointment* tells a task's sleeping devices when an
+attempt will need them.
+"""
 
 import json
 import logging
@@ -154,8 +159,10 @@ class ScheduleStore:
 
 
 def allow_rollouts(models: ObjectStore, schedule: TaskSchedule) -> None:
-    """Store whether and how a retraining schedule may roll out, outside the state table,
-    whose writers must not get orders signed.
+    """Store in ModelsBucket whether, and by which plan, a retraining schedule may roll out.
+
+    The schedule's row is not trusted for that: otherwise anything that can write the state table could get orders
+    signed.
     """
     if schedule.name == "retrain":
         body = "null" if schedule.rollout is None else schedule.rollout.model_dump_json()
@@ -173,16 +180,16 @@ def summarise_schedule(
     schedule: TaskSchedule, totals: TaskTotals, now: datetime, ended: Sequence[Attempt] = ()
 ) -> ScheduleEntry:
     """Return what a schedule has spent or reserved. `ended` has the latest attempts of its whole task, newest first."""
-    own = [one for one in ended if one.schedule == schedule.name]
+    attempts = [one for one in ended if one.schedule == schedule.name]
     if (current := schedule.current) is not None:
         totals = totals.add(current)
-        if all(one.id != current.id for one in own):
-            own.insert(0, current)
+        if all(one.id != current.id for one in attempts):
+            attempts.insert(0, current)
     return ScheduleEntry(
         schedule=schedule,
         month_dollars=totals.get(schedule.name).dollars_by_month.get(f"{now.astimezone(UTC):%Y-%m}", 0),
         epsilon=sum(one.epsilon for one in totals.schedules.values()),
-        attempts=tuple(own[:MAX_SHOWN_ATTEMPTS]),
+        attempts=tuple(attempts[:MAX_SHOWN_ATTEMPTS]),
     )
 
 

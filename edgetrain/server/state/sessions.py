@@ -1,8 +1,8 @@
-"""Sessions of a role, one for each set of session tags, so that a function can act for one client without access to
-the others' data.
+"""Let a function act for one client at a time, without access to the other clients' data.
 
-Creating a boto3 client takes milliseconds and a function trains many clients. So there is only one boto3 client;
-its calls are signed with the keys of the session that makes them (`acting`).
+It assumes a role with session tags that name the client, and the role's policy limits access by these tags. Creating a
+boto3 client for each session would take milliseconds, and a function trains many clients. So there is only one boto3
+client, and each of its calls is signed with the keys of the session that makes it (`acting`).
 """
 
 import time

@@ -1,4 +1,9 @@
-"""The state table: receipts, refusals, seals, runs and versions in one DynamoDB table (keys: `edgetrain.keys`)."""
+"""The rows of the state table that the steps of a run use: runs, receipts, refusals, seals, versions and budgets.
+
+A *receipt* says that a client's update counts in a round, and a *refusal* why it does not. *Sealing* a round makes its
+set of receipts final, so that every later step sums the same updates. `StateTable` is the interface, and
+`DynamoStateTable` implements it with the keys of `edgetrain.keys`.
+"""
 
 import time
 from collections.abc import Callable, Iterable
@@ -123,11 +128,11 @@ class DynamoStateTable:
 
     def run(self, run_id: str) -> RunRow:
         """See `StateTable`."""
-        return _there(run_id, self._rows.get(row_keys.DYNAMO_RUNS, run_id, RunRow))
+        return _require_run(run_id, self._rows.get(row_keys.DYNAMO_RUNS, run_id, RunRow))
 
     def change_run(self, run_id: str, change: Callable[[RunRow], RunRow]) -> RunRow:
         """See `StateTable`."""
-        return self._rows.change(row_keys.DYNAMO_RUNS, run_id, RunRow, lambda row: change(_there(run_id, row)))
+        return self._rows.change(row_keys.DYNAMO_RUNS, run_id, RunRow, lambda row: change(_require_run(run_id, row)))
 
     def runs(self, limit: int | None = None) -> list[RunRow]:
         """See `StateTable`."""
@@ -169,9 +174,9 @@ class DynamoStateTable:
 
     def seal(self, run_id: str, round_number: int, missing: Iterable[str]) -> None:
         """See `StateTable`.
-        The key of each missing receipt is blocked, so either the receipt or the block is written, never both.
 
-        Receipts thus share no item. Transactions that all checked one seal would cancel one another.
+        The key of each missing receipt is blocked, so either the receipt or the block is written, never both. Receipts
+        therefore need not check the seal: transactions that all checked that one item would cancel one another.
         """
         self._rows.block([_receipt_key(run_id, round_number, client) for client in missing])
         self._rows.put_item(row_key(row_keys.dynamo_round(run_id, round_number), row_keys.DYNAMO_SEAL))
@@ -183,15 +188,13 @@ class DynamoStateTable:
     # --- versions
 
     def claim_version(self, task: str, run_id: str) -> int:
-        """See `StateTable`. If two runs publish at the same time, only one gets the number,
-        and the other takes the next.
-        """
+        """See `StateTable`. If two runs publish at the same time, one gets the number and the other the next."""
         partition = row_keys.dynamo_model(task)
         while True:
             taken = self._versions(partition)
-            mine = next((number for number, owner in taken.items() if owner == run_id), None)
-            if mine is not None:
-                return mine
+            claimed = next((number for number, owner in taken.items() if owner == run_id), None)
+            if claimed is not None:
+                return claimed
             number = max(taken, default=0) + 1
             item = {**row_key(partition, f"{row_keys.DYNAMO_VERSION}{number:06d}"), "run_id": {"S": run_id}}
             if self._rows.put_item(item, ConditionExpression=ABSENT):
@@ -214,7 +217,7 @@ class DynamoStateTable:
         return {int(item["SK"]["S"].removeprefix(row_keys.DYNAMO_VERSION)): item["run_id"]["S"] for item in items}
 
 
-def _there(run_id: str, row: RunRow | None) -> RunRow:
+def _require_run(run_id: str, row: RunRow | None) -> RunRow:
     if row is None:
         raise RunNotFound(f"there is no run {run_id!r}")
     return row

@@ -59,11 +59,19 @@ def publish_with_thresholds(
     now: datetime,
     measurement: Measurement | None,
 ) -> Manifest:
-    """Publish the files of `base` with `spec`, which is its own with other thresholds.
+    """Publish a new version with the files of `base`, but with other thresholds.
 
-    Repeated with one `owner`, it gives one version.
+    Its lineage still names the run and the data of the weights, so the same privacy, access, erasure and pruning apply.
 
-    The lineage still names the run and the data of the weights, so the same privacy, access, erasure and pruning apply.
+    Args:
+        models: ModelsBucket.
+        state_table: gives the version its number.
+        base: the version whose weights are kept.
+        spec: that version's `task.json`, with the new thresholds.
+        owner: the id under which the number is claimed. Repeated calls with one id give one version.
+        now: the time of publication.
+        measurement: the results with the new thresholds. Without it, only the metrics that do not depend on thresholds
+            are kept.
     """
     version = state_table.claim_version(base.task, owner)
     # A training job's archive has the earlier thresholds and their results.
@@ -95,8 +103,9 @@ def publish_with_thresholds(
 
 
 def drop_answer_counts(reference: Reference) -> Reference:
-    """Return a reference without the histograms of the answers,
-    from which those by other thresholds would seem to drift.
+    """Return a reference without its histograms of the answers.
+
+    Other thresholds give other answers, which would look like drift.
     """
     histograms = tuple(one for one in reference.counts.histograms if one.subject != "answer")
     return reference.model_copy(update={"counts": reference.counts.model_copy(update={"histograms": histograms})})
@@ -123,8 +132,9 @@ def _describe_choice(models: ObjectStore, base: Manifest, spec: TaskSpec) -> dic
 
 
 def _read_task_thresholds(models: ObjectStore, base: Manifest, spec: TaskSpec) -> Thresholds | None:
-    """Return the thresholds of the task's current program; or else, without one for these classes,
-    those that `base` has recorded.
+    """Return the thresholds of the task's current program.
+
+    If it has no program with these classes, return the task's thresholds as `base` has recorded them.
     """
     pointer = find_record(models, keys.program_pointer(base.task), ProgramPointer)
     if pointer is not None:

@@ -1,5 +1,7 @@
-"""Decide who may download a version:
-its weights can reveal the rows that they were trained on (docs/security.md#who-can-download).
+"""Decide who may download a version (docs/security.md#who-can-download).
+
+A model's weights can reveal the rows that it was trained on. So a version that sites or devices have trained without
+noise is not open to every user, unless an operator has opened it or rolled it out.
 """
 
 from collections.abc import Callable
@@ -30,6 +32,7 @@ def is_open(manifest: Manifest, get_model: Get, get_run: Get) -> bool:
     if not reveals_owners_data(manifest, get_model, get_run):
         return True
     try:
+        # A version gets its signature when it is first rolled out.
         return bool(get_model(keys.model_file(task, version, keys.SIGNATURE_FILE)))
     except ObjectNotFound:
         return False

@@ -1,4 +1,8 @@
-"""Read the interfaces of published versions, and compare them. This module does not import NumPy."""
+"""Find out whether a new version has another interface than an old one, such as other columns or classes.
+
+Such a change may break the programs that use the model, so promotions and roll-outs report it. This module does not
+import NumPy.
+"""
 
 from collections.abc import Callable
 
@@ -34,9 +38,9 @@ def find_change(get: Callable[[str], bytes], new: Manifest | TaskSpec, old: Mani
 
     A damaged version must not prevent its own replacement, so the result names the damage.
     """
-    if old is None or (
-        isinstance(new, Manifest) and _list_descriptions(new) == _list_descriptions(old) and not new.has_trainer
-    ):
+    if old is None:
+        return None
+    if isinstance(new, Manifest) and _list_descriptions(new) == _list_descriptions(old) and not new.has_trainer:
         return None
     try:
         interface = describe_interface(new) if isinstance(new, TaskSpec) else _read_interface(get, new)
@@ -52,6 +56,7 @@ def find_live_change(models: ObjectStore, spec: TaskSpec) -> InterfaceChange | N
 
 
 def _list_descriptions(version: Manifest) -> dict[str, str]:
+    """Return the SHA-256 of the files that describe a version's interface, by name."""
     return {file.name: file.sha256 for file in version.files if file.name in (keys.SPEC_FILE, keys.DETECTOR_FILE)}
 
 

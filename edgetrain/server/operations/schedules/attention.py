@@ -7,9 +7,9 @@ from edgetrain.server.state.schedule_attention import PROBLEMS
 
 
 def note_problem(schedule: TaskSchedule, ended: Attempt, now: datetime) -> TaskSchedule:
-    """Return a schedule with its `problem` after an attempt.
+    """Return a schedule with its `problem` set or cleared by an attempt that has ended.
 
-    A version keeps waiting for a person while nothing is new.
+    A version that waits for a person remains the problem if a later attempt finds nothing new to train on.
     """
     before = schedule.problem
     if ended.outcome in PROBLEMS:

@@ -12,7 +12,7 @@ from edgetrain.server.reports import prices
 from edgetrain.server.reports.costs import dollars_of_round, lines_of
 from edgetrain.server.reports.numbers import dollars
 
-#: Three attempts of epsilon 0.1 fit into 0.3.
+#: A tolerance for floating-point sums, so that three attempts of epsilon 0.1 fit into 0.3.
 ROUNDING: Final = 1e-9
 #: The shortest time that a training job may be billed for at its limit.
 MIN_JOB_SECONDS: Final = 60 + limits.TRAINING_FINISH_SECONDS

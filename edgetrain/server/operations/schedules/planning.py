@@ -1,4 +1,9 @@
-"""Decide what an attempt starts, or why it starts nothing. Nothing here writes."""
+"""Plan a schedule's attempt: decide which run or training it starts, or why it starts nothing.
+
+It starts nothing if the data have not changed, if a budget is spent, or if a person has to act first. Otherwise it gets
+its input, and reserves its estimated dollars and its epsilon. Nothing here writes: `run_schedules.py` stores the
+planned attempt.
+"""
 
 import hashlib
 import json
@@ -23,7 +28,7 @@ from edgetrain.server.validation.places import choose_place, explain_unmeasurabl
 from edgetrain.server.validation.task_defaults import choose_defaults
 from edgetrain.storage.base import find_record
 
-#: Of a task's name in an attempt's id, which leaves room for the suffixes of its evaluations.
+#: How much of a task's name is in an attempt's id. It leaves room for the suffixes of its evaluations.
 TASK_CHARACTERS: Final = 24
 
 
@@ -66,8 +71,8 @@ def plan_attempt(
             f"{attempt.live_version}: run `edgetrain models promote {attempt.task} --version {running}`",
         )
     attempt = attempt.replace(data_state=_hash_data(stores, schedule, attempt))
-    own = totals.get(schedule.name)
-    earlier = stores.schedules.ended.read(schedule.task, (own.trained, own.priced))
+    schedule_totals = totals.get(schedule.name)
+    earlier = stores.schedules.ended.read(schedule.task, (schedule_totals.trained, schedule_totals.priced))
     last = next((one for one in earlier if one.version is not None), None)
     if last is not None and last.outcome == "worse" and attempt.live_version not in (last.live_version, last.version):
         last = None  # it has lost to a version that is no longer live
@@ -79,8 +84,10 @@ def plan_attempt(
 
 
 def _hash_data(stores: RetrainingStores, schedule: TaskSchedule, attempt: Attempt) -> str | None:
-    """Return a hash of all that the schedule would train with,
-    or None if only owners or StartTraining know a part of it.
+    """Return a hash of the data, the program and the options that the schedule would train with.
+
+    If it equals that of the last trained version, there is nothing new. It is None if a change could go unnoticed,
+    because only the data's owners or StartTraining would know of it.
     """
     if schedule.input.get("sites") or schedule.input.get("min_feedback"):
         return None
@@ -120,23 +127,26 @@ def _plan_run(stores: RetrainingStores, entry: ScheduleEntry, attempt: Attempt, 
     given.pop("accept_interface_change", None)
     defaults, _ = choose_defaults(run, spec, index, None, has_site_budgets=False)
     run = run.fitted_to(len(index.clients), defaults)
-    a_round = next((one.round_dollars for one in alike if one.round_dollars), None)
-    a_round = a_round or budgets.estimate_round(run, spec.model_bytes)
-    beside = budgets.estimate_overhead(run)
+    round_dollars = next((one.round_dollars for one in alike if one.round_dollars), None)
+    round_dollars = round_dollars or budgets.estimate_round(run, spec.model_bytes)
+    fixed_dollars = budgets.estimate_overhead(run)
     if place is not None:
-        beside += 2 * budgets.estimate_evaluation(parse_input(make_evaluation_input(run, place, 1)))
+        # The comparison measures the new version and the live one.
+        fixed_dollars += 2 * budgets.estimate_evaluation(parse_input(make_evaluation_input(run, place, 1)))
     epsilon = get_epsilon(run)
-    # Half of a private run would waste its epsilon.
-    needed = beside + a_round * (run.rounds if epsilon else 1)
+    # A private run needs the money for all its rounds, because ending early would waste its epsilon.
+    needed = fixed_dollars + round_dollars * (run.rounds if epsilon else 1)
     if (why := budgets.explain_spent_budget(entry, needed, epsilon)) is not None:
         return attempt.end("budget_spent", why)
     # Sites' budgets are checked for all rounds only if a run cannot end early.
     # Their training costs the operator nothing.
     if not (run.sites and epsilon):
         given["budget_dollars"] = min(
-            run.budget_dollars or limits.MAX_BUDGET_DOLLARS, budgets.compute_dollars_left(entry) - beside
+            run.budget_dollars or limits.MAX_BUDGET_DOLLARS, budgets.compute_dollars_left(entry) - fixed_dollars
         )
-    return attempt.replace(input=given, place=place, dollars=needed, round_dollars=a_round, epsilon=epsilon, why=remark)
+    return attempt.replace(
+        input=given, place=place, dollars=needed, round_dollars=round_dollars, epsilon=epsilon, why=remark
+    )
 
 
 def _plan_evaluation(stores: RetrainingStores, entry: ScheduleEntry, attempt: Attempt) -> Attempt:
@@ -168,9 +178,11 @@ def _plan_training(stores: RetrainingStores, entry: ScheduleEntry, attempt: Atte
         )
     given, remark = choose_base(stores.models, {"margin": 0, **entry.schedule.input}, attempt.live_version)
     training = parse_as(TrainingInput, given)
-    a_second = budgets.price_job(training.instance_type or instance_type, 1)
-    if (why := budgets.explain_spent_budget(entry, a_second * budgets.MIN_JOB_SECONDS)) is not None:
+    dollars_per_second = budgets.price_job(training.instance_type or instance_type, 1)
+    if (why := budgets.explain_spent_budget(entry, dollars_per_second * budgets.MIN_JOB_SECONDS)) is not None:
         return attempt.end("budget_spent", why)
-    affordable = budgets.compute_dollars_left(entry) / a_second - limits.TRAINING_FINISH_SECONDS
+    affordable = budgets.compute_dollars_left(entry) / dollars_per_second - limits.TRAINING_FINISH_SECONDS
     given["max_seconds"] = seconds = round(min(training.max_seconds, affordable))
-    return attempt.replace(input=given, dollars=a_second * (seconds + limits.TRAINING_FINISH_SECONDS), why=remark)
+    return attempt.replace(
+        input=given, dollars=dollars_per_second * (seconds + limits.TRAINING_FINISH_SECONDS), why=remark
+    )

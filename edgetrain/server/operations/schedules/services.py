@@ -1,4 +1,8 @@
-"""What attempts act on, and how they start and follow executions."""
+"""What a schedule's attempts act on, and how they start and follow executions.
+
+RunSchedules is deployed twice, with different rights: in the stack Edge for federated runs, roll-outs and promotions,
+and in the stack Central for central trainings. Each takes only the steps for which it has the services.
+"""
 
 import json
 from collections.abc import Mapping

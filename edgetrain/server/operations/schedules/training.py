@@ -61,19 +61,19 @@ def follow_run(stores: RetrainingStores, attempt: Attempt) -> Attempt:
 def _charge_run(stores: RetrainingStores, attempt: Attempt, row: RunRow, execution: Execution) -> Attempt:
     """Replace what an attempt has reserved by what its run has spent.
 
-    A failed run is charged for its open round, too.
+    A failed run is also charged for the round in which it failed.
     """
     run = read_run_record(stores.runs, attempt.id).input
     done = row.rounds_done
     cost = None
     if done:
         cost = read_record(stores.runs, keys.evaluated_round(attempt.id, done), EvaluatedRound).cost
-    a_round = (attempt.round_dollars or 0) if cost is None else cost.run_dollars / done
+    round_dollars = (attempt.round_dollars or 0) if cost is None else cost.run_dollars / done
     is_refused = not done and execution.error == PrivacyBudgetSpent.__name__
     rounds = done if execution.status == "SUCCEEDED" or is_refused else done + 1
     attempt = attempt.replace(
-        dollars=budgets.estimate_overhead(run) + rounds * a_round,
-        round_dollars=a_round,
+        dollars=budgets.estimate_overhead(run) + rounds * round_dollars,
+        round_dollars=round_dollars,
         epsilon=0 if is_refused else get_epsilon(run),
     )
     if cost is not None and done < row.rounds and not cost.leaves_room_in(run.budget_dollars):
@@ -82,9 +82,9 @@ def _charge_run(stores: RetrainingStores, attempt: Attempt, row: RunRow, executi
 
 
 def follow_training(services: CentralServices, schedule: TaskSchedule, attempt: Attempt) -> Attempt:
-    """Start the attempt's central training, which decides by the schedule's terms.
+    """Start the attempt's central training. Once that has ended, return the attempt in its next phase.
 
-    Once it has ended, return the next phase.
+    The training itself compares its model with the live one, by the terms that the schedule passes to it.
     """
     stores = services.stores
     runs = stores.runs
@@ -107,8 +107,8 @@ def follow_training(services: CentralServices, schedule: TaskSchedule, attempt: 
         if scored.live_version not in (None, terms.live_version):
             return end_overtaken(attempt, f"version {scored.live_version} went live meanwhile")
         index = read_record(stores.data, keys.dataset_index(record.task, record.dataset_id), DataIndex)
-        own = make_yardstick(scored.metrics, scored.quality, count_imported(index))
-        attempt = attempt.replace(yardstick=raise_yardstick(terms, own))
+        yardstick = make_yardstick(scored.metrics, scored.quality, count_imported(index))
+        attempt = attempt.replace(yardstick=raise_yardstick(terms, yardstick))
         if scored.is_good_enough and terms.has_stages:
             return attempt.replace(phase="rolling_out").explain(scored.why)
     if outcome.status == "PROMOTED":

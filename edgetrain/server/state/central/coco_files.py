@@ -16,10 +16,18 @@ IMAGES: Final = "pictures/"
 def write_part(
     data: ObjectStore, bucket: str, task: str, dataset_id: str, part: str, document: dict[str, Any]
 ) -> tuple[FileEntry, FileEntry]:
-    """Store a part's COCO file (`train` or `test`) and its channel's manifest, once,
-    and return their entries for the index.
+    """Store one part of a data set, once: its COCO file, and the manifest of its channel in a training job.
 
-    `document` names the images relative to `keys.images_prefix`; `bucket` is the name of the bucket `data`.
+    Args:
+        data: DataBucket.
+        bucket: the name of that bucket, which the manifest has to give.
+        task: the task's name.
+        dataset_id: the data set's id.
+        part: `train` or `test`.
+        document: the COCO file's content. It names the images relative to `keys.images_prefix`.
+
+    Returns:
+        The entries of the two files, for the data set's index.
     """
     annotations = _put(data, keys.annotations(task, dataset_id, part), document)
     names = (image["file_name"] for image in document["images"])

@@ -1,5 +1,8 @@
-"""Call SageMaker's endpoints: ask for predictions, detections or a self-test,
-and convert failures into the project's errors.
+"""Call SageMaker's endpoints for predictions, detections or a self-test.
+
+A request's options, such as its task, travel as *attributes* (`task=objects;min_score=0.5`). SageMaker wraps every
+error of the container in a `ModelError`. This module unwraps it: a caller's mistake becomes `RequestRefused`, and any
+other failure `ServiceBusy`, with the seconds after which a retry is useful.
 """
 
 from collections.abc import Collection, Mapping
@@ -247,8 +250,12 @@ def not_a_detector(task: str) -> RequestRefused:
 
 
 def _thresholds(min_score: float | None, max_detections: int | None) -> list[str]:
-    settings = [] if min_score is None else [f"min_score={min_score:.6f}"]
-    return settings + ([] if max_detections is None else [f"max_detections={max_detections}"])
+    settings = []
+    if min_score is not None:
+        settings.append(f"min_score={min_score:.6f}")
+    if max_detections is not None:
+        settings.append(f"max_detections={max_detections}")
+    return settings
 
 
 def _status(error: ClientError) -> Any:
@@ -270,19 +277,20 @@ def _problem(error: ClientError) -> _Problem | None:
 
 
 def _mistake(error: ClientError) -> tuple[str, str]:
-    """Return the API's code and the container's message for a caller's mistake;
-    two empty strings for any other error.
-    """
+    """Return the API's code and the message for a caller's mistake, or two empty strings for any other error."""
     if _status(error) not in MISTAKES:
         return "", ""
     code, message = MISTAKES[_status(error)]
     problem = _problem(error)
     if problem is None:
         return code, message
-    return problem.code if problem.code == "not_a_detector" else code, problem.message
+    if problem.code == "not_a_detector":
+        code = problem.code
+    return code, problem.message
 
 
 def _refused(error: ClientError, remedy: str = "") -> ServiceBusy:
+    """Return the error for a failure that is not the caller's fault. `remedy` is added if the endpoint is busy."""
     code = code_of(error)
     if code in BUSY or _status(error) == OVERLOADED:
         return ServiceBusy(f"the endpoint is busy or still starting{remedy}", code="endpoint_busy", retry_after=SOON)

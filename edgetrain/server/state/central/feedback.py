@@ -1,4 +1,8 @@
-"""Feedback: its rows are in the state table, its images in DataBucket (keys: `edgetrain.keys`)."""
+"""Store feedback: images with proposed or corrected boxes, from which a detector can be trained again.
+
+People and devices send it, and it is pending until a reviewer accepts or rejects it. Its rows are in the state table,
+and its images in DataBucket.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -42,8 +46,9 @@ class Page:
 
 
 class FeedbackStore:
-    """All feedback of all tasks. Reads are strongly consistent;
-    each method raises `TransientError` if a retry may succeed.
+    """The feedback of all tasks.
+
+    Reads are strongly consistent. Each method raises `TransientError` if a retry may succeed.
     """
 
     def __init__(self, client: "DynamoDBClient", table: str, data: ImageBucket) -> None:

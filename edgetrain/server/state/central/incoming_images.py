@@ -1,4 +1,4 @@
-"""Store images for one day below a prefix of DataBucket."""
+"""Store the images that are sent for detection, so that feedback can refer to them. DataBucket keeps them for a day."""
 
 from typing import TYPE_CHECKING, Any
 

@@ -16,8 +16,9 @@ NO_JOB: Final = frozenset({"ValidationException", "ResourceNotFound"})
 
 @dataclass(frozen=True, kw_only=True)
 class JobUsage:
-    """A job's use of resources. The seconds are None while it runs;
-    on spot instances fewer are billed than were used for training.
+    """A job's use of resources.
+
+    The seconds are None while it runs. On spot instances, fewer seconds are billed than the training has taken.
     """
 
     instance_type: str

@@ -28,7 +28,9 @@ def settled_training(
         if (execution := describe(record.execution_arn)) is None:
             return "UNFINISHED", None
         if execution.status == "RUNNING" or (outcome := find_record(runs, key, TrainingOutcome)) is None:
-            return "UNFINISHED" if execution.status == "SUCCEEDED" else execution.status, None
+            if execution.status == "SUCCEEDED":
+                return "UNFINISHED", None
+            return execution.status, None
     return outcome.status, outcome
 
 

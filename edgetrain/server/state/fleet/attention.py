@@ -1,4 +1,7 @@
-"""Ask for an operator's attention to a version, while devices or the endpoint run it."""
+"""Flag a version for an operator's attention, after drift or a bad evaluation.
+
+A finding is flagged only while devices or the endpoint run that version: about any other, there is nothing to do.
+"""
 
 from collections.abc import Sequence
 
@@ -29,16 +32,15 @@ def raise_attention(
 
 
 def is_in_use(devices: DeviceStore, models: ObjectStore, attention: Attention) -> bool:
-    """Return whether an entry's version runs in its place: on devices, at the endpoint,
-    or for an evaluation in either.
+    """Return whether the version that needs attention runs where it was found.
+
+    For drift that is on devices or at the endpoint, by the entry's kind. For an evaluation, either counts.
     """
     if attention.kind != "devices":
         live = find_live_version(models, None, attention.task)
         if attention.kind == "endpoint":
-            return live in (
-                None,
-                attention.version,
-            )  # before a promotion, an endpoint runs the version that came with it
+            # Before the first promotion, an endpoint runs the version that came with it.
+            return live in (None, attention.version)
         if live == attention.version:
             return True
     rollout = devices.rollout(attention.task)

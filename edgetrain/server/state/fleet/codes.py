@@ -1,6 +1,8 @@
-"""Enrolment codes in the state table.
+"""The codes with which devices enrol and sites join, in the state table.
 
-Each name has one more row, which says which of its codes is valid: only the newest one.
+Each code has a row under its SHA-256. Each name has one more row (`_Newest`), which says which of its codes is valid:
+only the newest one. So one write cancels all earlier codes. That row is changed by compare-and-swap, so it also decides
+between two devices that want the same name at the same time.
 """
 
 from collections.abc import Callable
@@ -24,7 +26,7 @@ class _Newest(Contract):
 
     digest: str | None = None
     at: float = 0
-    #: The device that has last enrolled under the name or was given it, and when. Of sites, their own rows say this.
+    #: The device that last enrolled under the name or was renamed to it, and when. Sites have this in their own rows.
     device: Identifier | None = None
     claimed_at: float = 0
 
@@ -55,7 +57,13 @@ class Codes:
         )
 
     def use(self, digest: str, device: str, now: float, check: Callable[[EnrolmentRow], None]) -> EnrolmentRow:
-        """Use a code to enrol a device, which may repeat that. `check` may raise to leave a valid code unused.
+        """Use a code to enrol a device, and return the code's row. The same device may repeat the call.
+
+        Args:
+            digest: the SHA-256 of the code's secret.
+            device: the device's id.
+            now: the time in seconds since 1970.
+            check: gets the code's row, and may raise to leave a valid code unused.
 
         Raises:
             CodeRefused: the code is unknown, expired, cancelled, or used up by other devices;
@@ -80,7 +88,7 @@ class Codes:
         return not self._is_valid(self._read_newest(row.name, is_site=row.site is not None), digest, row)
 
     def claim_name(self, name: str, device: str, now: float) -> None:
-        """Keep a name for a device that is being renamed. Of two that want it at once, one finds the other here.
+        """Reserve a name for a device that is being renamed. If two want it at once, only one gets it.
 
         Raises:
             NameTaken: another device has it, or is about to get it.
@@ -117,10 +125,7 @@ class Codes:
         return self._rows.get(row_keys.DYNAMO_NEWEST_CODES, sort, _Newest) or _Newest()
 
     def _claimed(self, newest: _Newest, digest: str, row: EnrolmentRow, device: str, now: float) -> _Newest:
-        """Return a name's row after a device has used one of its codes.
-
-        Of two that do so at once, one finds the other here.
-        """
+        """Return a name's row after a device has used one of its codes, or raise `CodeRefused`."""
         if not self._is_valid(newest, digest, row):
             raise CodeRefused(CANCELLED)
         claimed = newest if newest.digest == digest else _replaced(newest, digest, max(now, _created_at(row)))
@@ -139,14 +144,16 @@ class Codes:
             return None
         if other is not None and other.name == name:
             return f"another device has enrolled as {name}"
+        # The other request may still be about to write its device's row. After the function's time-out it cannot.
         if now <= newest.claimed_at + limits.API_FUNCTION_SECONDS:
             return f"another device is enrolling as {name}: try again in a minute"
         return None
 
     def _is_valid(self, newest: _Newest, digest: str, row: EnrolmentRow) -> bool:
-        """Return whether a code is its name's newest.
+        """Return whether a code is the newest of its name.
 
-        Earlier versions also cancelled no invitation when they removed a site.
+        A code from an earlier version is not named in `newest`, so its time of creation decides. Those versions also
+        did not cancel a site's invitations when they removed it, so an invitation from before that is invalid.
         """
         if digest == newest.digest:
             return True

@@ -1,4 +1,8 @@
-"""Let a task without imported data train on its devices, unless a run's input says who trains."""
+"""Let a task without imported data train on its devices, unless a run's input says who trains.
+
+The run then gets a `cohort` of devices without the user asking for one. If no device can train, the error says why, as
+exactly as the record of the task's devices allows.
+"""
 
 from collections.abc import Mapping
 from typing import Any, Final, Protocol
@@ -38,7 +42,7 @@ def choose_round_size(devices: int, spec: TaskSpec | None) -> int:
 
 
 def add_task_devices(stores: TaskStores, given: Mapping[str, Any], now: float) -> dict[str, Any]:
-    """Return a run's input, with the `cohort` of its task's devices if it falls to them.
+    """Return a run's input, with a `cohort` of the task's devices added if only they could train in it.
 
     Raises:
         InvalidRunInput: the input is invalid.

@@ -1,6 +1,7 @@
 """The indexes of devices by name and by fleet.
 
-Their own rows are sorted by id, so a search would have to read them all.
+The devices' own rows are sorted by id, so a search would have to read them all. Devices that earlier versions enrolled
+are added to the indexes a page at a time (`catch_up`). Until that is complete, searches read the devices' own rows.
 """
 
 from concurrent.futures import ThreadPoolExecutor
@@ -57,17 +58,17 @@ class DeviceNames:
         return self._devices(names), last
 
     def page_of_fleet(self, fleet: str, *, limit: int, after: str | None = None) -> tuple[list[DeviceRow], str | None]:
-        """Return a fleet's devices whose ids follow `after`, also revoked ones,
-        and the id after which to continue, if any.
+        """Return a page of a fleet's devices, including revoked ones, and the `after` of the next page, if any.
 
-        It reads at most `limit` devices. Until the index is complete, these are of any fleet, so a page may be empty.
+        It reads at most `limit` devices whose ids follow `after`. Until the index is complete, these are of any fleet,
+        so a page may be empty although more follow.
         """
         if self._progress().is_complete:
             prefix = row_keys.dynamo_device_name(fleet, "")
             members, last = self._rows.page(
                 row_keys.DYNAMO_FLEET_MEMBERS, _Name, limit=limit, prefix=prefix, after=after and prefix + after
             )
-            rows = self._rows.get_many([(row_keys.DYNAMO_DEVICES, one.device) for one in members], DeviceRow)
+            rows = self._rows.get_many([(row_keys.DYNAMO_DEVICES, member.device) for member in members], DeviceRow)
             last = last and last.removeprefix(prefix)
         else:
             rows, last = self._rows.page(row_keys.DYNAMO_DEVICES, DeviceRow, limit=limit, after=after)
@@ -90,10 +91,10 @@ class DeviceNames:
         )
 
     def catch_up(self) -> bool:
-        """Add some of the devices that earlier versions enrolled. Return whether the index of names has them all.
+        """Add a page of the devices that earlier versions enrolled, and return whether the index of names is complete.
 
-        The function that enrols devices must be of this version, or it would add none afterwards.
-        A command may be newer.
+        Call it only if the deployed function that enrols devices is of this version, which a newer command cannot
+        assume. An earlier function would leave later devices out of an index that counts as complete.
         """
         return self._has_all_names(self._add_earlier())
 
@@ -124,11 +125,12 @@ class DeviceNames:
     def _has_all_names(self, progress: _Progress) -> bool:
         """Return whether the index of names is complete.
 
-        An earlier version, which had no other, may have completed it.
+        An earlier version had only that index, and recorded its progress in another row.
         """
         return progress.is_complete or self._progress(row_keys.DYNAMO_NAMES_PROGRESS).is_complete
 
     def _devices(self, names: list[_Name]) -> list[DeviceRow]:
+        """Return the devices of these index rows, without those that do not exist or have another name by now."""
         wanted = [(row_keys.DYNAMO_DEVICES, device) for device in dict.fromkeys(name.device for name in names)]
         rows = {(row.name, row.device): row for row in self._rows.get_many(wanted, DeviceRow)}
         return [rows[name.name, name.device] for name in names if (name.name, name.device) in rows]

@@ -1,4 +1,8 @@
-"""Devices in the state table: their keys, enrolment codes, roll-outs and reports."""
+"""Devices in the state table: their keys, used tokens, roll-outs, reports and failures.
+
+`DeviceStore` is the interface that the API, the commands and the periodic functions use, and `DynamoDevices` implements
+it. Its properties lead to the related stores, such as the enrolment codes and the counts for monitoring.
+"""
 
 import secrets
 from collections.abc import Callable, Iterable
@@ -101,9 +105,9 @@ class DeviceStore(Protocol):
         ...
 
     def put_report(self, row: ReportRow, state: DeviceState | None = None) -> None:
-        """Store a device's latest report, by which it joins the task's devices.
+        """Store a device's latest report on a task, which also makes it one of that task's devices.
 
-        A changed `state` goes into its history.
+        If its `state` has changed, that is added to its history.
         """
         ...
 
@@ -124,11 +128,11 @@ class DeviceStore(Protocol):
         ...
 
     def fail(self, task: str, device: str, failure: VersionFailure) -> tuple[bool, int]:
-        """Record that a version failed on a device.
+        """Record that a version has failed on a device.
 
-        Return whether this was new, and on how many devices it has failed in that roll-out.
-
-        Counting ends at the number that halts any roll-out.
+        Returns:
+            Whether this was new, and on how many devices it has failed in that roll-out. The count stops at the number
+            that halts any roll-out.
         """
         ...
 
@@ -153,6 +157,7 @@ class DynamoDevices:
 
     def add_device(self, row: DeviceRow) -> bool:
         """See `DeviceStore`."""
+        # The index comes first: readers skip a name without a device, but would never find a device without one.
         self.names.add(row)
         return self._rows.add(row_keys.DYNAMO_DEVICES, row.device, row)
 

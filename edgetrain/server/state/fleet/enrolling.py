@@ -27,11 +27,15 @@ from edgetrain.storage.base import ObjectStore
 def enrol(
     devices: DeviceStore, publisher: Publisher, name: str, api: str | None, now: datetime, count: int | None = None
 ) -> EnrolmentDocument:
-    """Create a code with which one device can enrol under this name within an hour.
+    """Create a code with which a device can enrol within an hour. Only the code's SHA-256 is stored.
 
-    Only the SHA-256 of the code is stored.
-
-    With a `count`, that many devices can use it. Each gets the name, followed by the beginning of its id.
+    Args:
+        devices: the deployment's devices.
+        publisher: the key that the device will trust.
+        name: the device's name, or that of a fleet.
+        api: the API's URL, for the returned document.
+        now: the current time.
+        count: for a fleet, how many devices can use the code. Each gets the name, followed by the start of its id.
 
     Raises:
         UsageError: the name or the count is invalid.
@@ -56,9 +60,9 @@ def add_code(
     *,
     count: int | None = None,
 ) -> str:
-    """Create and store the code of a device or a site.
+    """Create and store the code of a device or a `site`, and cancel the earlier codes of that name.
 
-    It begins with the `mark`, and cancels the earlier codes of that name.
+    `mark` replaces the code's first characters. In an invitation, it says whether the mask keeper is the operator's.
     """
     key = publisher.public_key()
     code = mark + new_code(key)[len(mark) :]

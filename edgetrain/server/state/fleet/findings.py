@@ -1,4 +1,4 @@
-"""The findings that WatchFleet has announced, so that it can tell a new one from those that stand (ADR 86)."""
+"""Remember the findings that WatchFleet has announced, so that it can tell a new one from one that lasts (ADR 86)."""
 
 import zlib
 from collections.abc import Iterable, Mapping
@@ -12,8 +12,9 @@ from edgetrain.storage.rows import TableRows
 
 @dataclass(frozen=True)
 class FindingStore:
-    """Only WatchFleet uses these rows.
-    They keep checksums of the causes, and nothing is written while those stay the same.
+    """The announced findings, which only WatchFleet uses.
+
+    A row has checksums of the causes, and is not written while those stay the same.
     """
 
     rows: TableRows
@@ -24,7 +25,11 @@ class FindingStore:
         return self._replace(*row_keys.DYNAMO_ANNOUNCED, known, causes)
 
     def record_devices(self, causes: Mapping[str, Iterable[str]], after: str | None) -> int:
-        """Replace the causes of the devices whose ids directly follow `after`, and return how many are new."""
+        """Replace the causes of a page of devices, and return how many are new.
+
+        `causes` is by device, for the devices whose ids directly follow `after`. A stored device in that range of ids
+        that is not in `causes` loses its row.
+        """
         if not causes:
             return 0
         partition = row_keys.DYNAMO_DEVICE_FINDINGS

@@ -15,13 +15,14 @@ MAX_NAMED: Final = 20
 
 
 def read_awaited_clients(store: TicketStore, row: OpenRound, among: Collection[str] | None) -> list[CheckIn]:
-    """Return the clients that have asked for the task's work;
-    none in a large fleet, where others take an absent one's seat.
+    """Return the clients that a round may wait for: those that have asked for the task's work, and are `among` these.
+
+    In a large fleet there are none, because other clients take the seat of an absent one.
     """
     clients = [*islice(store.all_checked_in(row.task), limits.MAX_AWAITED_CLIENTS + 1)]
     if len(clients) > limits.MAX_AWAITED_CLIENTS:
         return []
-    return [one for one in clients if among is None or one.client in among]
+    return [check_in for check_in in clients if among is None or check_in.client in among]
 
 
 def find_missing(store: TicketStore, row: OpenRound, now: float, among: Collection[str] | None) -> list[CheckIn]:
@@ -43,5 +44,5 @@ def find_missing(store: TicketStore, row: OpenRound, now: float, among: Collecti
 
 def name_missing(devices: DeviceStore | None, missing: Sequence[CheckIn]) -> tuple[str, ...]:
     """Return the first names of these devices, without revoked ones."""
-    rows = [] if devices is None or not missing else devices.devices_by_id(one.client for one in missing)
-    return tuple(sorted(one.name for one in rows if one.revoked_at is None)[:MAX_NAMED])
+    rows = [] if devices is None or not missing else devices.devices_by_id(device.client for device in missing)
+    return tuple(sorted(device.name for device in rows if device.revoked_at is None)[:MAX_NAMED])

@@ -1,4 +1,15 @@
-"""Counts, their judgements, evaluations' results and what needs attention, in the state table (ADR 86)."""
+"""The rows with which versions are monitored, in the state table (ADR 86).
+
+A *source* is a device or the endpoint. Its counts, which are histograms of input and answers, pass through these rows:
+
+1. `receive` stores each part that arrives, until WatchFleet takes it.
+2. `change_watch` adds it to the source's *watch*, which has its running counts and its own judgement of drift.
+3. `request_judgement` notes that all sources of that version have to be judged together, and `add_drift` stores the
+   result.
+4. `set_attention` and `renew_attention` store what an operator should look at.
+
+The results of evaluations are stored here too.
+"""
 
 import secrets
 import time
@@ -69,9 +80,9 @@ class MonitoringStore:
         """Return a source's counts with that version of a task with which it has last ended a day."""
         rows = self._rows.all(row_keys.DYNAMO_SOURCES, SourceRow, row_keys.dynamo_source(source, task, ""))
         latest = max(rows, key=lambda row: row.judged_at or "", default=None)
-        return (
-            None if latest is None else self._rows.get(row_keys.dynamo_watches(task, latest.version), source, WatchRow)
-        )
+        if latest is None:
+            return None
+        return self._rows.get(row_keys.dynamo_watches(task, latest.version), source, WatchRow)
 
     def change_watch(
         self, task: str, version: int, source: str, change: Callable[[WatchRow | None], WatchRow]
@@ -100,8 +111,9 @@ class MonitoringStore:
         return list(self._rows.all(row_keys.DYNAMO_SOURCES, SourceRow, prefix))
 
     def find_sources(self, reports: Iterable[ReportRow]) -> dict[tuple[str, str], SourceRow]:
-        """Return by device and task the last judgement with the version that each report names,
-        if the device shares counts.
+        """Return the last judgement for each report's device, task and version, keyed by device and task.
+
+        Devices that share no counts have none.
         """
         wanted = [
             (row_keys.DYNAMO_SOURCES, row_keys.dynamo_source(row.device, row.report.task, row.report.version))
@@ -122,8 +134,9 @@ class MonitoringStore:
                 self._rows.delete(row_keys.DYNAMO_SOURCES, row_keys.dynamo_source(source, row.task, row.version))
 
     def accept_outside(self, forgotten: SourceRow) -> None:
-        """Let a source whose counts were deleted start again,
-        with those columns accepted that were outside the training data.
+        """Start a source again after its counts were deleted, and accept its values outside the training data.
+
+        The columns that were outside are then not reported for that again.
         """
         faults = forgotten.drift.faults if forgotten.drift else None
         names = {*forgotten.accepted, *(one.name for one in faults or () if one.kind == "outside")}
@@ -160,9 +173,7 @@ class MonitoringStore:
         self._rows.delete(row_keys.DYNAMO_DUE_JUDGEMENTS, key, known=due)
 
     def add_drift(self, task: str, point: DriftPoint) -> None:
-        """Store a judgement of a version's sources for a week,
-        and a second time for longer if it is the worst of its day.
-        """
+        """Store a judgement of a version's sources for a week. The worst of each day is also kept for longer."""
         partition = row_keys.dynamo_drift(task, point.version)
         expiry = _add_days(point.at, limits.MONITORING_DAYS)
 

@@ -1,9 +1,8 @@
-"""The index of the private rounds that a task's devices have taken part in,
-so that no request reads all check-ins (ADR 19).
+"""An index of the private rounds that a task's devices have taken part in (ADR 19).
 
-A budget depends only on the busiest device.
-So one row keeps the rounds of the devices that no other one equals or exceeds in every run.
-If these are too many, two are replaced by their maximum in each run, which can only overstate epsilon.
+The spent privacy budget is that of the busiest device. Finding it among all check-ins would be too slow for a request.
+So one row keeps, as rounds by run, only the devices that no other device equals or exceeds in every run. If these are
+too many, two are replaced by their maximum in each run, which can only overstate epsilon.
 """
 
 from collections.abc import Iterable
@@ -21,7 +20,7 @@ SORT_KEY: Final = "BUSIEST"
 
 
 class _Busiest(Contract):
-    """A task's row. It has every charge of the `runs`; of others, an earlier release may have made some."""
+    """A task's row. It covers all charges of the `runs`. In other runs, an earlier release may have charged more."""
 
     devices: tuple[dict[Identifier, int], ...] = ()
     runs: tuple[Identifier, ...] = ()
@@ -34,16 +33,16 @@ class PrivateRounds:
         self._rows = rows
 
     def add(self, task: str, device: CheckIn, *, new_run: str | None = None) -> None:
-        """Add a device's charges, before it gets its ticket.
+        """Add the rounds that a device was charged for, before it gets its ticket. Most calls only read.
 
-        `new_run` has had no ticket before. Most calls only read.
+        `new_run` names a run that has had no ticket before, so that the index covers all of it.
         """
         self._change(task, [device.rounds_by_run], [] if new_run is None else [new_run])
 
     def read(self, budget: PrivacyBudget) -> list[DeviceRounds]:
-        """Return rounds that no device exceeds.
+        """Return the busiest devices' rounds by run. No real device exceeds all of them.
 
-        A run that is not in the index counts with all that a device could have had.
+        A run that the index does not cover counts with the most rounds that a device could have had in it.
         """
         row = self._read_row(budget.task)
         unknown = {share.run_id: share.rounds_of_a_device for share in budget.runs if share.run_id not in row.runs}

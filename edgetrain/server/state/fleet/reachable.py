@@ -1,4 +1,7 @@
-"""Find out whether the devices or browsers that a run needs can come. StartRun does not: they may enrol after it."""
+"""Find out, before a run is started, whether enough devices or browsers can come to its rounds.
+
+The state StartRun does not check this, because devices may still enrol after it.
+"""
 
 from collections.abc import Callable, Iterable
 from itertools import islice
@@ -37,8 +40,11 @@ def describe_sleep(tickets: TicketStore, wanted: RunInput, now: float) -> tuple[
 
 def lack_of_devices(enrolled: Enrolled, tickets: TicketStore, wanted: RunInput, spec: TaskSpec) -> str | None:
     """Return why no round of a run can count with the fleet as it is now, or None."""
+    # Any browser can train such a task, so it needs no enrolled devices.
     needed = 0 if _is_handwriting(spec) and spec.learner is None else needed_devices(wanted)
-    known = needed and _count_known(enrolled, tickets, wanted.task, needed, only_devices=spec.learner is not None)
+    if not needed:
+        return None
+    known = _count_known(enrolled, tickets, wanted.task, needed, only_devices=spec.learner is not None)
     if known == needed:
         return None
     return (
@@ -53,11 +59,10 @@ def _is_handwriting(spec: TaskSpec) -> bool:
 
 
 def _count_known(enrolled: Enrolled, tickets: TicketStore, task: str, most: int, *, only_devices: bool) -> int:
-    """Count, up to `most`, the devices that may train, and the programs that have asked for the task's work with
-    a user's token.
+    """Count the clients that could train a task, up to `most`.
 
-    An enrolled device counts before it belongs to the task, because it may start later.
-    A large fleet is taken to have enough.
+    These are the enrolled devices that may train, even if they have not started yet. Unless `only_devices`, programs
+    that have asked for the task's work with a user's token count too. A large fleet is assumed to have enough.
     """
     rows = [*islice(enrolled(), limits.SAMPLED_DEVICES)]
     if len(rows) == limits.SAMPLED_DEVICES:

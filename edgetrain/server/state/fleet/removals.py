@@ -12,7 +12,7 @@ from edgetrain.server.state.waiting import WaitingTasks
 def revoke_device(devices: DeviceStore, device: DeviceRow, now: float) -> DeviceRow:
     """Revoke a device's key, and cancel the codes of its name and of its fleet, with which it could return.
 
-    If it is revoked already, these are its successors', and stay.
+    If it was revoked before, the codes are kept, because they are meant for its successors.
     """
     if device.revoked_at is None:
         for name in filter(None, (device.name, device.fleet)):
@@ -28,9 +28,10 @@ def revoke_key(devices: DeviceStore, device: DeviceRow, now: float) -> DeviceRow
 
 
 def revoke_site(sites: SiteStore, devices: DeviceStore, waiting: WaitingTasks, site: SiteRow, now: float) -> None:
-    """Remove a site for the operator.
+    """Remove a site at the operator's request.
 
-    Invitations and key go first: after a failure, no site is listed as gone that still has them.
+    Its invitations and its key are revoked first, so that a failure cannot leave a site that is listed as gone but
+    still has them.
     """
     devices.codes.cancel(site.name, now, is_site=True)
     devices.revoke(site.device, format_time(now))
@@ -40,9 +41,9 @@ def revoke_site(sites: SiteStore, devices: DeviceStore, waiting: WaitingTasks, s
 def let_leave(
     sites: SiteStore, devices: DeviceStore, waiting: WaitingTasks, site: str, device: str, now: float
 ) -> None:
-    """Mark the site that has joined with this key as gone, and revoke the key.
+    """Mark the site that has joined with the key `device` as gone, end its open work, and revoke the key.
 
-    That is last, so that the site can repeat its request.
+    The key is revoked last, so that the site can repeat its request after a failure.
     """
 
     def left(row: SiteRow | None) -> SiteRow:

@@ -19,6 +19,7 @@ def rename_device(devices: DeviceStore, row: DeviceRow, name: str, now: float) -
     check_name_is_free(devices, name, is_new=False)
     if devices.device(name) is not None:
         raise NameTaken(f"{name} is the id of a device: choose another name")
+    # The new name is reserved and indexed before the old one is released, so the device can always be found.
     devices.codes.claim_name(name, row.device, now)
     devices.names.add_name(name, row.device)
     renamed = devices.rename(row.device, name)

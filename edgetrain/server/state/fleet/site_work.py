@@ -1,4 +1,9 @@
-"""Give work to sites, wake them, and end the wait for them."""
+"""Give work to sites, wake them, and end a round's wait for them.
+
+A *job* is a site's row with its current work in a run, and the outcome so far. A site in an AWS account is woken by a
+call to its function, and a site on a server polls. The state machine waits with a task token, which is returned when no
+site is left to wait for.
+"""
 
 from collections.abc import Collection, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -13,11 +18,12 @@ AT_ONCE: Final = 16
 
 
 def hand_out(store: SiteStore, wake: Wake, jobs: Mapping[str, SiteJob]) -> bool:
-    """Record each site's job in one run, and wake the site.
+    """Record each site's job in one run, and wake the site. `jobs` is by site.
 
-    Sites that have done the same work before keep their results.
+    A site that has done the same work before keeps its result.
 
-    Returns whether all sites are at work, so that the last answer will find all others.
+    Returns:
+        Whether all sites are now at work. The last answer will then end the wait; otherwise the caller has to check.
 
     Raises:
         TransientError: the state table does not answer.
@@ -35,21 +41,22 @@ def hand_out(store: SiteStore, wake: Wake, jobs: Mapping[str, SiteJob]) -> bool:
             return False
         message = WakeMessage(run_id=run_id, round=job.terms.round, opened_at=job.opened_at)
         if row is None:
-            found: dict[str, str] = {}
+            details: dict[str, str] = {}
         elif is_in_vain:
             return False
         elif row.wake is None or (obstacle := wake(row.wake, message)) is None:
             return True
         else:
-            found = {} if obstacle == "gone" else {"obstacle": obstacle, "region": region_of(row.wake)}
-        store.change_job(site, run_id, lambda stored: changed(stored or job, is_reachable=False, **found))
+            details = {} if obstacle == "gone" else {"obstacle": obstacle, "region": region_of(row.wake)}
+        store.change_job(site, run_id, lambda stored: changed(stored or job, is_reachable=False, **details))
         return False
 
     with ThreadPoolExecutor(AT_ONCE) as pool:
         recorded = list(pool.map(record, jobs))
-        # Only now: a removal either shows in these rows, or finds the job and ends it.
+        # The sites are read after the jobs are stored. So a concurrent removal either shows in these rows, or finds
+        # the job and ends it.
         rows = {row.name: row for row in store.named(jobs) if row.left_at is None and row.suspended_at is None}
-        # Peers would spend time and privacy on updates that have no sum.
+        # If one of the peers is gone, their masks cannot cancel: the others would spend time and privacy for nothing.
         is_in_vain = any(
             _needs_all(job) and not job.outcome.has_ended and job.outcome.site not in rows for job in recorded
         )
@@ -67,13 +74,14 @@ def outcomes_of(store: SiteStore, terms: SiteTerms) -> tuple[SiteOutcome, ...]:
 
 
 def is_over(job: SiteJob, outcomes: Collection[SiteOutcome]) -> bool:
-    """Return whether there is no reason to wait for work with these outcomes:
-    all have ended, or peers lack one of them for good.
-    """
-    return all(one.has_ended for one in outcomes) or (_needs_all(job) and any(one.is_gone for one in outcomes))
+    """Return whether the wait is over: all sites have ended their work, or one of the peers is gone for good."""
+    return all(outcome.has_ended for outcome in outcomes) or (
+        _needs_all(job) and any(outcome.is_gone for outcome in outcomes)
+    )
 
 
 def _needs_all(job: SiteJob) -> bool:
+    """Return whether the work is useless unless all sites deliver: updates that are masked among peers."""
     return job.terms.work == "train" and job.training is not None and isinstance(job.training.masks, PeerMasks)
 
 
@@ -104,6 +112,11 @@ def changed(job: SiteJob, **outcome: object) -> SiteJob:
 
 
 def _given(fresh: SiteJob, stored: SiteJob | None) -> SiteJob:
+    """Return the job to store when work is handed out, possibly for the second time.
+
+    New work replaces the stored job. The same work stays as it is unless it has failed: then it begins again, with the
+    same ticket.
+    """
     fresh = fresh.model_copy(update={"visit": None if stored is None else stored.visit})
     if stored is None or stored.terms != fresh.terms:
         return changed(fresh, wakes=1)

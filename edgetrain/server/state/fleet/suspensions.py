@@ -12,9 +12,10 @@ from edgetrain.server.state.waiting import WaitingTasks
 
 
 def restore_client(tickets: TicketStore, tasks: Iterable[str], client: str) -> tuple[str, ...]:
-    """Lift a client's suspensions after refused updates, and reset its counts of them.
+    """Lift the suspensions that a client got for refused updates, and reset its counts of them.
 
-    Return the tasks in which it had one.
+    Returns:
+        Those of the `tasks` in which it was suspended.
     """
     rows = {task: tickets.checked_in(task, client) for task in tasks}
     suspended = tuple(task for task, row in rows.items() if row is not None and row.set_aside_at is not None)
@@ -26,7 +27,10 @@ def restore_client(tickets: TicketStore, tasks: Iterable[str], client: str) -> t
 def suspend_site(
     sites: SiteStore, devices: DeviceStore, waiting: WaitingTasks, site: SiteRow, at: str | None
 ) -> SiteRow:
-    """Suspend a site, or with None lift its suspension. Runs read the site's row, and the API that of its key."""
+    """Suspend a site from the time `at`, or with None lift its suspension.
+
+    Two rows have to agree: runs read the site's row, and the API reads that of the site's key.
+    """
 
     def changed(stored: SiteRow | None) -> SiteRow:
         row = stored or site

@@ -1,8 +1,9 @@
 """The record of a task's devices: those that have recently reported on it, or asked for its work (ADR 86).
 
-It consists of the task's check-ins and an index of its reports. No counter is kept:
-each answer comes from these rows and the devices' own, so retries, revocations and suspensions cannot falsify it.
-Ids are hashes, so the first rows are a random sample of a large fleet.
+It consists of the task's *check-ins*, one row for each client that asks for work, and of an index of its reports. No
+counter is kept: each answer is computed from these rows and the devices' own, so retries, revocations and suspensions
+cannot falsify it. Device ids are hashes, so the first rows are a random sample of a large fleet, from which its size is
+estimated.
 """
 
 import zlib
@@ -129,20 +130,21 @@ class TaskDevices:
         return self.sample(task, now).count
 
     def sample(self, task: str, now: float, *, size: int = limits.SAMPLED_DEVICES) -> DeviceSample:
-        """Return the first `size` devices that report and the first `size` that ask for work,
-        with the numbers of all.
+        """Return the first `size` devices that report and the first `size` that ask for work.
+
+        The result also has the numbers of all devices, which are estimates if there are more.
         """
         pages = self._read_ids(task, size, None)
         devices = self.find(task, {device for page in pages for device in page.ids}, now)
 
         def count(is_counted: Callable[[TaskDevice], bool]) -> int:
-            ids = {one.row.device for one in devices if is_counted(one)}
+            ids = {member.row.device for member in devices if is_counted(member)}
             return max(len(ids), *(estimate_count(len(ids & page.ids), page.last) for page in pages))
 
         numbers = DeviceCount(
             total=count(lambda _: True),
-            training=count(lambda one: one.trains),
-            may_train=count(lambda one: one.may_train),
+            training=count(lambda member: member.trains),
+            may_train=count(lambda member: member.may_train),
             is_exact=all(page.last is None for page in pages),
         )
         return DeviceSample(tuple(devices), numbers)
@@ -155,6 +157,7 @@ class TaskDevices:
         Also a page before the last may be short.
         """
         pages = self._read_ids(task, limit, after)
+        # The sources of ids end at different places. Only up to the earliest end is the page complete.
         last = min((page.last for page in pages if page.last is not None), default=None)
         ids = sorted({device for page in pages for device in page.ids if last is None or device <= last})
         return self.find(task, ids[:limit], now), ids[limit - 1] if len(ids) > limit else last
@@ -279,9 +282,9 @@ class TaskDevices:
 
 
 def estimate_count(found: int, last: str | None) -> int:
-    """Return how many devices of a kind there are, if `found` of them have ids up to `last`.
+    """Estimate how many devices of a kind there are, if `found` of them have ids up to `last`.
 
-    None stands for the highest id.
+    Ids are uniformly distributed hex numbers, so `last` shows which fraction of them was seen. None means all.
     """
     if last is None:
         return found

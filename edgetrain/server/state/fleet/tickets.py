@@ -1,4 +1,14 @@
-"""Devices and browsers in runs: the registry of those that ask for work, the open rounds, and their tickets."""
+"""The rows through which devices and browsers take part in rounds: check-ins, open rounds, and tickets.
+
+- A *check-in* is the row of a client that asks for a task's work.
+- An *open round* has a number of *seats*. Each client that gets one receives a *ticket*, its permit for one update. A
+  seat is freed if its ticket is handed back, refused, or lost for lack of heartbeats.
+- An update *counts* when one transaction gives its ticket a receipt and adds one to the round's updates. So a round
+  never gets more than its goal, and none after it is closed.
+
+Many requests change a round at once. Its numbers are therefore attributes next to the row's body, which DynamoDB
+changes atomically. Each such change names the round in its condition, because a run's next round replaces the row.
+"""
 
 import random
 import time
@@ -26,10 +36,10 @@ ROUND = "round"
 GIVEN = "given"
 RECEIVED = "received"
 CLOSED = "closed"
-#: Further ones: the seats that tickets have freed, and when these were last counted.
-#: Next to a ticket: its last heartbeat.
+#: The seats that tickets have freed, and when these were last counted.
 FREED = "freed"
 SWEPT = "swept"
+#: An attribute next to a ticket in its row: the time of its last heartbeat.
 SEEN = "seen"
 #: Attribute names for expressions: DynamoDB reserves some 500 words that expressions may not use as names.
 NAMES: Final = {f"#{name}": name for name in (BODY, EXPIRES, ROUND, GIVEN, RECEIVED, CLOSED, FREED, SWEPT, SEEN)}
@@ -132,14 +142,13 @@ class TicketStore(Protocol):
         ...
 
     def free_seat(self, row: OpenRound) -> None:
-        """Let another client have the seat of a ticket that was handed back, declined or refused,
-        without waiting for a sweep.
-        """
+        """Free the seat of a ticket that was handed back, declined or refused, without waiting for a sweep."""
         ...
 
     def sweep(self, opened: Opened, now: float, count: Callable[[list[TicketRow]], int]) -> Opened:
-        """Set the freed seats to the `count` of the round's tickets,
-        unless another request has begun that since `opened` was read.
+        """Count a round's freed seats again, by applying `count` to its tickets, and return the updated round.
+
+        Nothing is done if another request has begun a sweep since `opened` was read.
         """
         ...
 
@@ -257,6 +266,7 @@ class DynamoTickets:
         known = self.opened(row.task, row.run_id)
         if known is None or known.round.place != row.place:  # a later round has replaced it
             return Opened(row, 0, 0, closed=True)
+        # This round was opened before. Its terms and its expiry are renewed, and its secret and numbers stay.
         row = row.model_copy(update={"secret": known.round.secret})
         self._update(
             row.task,
@@ -268,21 +278,24 @@ class DynamoTickets:
         return self.opened(row.task, row.run_id) or known
 
     def _restore(self, row: OpenRound) -> Opened:
-        """Return a round with the secret and the numbers of its earlier openings, if any:
-        its row may have expired since then.
+        """Return a round with the secret and the numbers of its earlier opening, if it has had one.
 
-        With another secret, a device whose update has counted would get a second ticket.
+        The round's row may have expired since then. With a new secret, a device whose update has already counted would
+        get a second ticket.
         """
         key = row_keys.dynamo_round_secrets(row.task, row.run_id), str(row.place)
         if self._rows.add(*key, _Secret(secret=row.secret)) or (first := self._rows.get(*key, _Secret)) is None:
             return Opened(row, 0, 0, closed=False)
-        own = [ticket for ticket in self.tickets(row.run_id, row.round) if ticket.is_evaluation == row.is_evaluation]
-        received = sum(ticket.receipt is not None for ticket in own)
-        return Opened(row.model_copy(update={"secret": first.secret}), len(own), received, closed=False)
+        tickets = [
+            ticket for ticket in self.tickets(row.run_id, row.round) if ticket.is_evaluation == row.is_evaluation
+        ]
+        received = sum(ticket.receipt is not None for ticket in tickets)
+        return Opened(row.model_copy(update={"secret": first.secret}), len(tickets), received, closed=False)
 
     def openings(self, task: str) -> tuple[Opened, ...]:
-        """See `TicketStore`. The query is not strongly consistent, which halves its price:
-        a client that misses a round asks again.
+        """See `TicketStore`.
+
+        The query is not strongly consistent, which halves its price. A client that misses a round asks again.
         """
         items = self._rows.items(row_keys.dynamo_open(task), is_consistent=False)
         return tuple(_opened(item) for item in items if item["SK"]["S"] != row_keys.DYNAMO_FLEET)
@@ -309,19 +322,20 @@ class DynamoTickets:
         self._update(row.task, row.run_id, "ADD #freed :one", values, condition="#round = :round")
 
     def sweep(self, opened: Opened, now: float, count: Callable[[list[TicketRow]], int]) -> Opened:
-        """See `TicketStore`. Each sweep counts anew, so it corrects a seat that was freed twice,
-        or by a client that has come back.
+        """See `TicketStore`.
+
+        A sweep counts from scratch, so it corrects a seat that was freed twice, or whose client has come back.
         """
         row = opened.round
         times = {":now": {"N": repr(now)}, ":round": {"N": str(row.place)}}
-        is_own = self._update(
+        has_claimed_sweep = self._update(
             row.task,
             row.run_id,
             "SET #swept = :now",
             {**times, ":before": {"N": repr(opened.swept_at)}},
             condition="#round = :round AND (attribute_not_exists(#swept) OR #swept = :before)",
         )
-        if not is_own:
+        if not has_claimed_sweep:
             return opened
         freed = count(self.tickets(row.run_id, row.round))
         if freed != opened.freed:
@@ -344,9 +358,7 @@ class DynamoTickets:
         return closed.received if closed is not None and closed.round.place == place else 0
 
     def _update(self, task: str, run_id: str, expression: str, values: dict[str, Any], *, condition: str) -> bool:
-        """Change an open round's row in place, which allows concurrent changes;
-        return whether the condition was met.
-        """
+        """Change an open round's row in place, and return whether the condition was met."""
         return self._despite_conflicts(
             lambda: self._rows.update_item(
                 row_keys.dynamo_open(task),
@@ -406,9 +418,8 @@ class DynamoTickets:
             self._despite_conflicts(transact)
         except ClientError as error:
             of_the_round, of_the_ticket = cancellation_codes(error) or ("", "")
-            if (
-                of_the_ticket == CONDITION_FAILED
-            ):  # the other request may have counted this update, and filled the round
+            # The ticket is checked first: another request may have counted this very update, and so filled the round.
+            if of_the_ticket == CONDITION_FAILED:
                 raise TransientError(f"the ticket of {receipt.client} was changed by another request") from error
             if of_the_round == CONDITION_FAILED:
                 return False
@@ -416,10 +427,7 @@ class DynamoTickets:
         return True
 
     def _despite_conflicts(self, write: Callable[[], Result]) -> Result:
-        """Write to a round's or a ticket's row.
-
-        DynamoDB refuses that while the transaction of `count` holds the row, so it is retried.
-        """
+        """Write to a round's or a ticket's row, and retry with jitter while the transaction of `count` holds it."""
         for attempt in range(1, CHANGES):
             try:
                 return write()

@@ -44,8 +44,9 @@ def revoke_page(devices: DeviceStore, fleet: str, now: float, after: str | None)
 def restore_page(
     devices: DeviceStore, tickets: TicketStore, tasks: Sequence[str], fleet: str, after: str | None
 ) -> ChangedPage:
-    """Lift the suspensions of a page of a fleet's devices:
-    those by an operator, and in these tasks those after refused updates.
+    """Lift the suspensions of a page of a fleet's devices.
+
+    These are the suspensions by an operator, and those that followed refused updates in the `tasks`.
     """
 
     def restore(row: DeviceRow) -> None:
