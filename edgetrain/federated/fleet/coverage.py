@@ -1,8 +1,12 @@
-"""Find input that training did not cover (ADR 84). It uses a reference's merged bins, and no extreme value.
+"""Find input that training did not cover, by comparing a day's histograms with those of the training data (ADR 84).
 
-A version without a reference is trusted to have learned from data with its task's means and deviations.
-Of a column that a reference lacks, nothing is known: the task's scale may be that of a sample.
-Only a source's first days judge it.
+`drift.py` calls this for each day of a *source*, a device or the endpoint. The known range of a column comes from the
+version's *reference*, the histograms that were published with it. Their small bins are merged, so no single extreme
+value decides the range.
+
+A version without any reference is trusted to have learned from data with its task's means and deviations. If a
+reference lacks a column, nothing is known about it, because the task's scale may be that of a sample. Such a column is
+compared with the source's own first days, its *baseline*.
 """
 
 import math
@@ -30,36 +34,43 @@ def list_outside(
     *,
     only_far: bool = False,
 ) -> list[HistogramDifference]:
-    """Return the columns and summaries with many values outside the reference, or where that lacks them,
-    outside the `baseline`.
+    """Return the columns, and summaries such as brightness, that have many values outside their known range.
 
-    For `accepted` names, and with `only_far`, only far values count.
+    Args:
+        day: the histograms to judge.
+        reference: those of the training data, if the version has any.
+        baseline: those of the source's first days, for whatever the reference lacks.
+        accepted: the names for which only values far outside count.
+        only_far: whether that holds for all names.
     """
     trained = _index_histograms(reference)
     usual = _index_histograms(baseline)
-    found = []
-    for one in day.histograms:
-        if one.subject not in INPUT_SUBJECTS:
+    differences = []
+    for histogram in day.histograms:
+        if histogram.subject not in INPUT_SUBJECTS:
             continue
-        is_trained = (key := (one.subject, one.name)) in trained
+        key = (histogram.subject, histogram.name)
+        is_trained = key in trained
         known = trained.get(key) or usual.get(key)
         difference = None
-        if known is not None and not only_far and one.name not in accepted:
+        if known is not None and not only_far and histogram.name not in accepted:
             # A summary is outside for hours without a fault, such as brightness at night.
             # A baseline knows only one season.
-            is_strict = is_trained and one.subject == "column"
+            is_strict = is_trained and histogram.subject == "column"
             min_share = limits.UNCOVERED_COLUMN_SHARE if is_strict else limits.UNCOVERED_SHARE
-            covered = _list_covered_bins(one, known, NEAR_BIN)
-            difference = _find_beyond(one, covered, min_share) or _find_unknown(one, known, min_share)
+            covered = _list_covered_bins(histogram, known, NEAR_BIN)
+            difference = _find_beyond(histogram, covered, min_share) or _find_unknown(histogram, known, min_share)
         if difference is None and known is not None and reference is not None:
-            difference = _find_beyond(one, _list_covered_bins(one, known, FAR_BIN), limits.DRIFT_OUTSIDE_SHARE)
+            difference = _find_beyond(
+                histogram, _list_covered_bins(histogram, known, FAR_BIN), limits.DRIFT_OUTSIDE_SHARE
+            )
         if difference is not None and not is_trained:
             difference = difference.model_copy(update={"is_from_first_days": True})
         if difference is None and reference is None:
-            difference = _find_beyond(one, range(-FAR_BIN, FAR_BIN + 1), limits.DRIFT_OUTSIDE_SHARE)
+            difference = _find_beyond(histogram, range(-FAR_BIN, FAR_BIN + 1), limits.DRIFT_OUTSIDE_SHARE)
         if difference is not None:
-            found.append(difference)
-    return found
+            differences.append(difference)
+    return differences
 
 
 def _index_histograms(counts: Counts | None) -> dict[tuple[str, str], Histogram]:
@@ -67,9 +78,7 @@ def _index_histograms(counts: Counts | None) -> dict[tuple[str, str], Histogram]
 
 
 def _list_covered_bins(today: Histogram, known: Histogram, reach: int) -> range:
-    """Return those of today's bins that are within `reach` of the centre,
-    or overlap the known range with its margin.
-    """
+    """Return today's bins that are within `reach` of the centre, or overlap the known range with its margin."""
     if not known.bins:
         return range(-limits.MAX_BIN, limits.MAX_BIN + 1)
     low, high = compute_span(known)
@@ -80,7 +89,7 @@ def _list_covered_bins(today: Histogram, known: Histogram, reach: int) -> range:
 
 
 def _find_beyond(today: Histogram, covered: range, min_share: float) -> HistogramDifference | None:
-    """Return the share of values within the covered bins, if at least `min_share` are beyond them."""
+    """Describe the values beyond the covered bins, or return None if their share is below `min_share`."""
     beyond = sum(count for index, count in today.bins.items() if index not in covered) / today.total
     if today.scale is None or beyond < min_share:
         return None

@@ -1,7 +1,12 @@
-"""Judge a source's day, and the days of a fleet together: a fault is alarming, and a change is only shown (ADR 84).
+"""Judge whether the input of a device, an endpoint or a whole fleet has drifted (ADR 84).
 
-Devices differ from each other, and so from the reference.
-A change is therefore measured from a source's own first days, its baseline.
+Each *source*, a device or the endpoint, counts histograms of its input and answers. Its `Watch` collects them, and
+`advance_watch` judges each finished day. There are two kinds of result:
+
+- A *fault* raises an alarm: input far outside the training data (`coverage.py`), or a stuck sensor or a changed unit
+  (`steps.py`).
+- A *change* is only shown, because nearly every real day differs somehow. Devices differ from each other, and so from
+  the version's *reference*. A change is therefore measured from a source's own first days, its *baseline*.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -47,17 +52,24 @@ def advance_watch(watch: Watch, counts: Counts | None, reference: Counts | None,
     if today is None or not ends_day or today.answers < limits.MIN_COUNTED_ANSWERS:
         return watch.model_copy(update={"today": today})
     fields: dict[str, object] = {"today": None, "last_day": today}
+    # The previous day joins the baseline, unless it was unusual itself or the baseline is complete.
     if watch.last_day and watch.drift and not has_changed(watch.drift) and watch.baseline_days < limits.BASELINE_DAYS:
         fields |= {"baseline": add_counts(watch.baseline, watch.last_day), "baseline_days": watch.baseline_days + 1}
     ended = watch.model_copy(update=fields)
     judged = _drop_silence(today)
     histories = {
-        one.name: extend_history(watch.histories.get(one.name, StepHistory()), one.steps, one.total)
-        for one in judged.histograms
-        if one.steps is not None
+        histogram.name: extend_history(
+            watch.histories.get(histogram.name, StepHistory()), histogram.steps, histogram.total
+        )
+        for histogram in judged.histograms
+        if histogram.steps is not None
     }
     known = reference.histograms if reference else ()
-    resting = {one.name for one in known if max(one.bins.values(), default=0) >= RESTING_SHARE * one.total}
+    resting = {
+        histogram.name
+        for histogram in known
+        if max(histogram.bins.values(), default=0) >= RESTING_SHARE * histogram.total
+    }
     outside = list_outside(judged, reference, ended.baseline, {*watch.accepted, *resting})
     drift = _judge_days([ended], reference)
     if faults := _list_faults(outside, histories, resting):
@@ -70,9 +82,7 @@ def advance_watch(watch: Watch, counts: Counts | None, reference: Counts | None,
 def find_outside(
     counts: Counts, reference: Counts | None = None, baseline: Counts | None = None
 ) -> HistogramDifference | None:
-    """Return the first column or summary with so many far values that they are judged at once,
-    before their day ends.
-    """
+    """Return the first column or summary with so many far values that it is judged before its day ends, if any."""
     return next(iter(list_outside(_drop_silence(counts), reference, baseline, only_far=True)), None)
 
 
@@ -89,20 +99,22 @@ def judge_fleet(watches: Mapping[str, Watch], reference: Counts | None) -> Fleet
     judged = {source: watch.drift for source, watch in watches.items() if watch.drift is not None}
     changed = tuple(source for source, drift in judged.items() if has_changed(drift))
     faulty = [drift for drift in judged.values() if drift.is_faulty]
-    whole = _judge_days([watches[source] for source in judged], reference)
+    fleet_drift = _judge_days([watches[source] for source in judged], reference)
     if 2 * len(faulty) > len(judged):
         first = faulty[0]
-        whole = whole.model_copy(update={"state": first.state, "faults": first.faults, "outside": first.outside})
+        fleet_drift = fleet_drift.model_copy(
+            update={"state": first.state, "faults": first.faults, "outside": first.outside}
+        )
     others = [watches[source] for source, drift in judged.items() if not has_changed(drift)]
-    if 2 * len(changed) > len(judged) or (whole.state == "changed" and _judge_days(others, None).state == "changed"):
-        return FleetDrift(whole, "fleet", changed, is_alarming=bool(faulty))
-    return FleetDrift(whole, "devices" if changed else "none", changed, is_alarming=bool(faulty))
+    if 2 * len(changed) > len(judged) or (
+        fleet_drift.state == "changed" and _judge_days(others, None).state == "changed"
+    ):
+        return FleetDrift(fleet_drift, "fleet", changed, is_alarming=bool(faulty))
+    return FleetDrift(fleet_drift, "devices" if changed else "none", changed, is_alarming=bool(faulty))
 
 
 def measure_change(drift: Drift) -> float:
-    """Return a day's distance from its baseline, or the share of its values far outside the training data;
-    0 on a first day.
-    """
+    """Return the share of a day's values outside the training data, or else its distance from the baseline, or 0."""
     cause = drift.outside or drift.from_baseline
     return 0 if cause is None else cause.distance
 
@@ -167,9 +179,13 @@ def _find_cause(pairs: Iterable[tuple[Counts, Counts]], threshold: float) -> His
 
     A column that reaches the threshold comes first, because it explains the answers.
     """
-    found = list_differences(pairs)
-    columns = [one for one in found if one.subject in ("column", "gaps") and one.distance >= threshold]
-    return next(iter(columns or found), None)
+    differences = list_differences(pairs)
+    columns = [
+        difference
+        for difference in differences
+        if difference.subject in ("column", "gaps") and difference.distance >= threshold
+    ]
+    return next(iter(columns or differences), None)
 
 
 def _reaches(difference: HistogramDifference | None, threshold: float) -> bool:

@@ -12,8 +12,9 @@ BLIND_SPOT: Final = "Counts cannot see labels that change their meaning: only an
 
 
 def describe_drift(drift: Drift) -> str:
-    """Return a day's judgement as the rest of a sentence after a singular subject, such as "has changed:
-    …", without a full stop.
+    """Return a day's judgement as the rest of a sentence after a singular subject, without a full stop.
+
+    An example is "is steady, over 500 answers".
     """
     if drift.is_faulty:
         return _describe_faults(drift)
@@ -91,6 +92,7 @@ def _describe_values(difference: HistogramDifference) -> str:
     if difference.subject == "confidence":  # its bins are of logits
         low, high = ((1 + math.tanh(logit / 2)) / 2 for logit in (low, high))
     decimals = 1 - math.floor(math.log10(high - low)) if 0 < high - low < math.inf else 4
+    # Adding 0 turns -0.0 into 0.0.
     return f"between {round(low, decimals) + 0:,.12g} and {round(high, decimals) + 0:,.12g}"
 
 

@@ -1,5 +1,10 @@
 """Add histograms, hide their small groups, and measure how far they are apart (ADR 84).
 
+Devices and endpoints count their input and answers in histograms, which can be added and hold no example. A histogram
+has a *subject*, such as a column or the answer, and either bins of numbers or categories. The *distance* between two is
+about the share of values that have moved, less an allowance for chance. `drift.py` and `stage_answers.py` judge by
+these distances.
+
 This module does not import NumPy.
 """
 
@@ -53,16 +58,16 @@ def add_counts(first: Counts | None, second: Counts) -> Counts:
     """Return the sum of two counts of the same version."""
     if first is None:
         return second
-    sums = {(one.subject, one.name): one for one in first.histograms}
-    for one in second.histograms:
-        known = sums.get((one.subject, one.name))
-        fields = dict(one)
+    sums = {(histogram.subject, histogram.name): histogram for histogram in first.histograms}
+    for histogram in second.histograms:
+        known = sums.get((histogram.subject, histogram.name))
+        fields = dict(histogram)
         if known is not None:
-            fields["bins"] = Counter(known.bins) + Counter(one.bins)
-            fields["categories"] = Counter(known.categories) + Counter(one.categories)
-            fields["blur"] = math.hypot(known.blur, one.blur)
-            fields["steps"] = add_steps(known.steps, one.steps)
-        sums[one.subject, one.name] = Histogram(**fields)
+            fields["bins"] = Counter(known.bins) + Counter(histogram.bins)
+            fields["categories"] = Counter(known.categories) + Counter(histogram.categories)
+            fields["blur"] = math.hypot(known.blur, histogram.blur)
+            fields["steps"] = add_steps(known.steps, histogram.steps)
+        sums[histogram.subject, histogram.name] = Histogram(**fields)
     return Counts(answers=first.answers + second.answers, histograms=tuple(sums.values()))
 
 
@@ -106,12 +111,12 @@ def hide_small_groups(counts: Counts, min_group: int) -> Counts:
 def list_differences(
     sources: Iterable[tuple[Counts, Counts]], max_hidden: float = 1, wildcards: frozenset[str] = frozenset()
 ) -> list[HistogramDifference]:
-    """Compare the sources' counts with their usual ones, largest distance first.
+    """Compare the sources' counts with their usual ones, and return the differences, the largest first.
 
-    Each source has the same weight on both sides.
-
-    `max_hidden` is the largest share of all values that one category can have in `RARE`.
-    `wildcards` are categories that may stand for any other, without that limit.
+    Args:
+        sources: for each source, its current counts and its usual ones. All sources have the same weight.
+        max_hidden: the largest share of all values that one category can have in `RARE`.
+        wildcards: categories that may stand for any other, without that limit.
     """
     pairs: dict[tuple[str, str, bool], list[Pair]] = defaultdict(list)
     for now, usual in sources:
@@ -119,17 +124,20 @@ def list_differences(
         for one in now.histograms:
             if (key := (one.subject, one.name, bool(one.bins))) in known:
                 pairs[key].append((one, known[key]))
-    found = (
-        _compare_bins(same) if has_bins else _compare_categories(same, max_hidden, wildcards)
-        for (*_, has_bins), same in pairs.items()
+    differences = (
+        _compare_bins(of_sources) if has_bins else _compare_categories(of_sources, max_hidden, wildcards)
+        for (*_, has_bins), of_sources in pairs.items()
     )
-    return sorted(found, key=lambda one: -one.distance)
+    return sorted(differences, key=lambda one: -one.distance)
 
 
 def _estimate_error(pairs: Sequence[Pair]) -> float:
-    return math.sqrt(sum(1 / one.total + (one.blur / one.total) ** 2 / 2 for pair in pairs for one in pair)) / len(
-        pairs
-    )
+    """Return the scale of the error in a difference of mean shares: sqrt(1/n + 1/m) for one pair of n and m values.
+
+    A histogram's `blur`, the number of values that merging small groups may have moved, adds to it.
+    """
+    variance = sum(1 / side.total + (side.blur / side.total) ** 2 / 2 for pair in pairs for side in pair)
+    return math.sqrt(variance) / len(pairs)
 
 
 def _average_bins(histograms: Sequence[Histogram], grid: Histogram) -> dict[int, float]:
@@ -138,16 +146,16 @@ def _average_bins(histograms: Sequence[Histogram], grid: Histogram) -> dict[int,
     A bin of another version is divided among those that it overlaps.
     """
     shares: dict[int, float] = defaultdict(float)
-    for one in histograms:
-        total = one.total * len(histograms)
-        for index, count in one.bins.items():
-            if (one.centre, one.scale) == (grid.centre, grid.scale):
+    for histogram in histograms:
+        total = histogram.total * len(histograms)
+        for index, count in histogram.bins.items():
+            if (histogram.centre, histogram.scale) == (grid.centre, grid.scale):
                 shares[index] += count / total
                 continue
-            low, high = (locate_value(grid, compute_edge(one, at)) for at in (index, index + 1))
+            low, high = (locate_value(grid, compute_edge(histogram, place)) for place in (index, index + 1))
             high = max(high, math.nextafter(low, math.inf))
-            for at in range(math.floor(low), math.ceil(high)):
-                shares[at] += count / total * ((min(high, at + 1) - max(low, at)) / (high - low))
+            for place in range(math.floor(low), math.ceil(high)):
+                shares[place] += count / total * ((min(high, place + 1) - max(low, place)) / (high - low))
     return shares
 
 
@@ -162,7 +170,9 @@ def _compare_bins(pairs: Sequence[Pair]) -> HistogramDifference:
     grid = pairs[0][1]
     now, usual = (_average_bins(side, grid) for side in zip(*pairs, strict=True))
     indices = sorted({*now, *usual})
-    gains = [0.0, *accumulate(now[at] - usual[at] for at in indices)]
+    # `gains` is the difference of the two cumulative distributions. The range between its minimum and its maximum
+    # is the one whose share has changed most.
+    gains = [0.0, *accumulate(now[index] - usual[index] for index in indices)]
     first, last = sorted((gains.index(min(gains)), gains.index(max(gains))))
     moved = indices[first:last] or indices
     return HistogramDifference(
@@ -170,12 +180,13 @@ def _compare_bins(pairs: Sequence[Pair]) -> HistogramDifference:
         name=grid.name,
         distance=max(0, max(gains) - min(gains) - ALLOWANCE * _estimate_error(pairs)),
         bounds=(compute_edge(grid, moved[0]), compute_edge(grid, moved[-1] + 1)),
-        share=sum(now[at] for at in moved),
-        usual_share=sum(usual[at] for at in moved),
+        share=sum(now[index] for index in moved),
+        usual_share=sum(usual[index] for index in moved),
     )
 
 
 def _average_categories(histograms: Sequence[Histogram]) -> dict[str, float]:
+    """Return each category's mean share over the histograms."""
     shares: dict[str, float] = defaultdict(float)
     for one in histograms:
         total = one.total * len(histograms)

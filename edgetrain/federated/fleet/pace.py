@@ -1,9 +1,11 @@
-"""Estimate the fleet's size from a sample of its clients,
-and share a fixed rate of requests among them (docs/adr/0019).
+"""Decide how often each client may ask the API, so that a fleet of any size sends a fixed rate of requests.
 
-Clients are counted in groups: those that ask for work on one task, those that poll for models, and
-requests that no answer can delay. A client is in its group's sample if the hash of its id is below the sampling rate,
-which falls as the group grows. So small groups are counted exactly, and the sample of a large one has a fixed size.
+The API's answers say when to ask again. To choose that pause, it must know the fleet's size, which a `Census` estimates
+from a sample of the clients (docs/adr/0019).
+
+Clients are counted in groups: those that ask for work on one task, those that poll for models, and *unpaced* requests,
+which no answer can delay. A client is in its group's sample if the hash of its id is below the sampling rate, which
+falls as the group grows. So small groups are counted exactly, and the sample of a large one has a fixed size.
 """
 
 import hashlib
@@ -82,7 +84,9 @@ class Group:
     def rate(self, pause: float = 0) -> float:
         """Return the requests a second if no client asks again before `pause` seconds."""
         intervals = ((max(every, pause), count) for every, count in self._by_interval.items())
-        return sum(count * (model_rate(one) if self.name == MODELS else 1 / one) for one, count in intervals)
+        return sum(
+            count * (model_rate(interval) if self.name == MODELS else 1 / interval) for interval, count in intervals
+        )
 
     def pause_for(self, rate: float) -> int:
         """Return the shortest pause, in whole seconds, that keeps the group within a rate."""
@@ -93,7 +97,10 @@ class Group:
             long = 2 * long
         while long - short > 1:
             middle = (short + long) // 2
-            short, long = (middle, long) if self.rate(middle) > rate else (short, middle)
+            if self.rate(middle) > rate:
+                short = middle
+            else:
+                long = middle
         return long
 
 
@@ -136,8 +143,14 @@ class Census:
         return self._pauses[name]
 
     def row_for(self, name: str, client: str, every: float, due: float, sleep: int | None = None) -> Poller | None:
-        """Return the row to store for a client that will ask again by the time `due`; None if it is not sampled,
-        or its row suffices.
+        """Return the row to store for a client, or None if it is not sampled or its stored row still suffices.
+
+        Args:
+            name: the client's group.
+            client: its id.
+            every: the seconds between two requests, as it would like to send them.
+            due: the time by which it will ask again.
+            sleep: the seconds of its pause, if it is sent to sleep.
         """
         draw = draw_of(name, client)
         sampling = self._sampling(name)
@@ -171,16 +184,16 @@ class Census:
         return Poller(group=UNPACED, client=request, draw=draw, sampling=sampling, every=every, until=until)
 
     def _sampling(self, name: str) -> float:
+        """Return the sampling rate of a group: 1 while it is small, and then what keeps its number of rows fixed."""
         large = sum(group.size > MIN_SAMPLE for group in self._groups.values())
         rows = max(SAMPLE / max(large, 1), MIN_SAMPLE)
         return rows / max(self.group(name).size, rows)
 
     def _share(self) -> float:
-        """Return the highest rate that one group may have: small groups get what they want,
-        and large ones equal parts of the rest.
+        """Return the highest rate that one group may have.
 
-        A task's clients want one request a second also between runs,
-        because the other groups could not slow down in time for a run.
+        Small groups get what they want, and large ones equal parts of the rest. A task's clients want one request a
+        second also between runs, because the other groups could not slow down in time for a run.
         """
         left = max(limits.CHECK_INS_A_SECOND - self.group(UNPACED).rate(), MIN_RATE)
         wanted = sorted(group.rate() for name, group in self._groups.items() if name != UNPACED)

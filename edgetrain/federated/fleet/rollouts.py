@@ -1,4 +1,9 @@
-"""Decide which version each device runs during a roll-out, and when a roll-out halts."""
+"""Decide which version each device runs during a roll-out, and when a roll-out halts.
+
+A *roll-out* gives a new version to a percentage of a task's devices, while the others keep the previous one. No list of
+the chosen devices is stored: a hash of the device's id and the roll-out's number decides. If enough devices report that
+the version fails, the roll-out halts, and all return to the previous version.
+"""
 
 import hashlib
 import math
@@ -67,6 +72,7 @@ def count_chosen(rollout: Rollout, candidates: Candidates) -> Rollout:
     order = rollout.first_order
     percent = rollout.percent
     chosen = sum(is_chosen(order, percent, device) for device in candidates.ids)
+    # If the ids are only a sample, the devices outside it count with their expected share.
     chosen += round((candidates.total - len(candidates.ids)) * percent / 100)
     return rollout.model_copy(update={"chosen": chosen, "halts_at": failures_that_halt(chosen)})
 
@@ -118,7 +124,7 @@ def upgrade_advice(task: str, version: int | None, lack: Lack | None) -> str:
 
 
 def renumber_failure(failure: VersionFailure | None, rollout: Rollout | None) -> VersionFailure | None:
-    """Return a failure for operators: one in the current roll-out gets the `sequence` by which they know that."""
+    """Return a failure as operators see it: one in the current roll-out gets the number that they know it by."""
     if failure is None or rollout is None or not rollout.has_order(failure.sequence):
         return failure
     return failure.model_copy(update={"sequence": rollout.number})

@@ -33,9 +33,7 @@ def shorten_for_appointments(pause: int, appointments: Iterable[Appointment], no
 
 
 def is_rollout_recent(rollout: Rollout, now: float) -> bool:
-    """Return whether a roll-out keeps devices awake:
-    during its stages, and for `AWAKE_SECONDS` after its last change.
-    """
+    """Return whether a roll-out keeps devices awake: during its stages, and for `AWAKE_SECONDS` after a change."""
     times = [rollout.changed_at, None if rollout.stages is None else rollout.stages.checked_at]
     changed_at = max(datetime.fromisoformat(time).timestamp() for time in times if time is not None)
     return rollout.is_staged or now < changed_at + limits.AWAKE_SECONDS

@@ -1,4 +1,12 @@
-"""Judge whether the answers in a roll-out's stage are like those of the previous version (ADR 18)."""
+"""Judge whether the answers in a roll-out's stage are like those of the previous version (ADR 18).
+
+Devices have no labels, so a bad version shows only in the distribution of its answers. But that also changes with the
+input. So the new answers are compared with several kinds of usual ones: the previous version's on the same input, in
+its first days and in its test, on the last day, and on the other devices.
+
+A stage passes if its answers are like any of these. It halts only if they differ although the input is alike. Otherwise
+it waits. `stages.py` calls `judge_answers`.
+"""
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
@@ -28,7 +36,8 @@ MIN_PAIRED_SHARE: Final = 0.9
 @dataclass(frozen=True)
 class Evidence:
     """What is known of a task's devices.
-    `new` and `old` have the counts of a sample with the roll-out's two versions, by id.
+
+    `new` and `old` have the counts of a sample of them with the roll-out's two versions, by device id.
     """
 
     candidates: Candidates
@@ -48,8 +57,10 @@ class Verdict(NamedTuple):
 
 
 class AnswerPairs(NamedTuple):
-    """The new version's counts, each beside usual ones of one kind.
-    `words` names that kind at the end of a sentence.
+    """One comparison: the new version's counts, each paired with usual ones of one kind.
+
+    `words` names that kind at the end of a sentence. `has_like_input` says that both sides answered similar input, so
+    that a difference is the version's doing.
     """
 
     words: str
@@ -58,7 +69,14 @@ class AnswerPairs(NamedTuple):
 
 
 def judge_answers(previous: int | None, stages: Stages, evidence: Evidence, chosen: set[str]) -> Verdict:
-    """Pass answers that look like any of the usual ones, and halt those that differ on like input. Otherwise wait."""
+    """Pass answers that look like any of the usual ones, halt those that differ on like input, and otherwise wait.
+
+    Args:
+        previous: the version that the devices ran before, if any.
+        stages: the roll-out's current stage.
+        evidence: the devices' counts.
+        chosen: the ids of the devices that the stage has selected.
+    """
     if chosen.isdisjoint({*evidence.new, *evidence.old}):
         return Verdict("wait", "none of its devices has shared counts (`device run --share-counts`)")
     new = _collect_counts(evidence.new, chosen, stages)
@@ -72,20 +90,22 @@ def judge_answers(previous: int | None, stages: Stages, evidence: Evidence, chos
     # A version that always answers as on a Sunday must not pass on Monday by its likeness to the last day.
     if not same_input.has_like_input or _find_difference(same_input, changed) is None:
         comparisons += _compare_with_recent(previous, new, stages, evidence, chosen)
-    found = [(difference, one) for one in comparisons if (difference := _find_difference(one, changed))]
-    if any(difference.distance < limits.STAGE_DISTANCE for difference, _ in found):
+    differences = [
+        (difference, comparison) for comparison in comparisons if (difference := _find_difference(comparison, changed))
+    ]
+    if any(difference.distance < limits.STAGE_DISTANCE for difference, _ in differences):
         return Verdict("pass")
-    for difference, one in found:
-        if one.has_like_input:
-            return Verdict("halt", f"{_describe_difference(difference)} {one.words}")
+    for difference, comparison in differences:
+        if comparison.has_like_input:
+            return Verdict("halt", f"{_describe_difference(difference)} {comparison.words}")
     if previous is None:  # a halt would leave the devices without any model
         return Verdict("pass")
-    if not found:
+    if not differences:
         return Verdict(
             "wait", f"neither devices nor a test set have {limits.MIN_STAGE_ANSWERS} answers to compare with"
         )
-    difference, one = found[0]
-    return Verdict("wait", f"{_describe_difference(difference)} {one.words}, but the input differs, too")
+    difference, comparison = differences[0]
+    return Verdict("wait", f"{_describe_difference(difference)} {comparison.words}, but the input differs, too")
 
 
 def _compare_on_same_input(previous: int | None, new: Mapping[str, Counts], evidence: Evidence) -> AnswerPairs:
@@ -110,12 +130,14 @@ def _compare_with_sound_times(previous: int | None, new: Mapping[str, Counts], e
     A version that mends a drift is like these.
     """
     baselines = {device: row.watch.baseline for device, row in evidence.old.items()}
-    found = [_pair_by_device(f"in the same devices' first days with version {previous}", new, baselines, evidence)]
+    comparisons = [
+        _pair_by_device(f"in the same devices' first days with version {previous}", new, baselines, evidence)
+    ]
     if evidence.reference is not None:
         words = f"in the test of version {previous}" if previous else "in its test"
         by_device = _pair_by_device(words, new, dict.fromkeys(new, evidence.reference), evidence)
-        found.append(by_device._replace(pairs=[(_add_answers(new), evidence.reference)]))
-    return found
+        comparisons.append(by_device._replace(pairs=[(_add_answers(new), evidence.reference)]))
+    return comparisons
 
 
 def _compare_with_recent(
@@ -123,11 +145,11 @@ def _compare_with_recent(
 ) -> list[AnswerPairs]:
     """Pair the answers with the same devices' last day, and with those of the other devices in the same stage."""
     last_days = {device: row.watch.last_day or row.watch.today for device, row in evidence.old.items()}
-    found = [_pair_by_device(f"on the same devices' last day with version {previous}", new, last_days, evidence)]
+    comparisons = [_pair_by_device(f"on the same devices' last day with version {previous}", new, last_days, evidence)]
     if others := _collect_counts(evidence.old, set(evidence.old) - chosen, stages):
         pair = _add_answers(new), _add_answers(others)
-        found.append(AnswerPairs("on the other devices", [pair], has_like_input=True))
-    return found
+        comparisons.append(AnswerPairs("on the other devices", [pair], has_like_input=True))
+    return comparisons
 
 
 def _pair_by_device(
@@ -137,16 +159,21 @@ def _pair_by_device(
     pairs = []
     inputs = []
     for device, counts in new.items():
-        if (own := usual.get(device)) is not None:
-            pairs.append((counts, own))
+        if (usual_counts := usual.get(device)) is not None:
+            pairs.append((counts, usual_counts))
             watch = evidence.new[device].watch
-            inputs += [(select_subjects(day, *INPUT_SUBJECTS), own) for day in (watch.today, watch.last_day) if day]
-    return AnswerPairs(words, pairs, all(one.distance < limits.STAGE_DISTANCE for one in list_differences(inputs)))
+            inputs += [
+                (select_subjects(day, *INPUT_SUBJECTS), usual_counts) for day in (watch.today, watch.last_day) if day
+            ]
+    return AnswerPairs(
+        words, pairs, all(difference.distance < limits.STAGE_DISTANCE for difference in list_differences(inputs))
+    )
 
 
 def _find_difference(comparison: AnswerPairs, changed: frozenset[str]) -> HistogramDifference | None:
-    """Return the largest difference of the answers, or None if a side has so few that their allowance would
-    pass any version.
+    """Return the largest difference of the answers, or None if a side has too few.
+
+    With few answers, the allowance for chance is so large that any version would pass.
     """
     for side in (0, 1):
         if sum(_count_comparable(pair[side], changed) for pair in comparison.pairs) < limits.MIN_STAGE_ANSWERS:
@@ -182,7 +209,12 @@ def _count_comparable(counts: Counts, changed: frozenset[str]) -> int:
     return counts.answers - shown - min(hidden, len(changed) * counts.answers // limits.MIN_PART_GROUPS)
 
 
-def _describe_difference(found: HistogramDifference) -> str:
-    value = f"between {plain(found.bounds[0])} and {plain(found.bounds[1])}" if found.bounds else repr(found.category)
-    label = f" for {found.name}" if found.name else ""
-    return f"{100 * found.share:.0f} % of its answers{label} are {value}, against {100 * found.usual_share:.0f} %"
+def _describe_difference(difference: HistogramDifference) -> str:
+    if difference.bounds:
+        value = f"between {plain(difference.bounds[0])} and {plain(difference.bounds[1])}"
+    else:
+        value = repr(difference.category)
+    label = f" for {difference.name}" if difference.name else ""
+    percent = 100 * difference.share
+    usual_percent = 100 * difference.usual_share
+    return f"{percent:.0f} % of its answers{label} are {value}, against {usual_percent:.0f} %"

@@ -1,4 +1,10 @@
-"""Judge the stage of a roll-out by its devices' reports and counts, and advance or halt it (ADR 18)."""
+"""Judge the stage of a roll-out by its devices' reports and counts, and advance or halt it (ADR 18).
+
+A roll-out *in stages* gives a version to a growing percentage of the devices, such as 10, 50 and 100. WatchFleet calls
+`advance_rollout` when a stage's time is up. The stage passes if its devices run the version, do not refuse their input
+more often than the others, and answer as usual (`stage_answers.py`). Without enough evidence it waits, or takes in a
+few more devices, and in the end it halts.
+"""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -27,15 +33,15 @@ def is_check_due(stages: Stages, now: datetime) -> bool:
 def advance_rollout(rollout: Rollout, stages: Stages, evidence: Evidence, now: datetime) -> Rollout:
     """Return a roll-out after the judgement of its stage: at the next one, complete, widened, waiting or halted."""
     outcome, reason = judge_stage(rollout, stages, evidence)
-    at = now.isoformat(timespec="seconds")
+    now_text = now.isoformat(timespec="seconds")
 
     def change(base: Rollout, **fields: object) -> Rollout:
-        changed = stages.model_copy(update={"checked_at": at, "waits_for": None, **fields})
+        changed = stages.model_copy(update={"checked_at": now_text, "waits_for": None, **fields})
         return base.model_copy(update={"stages": changed})
 
     def begin(index: int, percent: int) -> Rollout:
         return change(
-            set_percent(rollout, percent, evidence.candidates, now), index=index, began_at=at, checked_at=None
+            set_percent(rollout, percent, evidence.candidates, now), index=index, began_at=now_text, checked_at=None
         )
 
     if outcome == "pass":
@@ -48,7 +54,7 @@ def advance_rollout(rollout: Rollout, stages: Stages, evidence: Evidence, now: d
         if not _is_overdue(stages):
             return change(rollout, waits_for=reason)
         reason = f"there is too little evidence, because {reason}"
-    return change(rollout).model_copy(update={"state": "HALTED", "halt_reason": reason, "changed_at": at})
+    return change(rollout).model_copy(update={"state": "HALTED", "halt_reason": reason, "changed_at": now_text})
 
 
 def judge_stage(rollout: Rollout, stages: Stages, evidence: Evidence) -> Verdict:
@@ -74,6 +80,7 @@ def judge_stage(rollout: Rollout, stages: Stages, evidence: Evidence) -> Verdict
         verdict = Verdict(
             "wait", f"its devices have reported {answers} of the {limits.MIN_STAGE_ANSWERS} answers needed"
         )
+    # Bad answers halt the stage however few devices run the version. To pass, enough of them must.
     if verdict.outcome != "halt" and len(running) / len(chosen) < limits.STAGE_RUNNING_SHARE:
         return Verdict(
             "wait", f"{len(running):,} of its {counted(len(chosen), 'device')} reported running it in this stage"
@@ -95,25 +102,36 @@ def _list_active(stages: Stages, evidence: Evidence) -> list[ReportRow]:
 
 def _list_refusals(rows: Sequence[ReportRow]) -> list[str]:
     """Return the cause for each device whose running version refuses much of its input."""
-    found = (one for row in rows if (one := row.report.refused) and one.version == row.report.version)
-    return [describe_cause(one.cause, one.columns) for one in found if is_serious(one) and one.cause not in OWN_FAULTS]
+    causes = []
+    for row in rows:
+        refused = row.report.refused
+        if not refused or refused.version != row.report.version:
+            continue
+        if is_serious(refused) and refused.cause not in OWN_FAULTS:
+            causes.append(describe_cause(refused.cause, refused.columns))
+    return causes
 
 
 def _find_wider_percent(rollout: Rollout, stages: Stages, evidence: Evidence) -> int | None:
-    """Return the percentage that selects a first device that can give evidence,
-    if that exposes only a few more devices.
+    """Return the smallest percentage that selects a device that can give evidence, if the stage has none so far.
+
+    Returns None if that would expose more than a few further devices, or go beyond the plan's last stage.
     """
     order = rollout.first_order
     sharing = {*evidence.new, *evidence.old}
-    places = {row.device: compute_first_percent(order, row.device) for row in _list_active(stages, evidence)}
-    first = min((at for device, at in places.items() if device in sharing or not stages.plan.needs_counts), default=0)
-    added = sum(rollout.percent < at <= first for at in places.values())
+    first_percents = {row.device: compute_first_percent(order, row.device) for row in _list_active(stages, evidence)}
+    first = min(
+        (percent for device, percent in first_percents.items() if device in sharing or not stages.plan.needs_counts),
+        default=0,
+    )
+    added = sum(rollout.percent < percent <= first for percent in first_percents.values())
     return first if 0 < added <= limits.MAX_ADDED_STAGE_DEVICES and first <= stages.plan.percents[-1] else None
 
 
 def _is_overdue(stages: Stages) -> bool:
-    """Return whether a stage's time was up at the check before this one,
-    so that the first check after an outage does not end it.
+    """Return whether a stage has waited too long for evidence.
+
+    It goes by the time of the previous check, so that the first check after an outage does not end the stage.
     """
     allowed = max(limits.STAGE_WAITS * stages.plan.wait_seconds, 1.25 * limits.MAX_SLEEP_SECONDS)
     return _count_seconds(stages.began_at, datetime.fromisoformat(stages.checked_at or stages.began_at)) >= allowed

@@ -2,6 +2,10 @@
 
 Weekends and seasons move a number's level, but hardly the size of its steps.
 A new unit multiplies that size, and a stuck sensor has none.
+
+Each day is reduced to one *size*, the geometric mean of its steps, which is 0 if the number stood still. A
+`StepHistory` keeps the sizes of the *usual* days, and those of the current streak of *odd* days, whose size is far from
+the usual one. A streak that is too long for a weekend is a fault.
 """
 
 import math
@@ -39,9 +43,7 @@ def add_steps(first: Steps | None, second: Steps | None) -> Steps | None:
 
 
 def hide_few_steps(steps: Steps | None, total: int, min_group: int) -> Steps | None:
-    """Return the steps of `total` values so that they show no group below `min_group`,
-    also not by subtraction from the total.
-    """
+    """Return the steps of `total` values without any count below `min_group`, also not by subtraction."""
     if steps is None:
         return None
     if steps.moves >= min_group:
@@ -89,11 +91,13 @@ def _is_suspect(size: float, usual: tuple[float, ...]) -> bool:
 
 
 def _is_odd(size: float, usual: tuple[float, ...]) -> bool:
+    """Return whether a day's size differs from the usual days' median by `FAULT_STEP_FACTOR` or more."""
     usual_size = _compute_usual_size(usual)
     return not usual_size / limits.FAULT_STEP_FACTOR < size < usual_size * limits.FAULT_STEP_FACTOR
 
 
 def _is_unseen(size: float, usual: tuple[float, ...]) -> bool:
+    """Return whether no usual day had a similar size, as an earlier weekend might."""
     return not any(one / LIKE_FACTOR <= size <= one * LIKE_FACTOR for one in usual)
 
 

@@ -25,8 +25,10 @@ TOKEN_CHARACTERS: Final = 1_500
 
 
 class Claims(Contract):
-    """A token's claims: sender (`iss`), recipient (`aud`), validity in seconds since 1970 (`iat`, `exp`),
-    and its own id (`jti`).
+    """A token's claims.
+
+    These are its sender (`iss`), its recipient (`aud`), its validity in seconds since 1970 (`iat`, `exp`), and its own
+    id (`jti`).
     """
 
     iss: Identifier
@@ -45,8 +47,14 @@ class Token:
 
 
 def new_token(key: PrivateKey, device: str, audience: str, now: float, purpose: Purpose | None = None) -> str:
-    """Create a token that is valid for `limits.DEVICE_TOKEN_SECONDS`;
-    without a purpose it is valid for reading and changing.
+    """Create a token that is valid for `limits.DEVICE_TOKEN_SECONDS`.
+
+    Args:
+        key: the device's private key.
+        device: the device's id.
+        audience: names the deployment that the token is for.
+        now: the time, in seconds since 1970.
+        purpose: what the token may be used for. Without one it is valid for reading and changing.
     """
     start = int(now)
     claims = Claims(iss=device, aud=audience, iat=start, exp=start + limits.DEVICE_TOKEN_SECONDS, jti=new_id(purpose))

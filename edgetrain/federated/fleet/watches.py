@@ -1,4 +1,9 @@
-"""Add a part of a source's counts to its row in the state table."""
+"""Add newly received counts to the row in which the state table keeps a source's drift.
+
+A *source*, a device or the endpoint, sends its histograms in *parts*. WatchFleet passes each to `add_part`, which adds
+it to the source's current day, and has `drift.py` judge the day when it ends. During a stage of a roll-out, the answers
+are also summed for that stage.
+"""
 
 import math
 from datetime import datetime, timedelta
@@ -31,15 +36,21 @@ def start_row(received: ReceivedCounts, earlier: WatchRow | None) -> WatchRow:
 def add_part(
     row: WatchRow | None, received: ReceivedCounts, reference: Counts | None, stage_began_at: str | None
 ) -> WatchRow:
-    """Return a source's row with the part, and with a new judgement if it ends a day.
+    """Return a source's row with a part added, and with a new judgement if the part ends a day.
 
-    A source with other bins starts again.
+    A part that was already added changes nothing. A source whose bins have changed starts again.
+
+    Args:
+        row: the source's row for the part's version, or None if it has none yet.
+        received: the part, its source, and the time of its arrival.
+        reference: the histograms that were published with the version, if any.
+        stage_began_at: when the current stage of a roll-out began, if there is one.
 
     Raises:
         ValueError: the part or the sum is too large.
     """
     part = received.part
-    at = received.received_at
+    received_at = received.received_at
     if row is not None and part.id in row.added:
         return row
     added = (*(row.added if row else ()), part.id)[-MAX_REMEMBERED_PARTS:]
@@ -47,24 +58,23 @@ def add_part(
         row = start_row(received, row)
     if part.counts is not None:
         _check_magnitudes(add_counts(row.watch.today, part.counts))
-    began_at = row.day_began_at or at
-    arrival = datetime.fromisoformat(at)
+    began_at = row.day_began_at or received_at
+    arrival = datetime.fromisoformat(received_at)
+    # A device says when its day ends. The endpoint's day is ended here, after 24 hours.
     is_over = received.source == ENDPOINT and arrival - datetime.fromisoformat(began_at) >= timedelta(days=1)
     watch = advance_watch(row.watch, part.counts, reference, ends_day=part.ends_day or is_over)
     is_judged = watch.today is None and (part.counts or row.watch.today) is not None
     if part.counts and stage_began_at and arrival >= datetime.fromisoformat(stage_began_at):
         row = _add_to_stage(row, part.counts, stage_began_at)
-    times = {"day_began_at": watch.today and began_at, "judged_at": at if is_judged else row.judged_at}
-    row = row.model_copy(update={"watch": watch, "added": added, "updated_at": at, **times})
+    times = {"day_began_at": watch.today and began_at, "judged_at": received_at if is_judged else row.judged_at}
+    row = row.model_copy(update={"watch": watch, "added": added, "updated_at": received_at, **times})
     if (size := len(row.model_dump_json().encode())) > MAX_ROW_BYTES:
         raise ValueError(f"the sums have {size:,} bytes: expected at most {MAX_ROW_BYTES:,}")
     return row
 
 
 def _has_other_grid(watch: Watch, counts: Counts) -> bool:
-    """Return whether new counts have other bins than the earlier ones,
-    as after a device has got the version's reference.
-    """
+    """Return whether new counts have other bins than the earlier ones, as after a device has got the reference."""
     new = list_grids(counts)
     earlier = filter(None, (watch.today, watch.last_day, watch.baseline))
     return any(new.get(name, grid) != grid for one in earlier for name, grid in list_grids(one).items())

@@ -1,4 +1,9 @@
-"""The interface of a learner: clients turn examples into sums, and the server turns their total into the next model."""
+"""The interface of a learner: clients turn examples into sums, and the server turns their total into the next model.
+
+A *learner* replaces gradient descent for models that need only sums over the examples: boosted trees and a solved
+linear layer (docs/adr/0074). Each example's *terms* are integers, so the total is the same however the examples are
+divided among clients, and it can be masked like any update.
+"""
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
@@ -19,8 +24,10 @@ WORK: Final = "work" + AUXILIARY
 
 
 class Step(NamedTuple):
-    """The round, counted from 1 in each run, the run's seed,
-    and the fewest examples on which the server may base a threshold.
+    """What both sides know of a round.
+
+    `round` counts from 1 in each run, `seed` is the run's, and `min_group` is the fewest examples on which the server
+    may base a threshold.
     """
 
     round: int
@@ -89,9 +96,7 @@ class Learner(ABC):
         """
 
     def has_finished(self, model: Model, step: Step) -> bool:  # noqa: ARG002 (for subclasses)
-        """Return whether further rounds on the same examples would hardly change the `model` that this
-        `step` has made.
-        """
+        """Return whether further rounds on the same examples would hardly change the `model` that `step` has made."""
         return False
 
     def count_columns(self, model: Model, total: Int64, step: Step) -> Counts | None:  # noqa: ARG002 (for subclasses)
@@ -100,8 +105,9 @@ class Learner(ABC):
 
 
 class StandaloneLearner(Learner):
-    """A learner whose model is no network. Its tensors may grow from round to round;
-    `spec.weights` has their first shapes.
+    """A learner whose model is not a network.
+
+    Its tensors may grow from round to round; `spec.weights` has their first shapes.
     """
 
     @abstractmethod

@@ -20,9 +20,15 @@ def make_learned_model(
     base: ByteSource,
     record_counts: Callable[[Counts], None] | None = None,
 ) -> bytes:
-    """Return the file of the model that follows the file `base`. The `partials` have no masks.
+    """Add a round's partial sums, and return the file of the learner's next model.
 
-    `record_counts` gets the histograms of the round's examples, if the sums show them.
+    Args:
+        run: the run's record.
+        spec: the task, which has a learner.
+        round_number: the round, from 1.
+        partials: the partial sum of each tile, without masks.
+        base: the file of the current global model.
+        record_counts: receives the histograms of the round's examples, if the sums show them.
     """
     learner = create_learner(spec)
     total = np.zeros(learner.sums, np.int64)

@@ -34,8 +34,10 @@ def add_learner(spec: TaskSpec, settings: LearnerSettings) -> TaskSpec:
             f"expected at most {limits.MAX_SUMS:,}; use fewer inputs or classes, or train a network"
         )
     if isinstance(learner, StandaloneLearner):
-        first = learner.make_initial_model()
-        tensors = tuple(TensorSpec(name=name, shape=one.shape, dtype=one.dtype.name) for name, one in first.items())
+        initial_model = learner.make_initial_model()
+        tensors = tuple(
+            TensorSpec(name=name, shape=array.shape, dtype=array.dtype.name) for name, array in initial_model.items()
+        )
     entry = LearnerSpec(
         name=settings.name,
         settings=values,
@@ -63,7 +65,7 @@ def create_learner(spec: TaskSpec) -> Learner:
         learner = LEARNERS[entry.name](spec, entry.settings)
     except ValueError as error:
         raise ProgramInvalid(f"task {spec.task!r} has settings that {entry.name} does not take: {remedy}") from error
-    found = learner.sums, learner.max_term, isinstance(learner, StandaloneLearner)
-    if found != (entry.sums, entry.max_term, entry.is_standalone):
+    computed = learner.sums, learner.max_term, isinstance(learner, StandaloneLearner)
+    if computed != (entry.sums, entry.max_term, entry.is_standalone):
         raise ProgramInvalid(f"task {spec.task!r} describes other sums than {entry.name} computes: {remedy}")
     return learner

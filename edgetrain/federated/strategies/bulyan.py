@@ -41,6 +41,8 @@ class Bulyan(Krum):
         twice_median = integers[(len(integers) - 1) // 2] + integers[len(integers) // 2]
         low = np.zeros(deltas.shape[1], np.int64)
         column = np.arange(deltas.shape[1])
+        # The kept values of a column are the sorted rows `low` to `high`. If the lowest is further from the median than
+        # the highest, their sum is below twice the median, and `low` moves up. Otherwise `high` moves down.
         for dropped in range(drops):
             high = low + (len(integers) - 1 - dropped)
             low += integers[low, column] + integers[high, column] < twice_median

@@ -1,6 +1,7 @@
 """Wrap a strategy's class: supply the methods that it lacks, and check what the others return.
 
-Errors name the line of its file.
+A user's own strategy (`custom.py`) may define only some methods, and may return anything. The wrappers give it the full
+interface of a strategy or a rule. They turn its mistakes into `StrategyInvalid`, with the line of its file.
 """
 
 import inspect
@@ -23,9 +24,7 @@ Result = TypeVar("Result")
 
 @dataclass(frozen=True)
 class CheckedStrategy:
-    """Wraps an object with any of a strategy's methods, and checks their results.
-    Missing server methods default to FedAvg's.
-    """
+    """Wraps an object with any of a strategy's methods. Missing server methods default to FedAvg's."""
 
     strategy: Any
     file: str
@@ -36,9 +35,7 @@ class CheckedStrategy:
 
     @property
     def rule(self) -> Literal["combine", "weigh"] | None:
-        """Return `weigh` for a rule that compares updates, `combine` for another rule,
-        and None for a strategy of the mean.
-        """
+        """Return `weigh` for a rule that compares updates, `combine` for another rule, and None for no rule."""
         if self.has("weigh") and type(self.strategy).weigh is not Rule.weigh:
             return "weigh"
         return "combine" if self.has("combine") else None
@@ -115,8 +112,9 @@ class CheckedStrategy:
 
 @dataclass(frozen=True)
 class CheckedRule(Rule):
-    """A user's rule in one round. Its methods get `round`, and `combine` also `tensor`,
-    if they have such a parameter.
+    """A user's robust rule in one round.
+
+    Its methods get `round`, and `combine` also `tensor`, if they have such a parameter.
     """
 
     own: CheckedStrategy
@@ -133,9 +131,7 @@ class CheckedRule(Rule):
         return replace(self, tensor=tensor)
 
     def weigh(self, distances: Float64) -> Float64:
-        """Return the user's weight for each update,
-        after checking that none is negative and at least one is positive.
-        """
+        """Return the user's weight for each update, after checking that none is negative and one is positive."""
         shares = self._call_and_check("weigh", len(distances), distances)
         if shares.min() < 0 or not shares.any():
             raise StrategyInvalid(
@@ -144,9 +140,7 @@ class CheckedRule(Rule):
         return shares
 
     def combine(self, deltas: Float32, weights: Int64, fraction_bits: int) -> Float64:
-        """Return the user's combination of `deltas` [updates, numbers],
-        or their weighted mean if the rule has no `combine`.
-        """
+        """Return the user's combination of `deltas`, or their weighted mean if the rule has no `combine`."""
         if not self.own.has("combine"):
             return super().combine(deltas, weights, fraction_bits)
         return self._call_and_check("combine", deltas.shape[1], deltas, weights, fraction_bits)
@@ -181,9 +175,7 @@ def call_user_code(file: str, function: Callable[..., Result], *arguments: Any) 
 
 
 def describe_array(value: Any) -> str:
-    """Describe a value for an error message: the dtype and shape of an array or a number,
-    otherwise the name of its type.
-    """
+    """Describe a value for an error message: an array's or a number's dtype and shape, or else its type's name."""
     if isinstance(value, np.ndarray | np.generic | int | float):
         return f"{np.asarray(value).dtype} {list(np.shape(value))}"
     return type(value).__name__

@@ -1,5 +1,8 @@
-"""The client side of strategies:
-one function, which gets a client's `Work` and returns its update (docs/strategies.md).
+"""The interface for the client side of a strategy (docs/strategies.md).
+
+Some strategies, such as SCAFFOLD, change how a client trains. They have a method `client`, which gets the client's
+`Work`, calls `work.train` as it likes, and returns the update. It can keep state between rounds, and exchange
+*auxiliary tensors* with the server: values that travel with the weights, but are not part of the model.
 """
 
 from collections.abc import Callable, Mapping
@@ -22,6 +25,7 @@ ClientState = dict[str, npt.NDArray[Any]]
 @dataclass(frozen=True)
 class Trained:
     """The result of one local training from the weights `start`.
+
     `moments` are Adam's afterwards, if `train` was given moments.
     """
 
@@ -51,6 +55,7 @@ class Trained:
                 f"the strategy needs the length of steps, which {settings.optimizer} adapts: expected the optimizer sgd"
             )
         momentum, nesterov = (settings.of_optimizer[name] for name in ("momentum", "nesterov"))
+        # Replay the steps for a gradient of 1, in units of the learning rate.
         moved = velocity = 0.0
         for _ in range(self.steps):
             gradient = 1 - settings.learning_rate * settings.proximal_mu * moved
@@ -110,8 +115,9 @@ class Work:
 
 @dataclass(frozen=True)
 class ClientSide:
-    """A strategy's client side: `client` returns the update,
-    and `own_model` a client's own weights from the global ones and its state.
+    """A strategy's client side.
+
+    `client` returns the update. `own_model` returns a client's own weights, from the global ones and its state.
     """
 
     client: Callable[[Work], Mapping[str, Any]]

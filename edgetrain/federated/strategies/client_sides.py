@@ -1,4 +1,9 @@
-"""Describe a strategy's client side for a run's clients, and create it from that description."""
+"""Describe a strategy's client side for a run's clients, and create it from that description.
+
+The *client side* is the part of a strategy that runs at the client (`client.py`). When a run starts, the `describe_`
+functions check it, and return a `ClientHalf`, which travels in the clients' settings. Each client then calls
+`create_client_side` with these settings.
+"""
 
 import re
 from fnmatch import fnmatchcase
@@ -84,20 +89,18 @@ def describe_local_layers(layers: tuple[str, ...], spec: TaskSpec) -> ClientHalf
     local = set[str]()
     for layer in layers:
         patterns = (layer, f"{layer}[/.]*", f"*[/.]{layer}[/.]*")
-        found = {
+        matched = {
             tensor.name for tensor in spec.weights if any(fnmatchcase(tensor.name, pattern) for pattern in patterns)
         }
-        if not found:
+        if not matched:
             known = list(dict.fromkeys(re.sub(r"[/.][^/.]*$", "", tensor.name) for tensor in spec.weights))
-            listed = ", ".join(
-                known
-                if len(known) <= MAX_LISTED_LAYERS
-                else [*known[: MAX_LISTED_LAYERS // 2], "...", *known[-MAX_LISTED_LAYERS // 2 :]]
-            )
+            if len(known) > MAX_LISTED_LAYERS:
+                known = [*known[: MAX_LISTED_LAYERS // 2], "...", *known[-MAX_LISTED_LAYERS // 2 :]]
+            listed = ", ".join(known)
             raise InvalidRunInput(
                 f"local_layers has {layer!r}: expected layers of task {spec.task!r} that have weights: {listed}"
             )
-        local |= found
+        local |= matched
     if local.issuperset(tensor.name for tensor in spec.learned):
         raise InvalidRunInput("local_layers has all layers: expected at least one that clients share")
     names = tuple(tensor.name for tensor in spec.weights if tensor.name in local)

@@ -35,11 +35,12 @@ def load_custom_strategy(code: bytes, settings: Mapping[str, float], file: str =
     """
     cls = _load_strategy_class(code, file)
     fields = _list_field_names(cls)
-    given = {name: value for name, value in settings.items() if name in fields or name != RATE}
-    unknown = next((name for name in given if name not in fields), None)
+    # The server offers its learning rate to every strategy, but a strategy need not have that setting.
+    arguments = {name: value for name, value in settings.items() if name in fields or name != RATE}
+    unknown = next((name for name in arguments if name not in fields), None)
     if unknown is not None:
         raise StrategyInvalid(f"{file} has no setting {unknown!r}: expected one of {', '.join(fields) or 'none'}")
-    return CheckedStrategy(call_user_code(file, lambda: cls(**given)), file)
+    return CheckedStrategy(call_user_code(file, lambda: cls(**arguments)), file)
 
 
 def read_strategy_settings(strategy: CheckedStrategy) -> dict[str, float]:
@@ -48,11 +49,11 @@ def read_strategy_settings(strategy: CheckedStrategy) -> dict[str, float]:
     Raises:
         StrategyInvalid: a setting is not a number.
     """
-    found = {name: getattr(strategy.strategy, name) for name in _list_field_names(type(strategy.strategy))}
-    for name, value in found.items():
+    settings = {name: getattr(strategy.strategy, name) for name in _list_field_names(type(strategy.strategy))}
+    for name, value in settings.items():
         if isinstance(value, bool) or not isinstance(value, int | float):
             raise StrategyInvalid(f"{strategy.file}: {name} is {value!r}: expected a number, like all settings")
-    return {name: float(value) for name, value in found.items()}
+    return {name: float(value) for name, value in settings.items()}
 
 
 def _list_field_names(cls: type[Any]) -> list[str]:
@@ -77,16 +78,19 @@ def _load_strategy_class(code: bytes, file: str) -> type[Any]:
     # Everybody who can write to ModelsBucket can already replace the clients' programs.
     call_user_code(file, lambda: exec(compile(tree, file, "exec"), vars(module)))  # noqa: S102
     classes = [value for value in vars(module).values() if isinstance(value, type) and value.__module__ == MODULE]
-    found = [cls for cls in classes if any(callable(getattr(cls, name, None)) for name in METHODS)]
+    strategies = [cls for cls in classes if any(callable(getattr(cls, name, None)) for name in METHODS)]
     # A dataclass with both methods of the server comes first, so that it may have helpers with these names.
-    found = [
-        cls for cls in found if dataclasses.is_dataclass(cls) and hasattr(cls, "init") and hasattr(cls, "apply")
-    ] or found
-    if len(found) != 1:
+    complete = [
+        cls for cls in strategies if dataclasses.is_dataclass(cls) and hasattr(cls, "init") and hasattr(cls, "apply")
+    ]
+    if complete:
+        strategies = complete
+    if len(strategies) != 1:
         raise StrategyInvalid(
-            f"{file} defines {len(found)} strategies: expected one class with a method apply, client, combine or weigh"
+            f"{file} defines {len(strategies)} strategies: "
+            "expected one class with a method apply, client, combine or weigh"
         )
-    return found[0]
+    return strategies[0]
 
 
 def _list_imports(tree: ast.AST) -> Iterator[str]:

@@ -17,8 +17,9 @@ from edgetrain.federated.strategies.adaptive import Adaptive
 
 @dataclass(frozen=True)
 class FedYogi(Adaptive):
-    """Adaptive steps whose second moment changes by at most a fraction of the newest square,
-    so that it remembers rare large deltas.
+    """Adaptive steps that remember rare large deltas.
+
+    Their second moment changes by at most a fraction of the newest square.
     """
 
     beta_2: float

@@ -53,9 +53,7 @@ def steps(deltas: Float32, fraction_bits: int) -> Int64:
 
 
 def mean_of(deltas: Float32, weights: Int64, fraction_bits: int) -> Float64:
-    """Return the weighted mean of the rows of `deltas`, from their exact sum in fixed point,
-    so that it is rounded once.
-    """
+    """Return the weighted mean of the rows of `deltas`, from their exact sum in fixed point, rounded once."""
     total = np.zeros(deltas.shape[1], np.int64)
     for row, weight in zip(deltas, weights.tolist(), strict=True):
         total += weight * steps(row, fraction_bits)

@@ -32,11 +32,11 @@ class Scaffold:
     def client(self, work: Work) -> Tensors:
         """Train with corrected gradients, and send the change of c_k."""
         c = work.received["c"]
-        own = work.state or {name: np.zeros_like(values) for name, values in c.items()}
-        trained = work.train(correction={name: c[name] - own[name] for name in c})
+        c_k = work.state or {name: np.zeros_like(values) for name, values in c.items()}
+        trained = work.train(correction={name: c[name] - c_k[name] for name in c})
         distance = trained.effective_steps * work.settings.learning_rate
         change = {name: -c[name] - trained.update[name] / distance for name in c}
-        work.state = {name: own[name] + change[name] for name in c}
+        work.state = {name: c_k[name] + change[name] for name in c}
         work.send("c", change)
         return trained.update
 

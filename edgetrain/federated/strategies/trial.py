@@ -20,8 +20,10 @@ FRACTION_BITS: Final = 4
 
 
 def try_strategy(strategy: CheckedStrategy, client_side: ClientHalf | None = None, tensor: str = "") -> None:
-    """Run two rounds with a few parameters of a `tensor`, as a whole and in two pieces,
-    because large models are processed in pieces.
+    """Run a strategy for two rounds on a few parameters of a `tensor`, as a whole and in two pieces.
+
+    Large models are processed in pieces, so a strategy that looks at more than one number at a time would silently give
+    wrong results.
 
     Raises:
         StrategyInvalid: it fails, or the pieces differ from the whole.

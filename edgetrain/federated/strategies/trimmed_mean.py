@@ -15,9 +15,7 @@ from edgetrain.federated.tolerance import convert_share_to_count
 
 @dataclass(frozen=True)
 class TrimmedMean(Rule):
-    """The mean without the fraction `trim` of the values at each end.
-    It tolerates that fraction of Byzantine clients.
-    """
+    """The mean without the fraction `trim` of the values at each end, which tolerates that share of false updates."""
 
     trim: float
 

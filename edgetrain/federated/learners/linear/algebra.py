@@ -1,4 +1,8 @@
-"""Linear algebra from elementwise operations, which give the same bits on every processor."""
+"""Linear algebra from elementwise operations, which give the same bits on every processor.
+
+BLAS and LAPACK add in an order that depends on the processor, so `edgetrain verify` could not recompute a model that
+they had solved. `spectral.py` has the faster solver for models that are never published.
+"""
 
 from typing import Final
 
@@ -21,19 +25,17 @@ def multiply(left: Float64, right: Float64) -> Float64:
 
 
 def invert(matrix: Float64) -> Float64 | None:
-    """Return the inverse of a symmetric matrix, by Gauss-Jordan elimination;
-    None if it is not clearly positive definite.
-    """
+    """Invert a symmetric matrix by Gauss-Jordan elimination. Return None if it is not clearly positive definite."""
     swept = matrix.copy()
     least = NOISE * np.abs(matrix).max()
-    for at in range(len(swept)):
-        row = swept[at].copy()
-        if not row[at] > least or np.abs(row).max() > least / NOISE**2:
+    for pivot in range(len(swept)):
+        row = swept[pivot].copy()
+        if not row[pivot] > least or np.abs(row).max() > least / NOISE**2:
             return None
-        scaled = row / row[at]
+        scaled = row / row[pivot]
         swept -= scaled[:, None] * row
-        swept[at] = swept[:, at] = scaled
-        swept[at, at] = -1 / row[at]
+        swept[pivot] = swept[:, pivot] = scaled
+        swept[pivot, pivot] = -1 / row[pivot]
     return -swept
 
 
@@ -53,24 +55,23 @@ class RidgeSystem:
         noise = NOISE * rest.diagonal().sum()
         # Few examples give a low rank, and so an early end.
         while len(rest) and rest.diagonal().sum() > noise:
-            at = len(self._normals)
-            self._diagonal[at] = rest[0, 0]
+            index = len(self._normals)
+            self._diagonal[index] = rest[0, 0]
             normal = rest[0, 1:].copy()
             rest = rest[1:, 1:]
             if length := np.sqrt((normal * normal).sum()):
-                self._beside[at + 1] = -np.copysign(length, normal[0])
-                normal[0] -= self._beside[at + 1]
+                self._beside[index + 1] = -np.copysign(length, normal[0])
+                normal[0] -= self._beside[index + 1]
                 normal /= np.sqrt(length * abs(normal[0]))
                 _reflect_both_sides(rest, normal)
-                _reflect(self._right[at + 1 :], normal)
+                _reflect(self._right[index + 1 :], normal)
             self._normals.append(normal)
 
     def measure_fits(self, penalties: Float64) -> tuple[Float64, Float64]:
-        """Return the degrees of freedom [penalties, 1],
-        and by how much x lowers the squared error [penalties, columns].
+        """Return the degrees of freedom, [penalties, 1], and how much x lowers the squared error, [penalties, columns].
 
-        Elimination gives right · x and the determinant.
-        Their derivatives by the penalty give |x|² and the inverse's trace.
+        Elimination gives right · x and the determinant. Their derivatives by the penalty (the `slope` variables) give
+        |x|² and the inverse's trace.
         """
         penalty = penalties[:, None]
         pivot = np.ones_like(penalty)
@@ -91,12 +92,14 @@ class RidgeSystem:
         size = len(self._right)
         x = np.vstack([self._right, np.zeros(self._right.shape[1])])
         pivots = np.ones_like(x)
-        for at in range(size):
-            factor = self._beside[at] / pivots[at - 1]
-            x[at] -= factor * x[at - 1]
-            pivots[at] = penalties + np.maximum(self._diagonal[at] - factor * self._beside[at], 0)
-        for at in reversed(range(size)):
-            x[at] = (x[at] - self._beside[at + 1] * x[at + 1]) / pivots[at]
+        # Thomas's algorithm for a tridiagonal matrix: eliminate downwards, substitute upwards.
+        # The reflections are then undone.
+        for index in range(size):
+            factor = self._beside[index] / pivots[index - 1]
+            x[index] -= factor * x[index - 1]
+            pivots[index] = penalties + np.maximum(self._diagonal[index] - factor * self._beside[index], 0)
+        for index in reversed(range(size)):
+            x[index] = (x[index] - self._beside[index + 1] * x[index + 1]) / pivots[index]
         for normal in reversed(self._normals):
             _reflect(x[size - len(normal) : size], normal)
         return x[:size]
@@ -111,14 +114,14 @@ def _reflect_both_sides(upper: Float64, normal: Float64) -> None:
     image = np.zeros(len(upper))
     starts = range(0, len(upper), BLOCK)
     mask = np.triu(np.ones((BLOCK, BLOCK)))
-    for at in starts:
-        rows = upper[at : at + BLOCK, at:]
+    for start in starts:
+        rows = upper[start : start + BLOCK, start:]
         rows[:, :BLOCK] *= mask[: len(rows), : len(rows)]
-        image[at : at + BLOCK] += (rows * normal[at:]).sum(1)
-        image[at:] += (rows * normal[at : at + BLOCK, None]).sum(0)
+        image[start : start + BLOCK] += (rows * normal[start:]).sum(1)
+        image[start:] += (rows * normal[start : start + BLOCK, None]).sum(0)
     image -= upper.diagonal() * normal
     image -= (image * normal).sum() / 2 * normal
-    for at in starts:
-        change = normal[at : at + BLOCK, None] * image[at:]
-        change += image[at : at + BLOCK, None] * normal[at:]
-        upper[at : at + BLOCK, at:] -= change
+    for start in starts:
+        change = normal[start : start + BLOCK, None] * image[start:]
+        change += image[start : start + BLOCK, None] * normal[start:]
+        upper[start : start + BLOCK, start:] -= change

@@ -1,4 +1,10 @@
-"""Fit a ridge regression to covariances by generalised cross-validation, and turn its scores into calibrated logits."""
+"""Fit a ridge regression to covariances, and turn its scores into calibrated logits (docs/adr/0074).
+
+The server has only sums, so it cannot hold out examples. It chooses the penalty by generalised cross-validation, which
+estimates the leave-one-out error from the *leverage*, the share that an example's own label has in its score. For
+classes, a discriminant analysis of the scores that left-out examples would get then gives probabilities. `learner.py`
+calls `fit_ridge`, and then `calibrate`.
+"""
 
 from dataclasses import dataclass
 from typing import Final
@@ -38,31 +44,35 @@ class Ridge:
     error: float
     examples: float
 
-    def select_label(self, at: int) -> "Ridge":
+    def select_label(self, label: int) -> "Ridge":
         """Return the regression of two classes: that this label does not apply, and that it does."""
         signs = np.array([[1.0, -1.0], [-1.0, 1.0]])
-        moments = signs * self.cross[at, at], signs * self.covariance[at, at]
-        return Ridge(self.kernel[:, [at]] * signs[1], *moments, self.leverage[[at]], self.error, self.examples)
+        moments = signs * self.cross[label, label], signs * self.covariance[label, label]
+        return Ridge(self.kernel[:, [label]] * signs[1], *moments, self.leverage[[label]], self.error, self.examples)
 
 
 def fit_ridge(
     covariance: Float64, cross: Float64, variances: Float64, examples: float, *, is_joint: bool, is_exact: bool = True
 ) -> Ridge:
-    """Return the best regression on features that all vary, of targets with these `variances`.
+    """Return the ridge regression with the lowest estimated error on new examples.
 
-    If `is_joint`, they share a penalty.
-
-    If it `is_exact`, it has the same bits on every processor.
+    Args:
+        covariance: [features, features], of features that all vary.
+        cross: [features, targets], the covariances of features and targets.
+        variances: the variance of each target.
+        examples: the effective number of independent examples.
+        is_joint: whether all targets share one penalty.
+        is_exact: whether the result must have the same bits on every processor.
     """
     make_system = RidgeSystem if is_exact else SpectralSystem
-    own = covariance.diagonal()
+    feature_variances = covariance.diagonal()
     fits = []
     # The second scaling does not inflate features that hardly ever vary, such as the pixels of a margin.
-    floors = [0.0, float(own.mean())] if 1 < len(own) <= MAX_SCALED_TWICE else [0.0]
-    ratio = len(own) / examples
+    floors = [0.0, float(feature_variances.mean())] if 1 < len(feature_variances) <= MAX_SCALED_TWICE else [0.0]
+    ratio = len(feature_variances) / examples
     penalties = PENALTIES[np.searchsorted(PENALTIES, MIN_PENALTY * ratio * min(ratio, 1)) :]
     for floor in floors:
-        scale = np.sqrt(own + floor)[:, None]
+        scale = np.sqrt(feature_variances + floor)[:, None]
         system = make_system(covariance / scale / scale.T, cross / scale)
         freedom, explained = system.measure_fits(penalties)
         leverages = np.clip(freedom / max(examples - 1, 1), 0, 0.999)
@@ -91,13 +101,18 @@ def calibrate(ridge: Ridge, shares: Float64, priors: Float64, *, is_series: bool
     bias = np.zeros(1)
     if len(present) > 1:
         pairs = np.ix_(present, present)
-        own = shares[present]
+        present_shares = shares[present]
         leverage = ridge.leverage[0]
-        means = ridge.cross[pairs] / own[:, None]
+        means = ridge.cross[pairs] / present_shares[:, None]
         within = (ridge.covariance[pairs] - multiply(means, ridge.cross[pairs])) / np.square(1 - leverage)
-        means = (means - leverage * (np.eye(len(own)) - own)) / (1 - leverage)
+        means = (means - leverage * (np.eye(len(present_shares)) - present_shares)) / (1 - leverage)
         mixing, bias = _discriminate(
-            means, within, own, compute_log(priors[present]), ridge.examples, leverage / 2 if is_series else 0
+            means,
+            within,
+            present_shares,
+            compute_log(priors[present]),
+            ridge.examples,
+            leverage / 2 if is_series else 0,
         )
         kernel = multiply(ridge.kernel.T[present], mixing)
     kernels = np.zeros(ridge.kernel.shape)
@@ -132,6 +147,7 @@ def _discriminate(
     matrix = trust * full + (1 - trust) * sharpness * np.eye(count)
     offsets = (1 - trust) * sharpness * slope * shares - trust * (full * means.T).sum(0) / 2
     # Real scores vary most between the true class and its rivals, which a covariance over all classes dilutes.
+    # This correction is empirical (docs/adr/0074).
     temperature = 1 + slope * np.sqrt(count - 2)
     temperature *= 1 + drift * (shares * (1 - shares)).sum() / (count - 1) / spread
     return matrix / temperature, (offsets + log_priors) / temperature

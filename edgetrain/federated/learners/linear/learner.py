@@ -1,4 +1,9 @@
-"""The two sides of the linear learner: clients sum products of features and labels, and the server solves the layer."""
+"""The two sides of the linear learner, which solves a network's last layer in one round (docs/adr/0074).
+
+The layers before it are frozen, and their output is the *features*. A ridge regression needs only the sums of features
+times features and of features times labels. Clients compute these exactly (`products.py`), and the server solves the
+layer from their total (`fitting.py`).
+"""
 
 from collections.abc import Mapping
 from itertools import accumulate
@@ -31,8 +36,10 @@ CONSTANT: Final = 1e-13
 
 
 class LinearLearner(Learner):
-    """Solves a kernel and a bias. Too many features are folded: several are added with fixed signs,
-    and share a weight.
+    """Solves the kernel and the bias of a last Dense layer.
+
+    The number of sums grows with the square of the features. So too many features are *folded*: several are added with
+    fixed signs, and share a weight.
     """
 
     max_term = MAX_LIMB
@@ -59,12 +66,13 @@ class LinearLearner(Learner):
         self._class_weights = np.array(spec.class_weight if isinstance(spec.class_weight, tuple) else [1.0] * targets)
 
     def _split_parts(self, sums: Int64) -> list[Int64]:
+        """Return views of the three parts of the sums that `_shapes` describes, each [limbs, sums]."""
         return [part.reshape(shape) for part, shape in zip(np.split(sums, self._ends), self._shapes, strict=True)]
 
     def compute_sums(self, model: Model, batch: Batch, step: Step) -> BatchSums:  # noqa: ARG002 (it starts anew)
         """See `Learner.compute_sums`. Each factor includes the root of its example's weight."""
         sums = np.zeros(self.sums, np.int64)
-        lower = np.tri(self._width, dtype=bool)
+        lower = np.tri(self._width, dtype=bool)  # the products of features are symmetric, so only half are sent
         of_features, of_both, of_labels = self._split_parts(sums)
         weights = self._find_sample_weights(batch)[:, None]
         inputs = batch.x.reshape(len(weights), -1)
@@ -102,6 +110,7 @@ class LinearLearner(Learner):
         return np.asarray(batch.weights / np.where(of_classes > 0, of_classes, 1), np.float64)
 
     def _fold(self, x: Array) -> Float64:
+        """Return the features reduced to `_width`: feature i is added, with its sign, to column i modulo the width."""
         folded = np.zeros((len(x), self._width))
         for first in range(0, x.shape[1], self._width):
             part = x[:, first : first + self._width] * self._signs[first : first + self._width]
@@ -153,7 +162,10 @@ class LinearLearner(Learner):
         elif kind == "multilabel":
             pairs = np.stack([1 - means, means], 1)
             kernels, biases = zip(
-                *(calibrate(ridge.select_label(at), one, one, is_series=is_series) for at, one in enumerate(pairs)),
+                *(
+                    calibrate(ridge.select_label(label), pair, pair, is_series=is_series)
+                    for label, pair in enumerate(pairs)
+                ),
                 strict=True,
             )
             solved = np.hstack([*map(np.diff, kernels)])
@@ -164,6 +176,7 @@ class LinearLearner(Learner):
 
 
 def _check_task(spec: TaskSpec, features: int) -> None:
+    """Raise `TaskInvalid` unless the model trains only a last Dense layer with a bias, of a size that can be solved."""
     start = f"task {spec.task!r}: Linear"
     shapes = [one.shape for one in spec.weights]
     if spec.kind == "detection" or spec.steps or spec.masked:

@@ -1,7 +1,9 @@
-"""Exact sums of products of fixed-point numbers, which have more bits than int64.
+"""Sum products of fixed-point numbers exactly, with more bits than int64 has.
 
-A factor is a list of digits, with the point in their middle. A sum has one limb for every two digits of its factors.
-Both are signed, and begin with the lowest.
+The linear learner has only one round, so it cannot first find the scale of its features, and needs numbers with a wide
+range. They are multiplied as in long multiplication. A factor is a list of *digits* of 18 bits, with the point in their
+middle, so that float64 holds their products exactly. A sum is a list of *limbs*, one int64 for every two digits of its
+factors. Digits and limbs are signed, and begin with the lowest.
 """
 
 from collections.abc import Callable, Sequence
@@ -43,7 +45,7 @@ def add_products(
             if not (one.any() and other.any()):
                 continue
             sums = contract(one, other).astype(np.int64).ravel()
-            if place % 2:
+            if place % 2:  # this product straddles two limbs
                 limbs[place // 2 + 1] += sums >> DIGIT_BITS
                 sums &= (1 << DIGIT_BITS) - 1
                 sums <<= DIGIT_BITS
@@ -53,10 +55,10 @@ def add_products(
 
 def carry(limbs: Int64) -> None:
     """Bring sums into their only form with small limbs, which does not depend on how they were added."""
-    for at in range(len(limbs) - 1):
-        excess = (limbs[at] + MAX_LIMB) >> LIMB_BITS
-        limbs[at] -= excess << LIMB_BITS
-        limbs[at + 1] += excess
+    for index in range(len(limbs) - 1):
+        excess = (limbs[index] + MAX_LIMB) >> LIMB_BITS
+        limbs[index] -= excess << LIMB_BITS
+        limbs[index + 1] += excess
 
 
 def read_sums(total: Int64) -> Float64:

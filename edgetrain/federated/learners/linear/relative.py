@@ -1,7 +1,8 @@
-"""The output of a forecast's layer is the compressed change since the last reading,
-in units of the window's usual change.
+"""Convert between a forecast and the output of its linear layer.
 
-So clients of any level share one layer, and a spike weighs about as much as it does in the mean absolute error.
+The layer does not predict the next reading itself, but its change since the last one, in units of the window's usual
+change, and compressed. So clients of any level share one layer, and a spike weighs about as much as it does in the mean
+absolute error. `compute_targets` converts labels into such outputs, and `compute_forecast` converts back.
 """
 
 from typing import Any, Final
@@ -33,8 +34,9 @@ def compute_forecast(output: Any, usual_change: Any, last: Any, lowest: Any, ops
 
 
 def compute_targets(x: Array, labels: Array) -> tuple[Float64, Array]:
-    """Return the outputs that would give the labels [n, 1], and which examples have one:
-    a flat window has no usual change.
+    """Return the outputs that would give the labels, [n, 1], and which examples have one.
+
+    A flat window has none, because it has no usual change.
     """
     usual_change, last, _ = np.hsplit(x[:, -REFERENCES:].astype(np.float64), REFERENCES)
     varies = usual_change > 0

@@ -1,4 +1,8 @@
-"""Functions that give the same bits on every processor, which those of libm and NumPy's generators do not promise."""
+"""Functions that give the same bits on every processor, which those of libm and NumPy's generators do not promise.
+
+A learner's next model must be the same wherever it is computed, so that retries agree and `edgetrain verify` can check
+it. IEEE 754 guarantees that for +, -, *, / and square roots, so `exp` and `log` are built from these.
+"""
 
 import hashlib
 import math
@@ -21,6 +25,7 @@ MOMENTS: Final = 1 + 3 * EXPONENTS
 
 def compute_exp(x: Float64) -> Float64:
     """Return e^x, with x limited to ±30. The relative error is about |x|³ / 400,000."""
+    # e^x = (e^(x / 256))^256, with three terms of the Taylor series for the small power, which is squared eight times.
     small = np.clip(x, -30, 30) / 256
     power: Float64 = (small * 0.5 + 1) * small + 1
     for _ in range(8):
@@ -30,6 +35,7 @@ def compute_exp(x: Float64) -> Float64:
 
 def compute_log(x: Float64) -> Float64:
     """Return the natural logarithm of positive numbers, to about six digits."""
+    # log x = 2^26 log(x^(2^-26)), and that root is so close to 1 that its logarithm is the root minus 1.
     for _ in range(26):
         x = np.sqrt(x)
     return (x - 1) * 2.0**26
@@ -38,8 +44,8 @@ def compute_log(x: Float64) -> Float64:
 def sum_in_order(x: Array) -> Array:
     """Add along the last axis from first to last, whatever the array's layout."""
     total = x[..., 0].copy()
-    for at in range(1, x.shape[-1]):
-        total += x[..., at]
+    for index in range(1, x.shape[-1]):
+        total += x[..., index]
     return total
 
 
@@ -79,6 +85,8 @@ def read_moments(total: Int64) -> tuple[float, float]:
     count = max(int(total[0]), 1)
     unit = 2 ** (MANTISSA - MIN_EXPONENT)
     rows = [*enumerate(total[1:].reshape(3, EXPONENTS).T.tolist())]
-    mean = Fraction(sum(plain << at for at, (plain, _, _) in rows), count * unit)
-    square = Fraction(sum(((high << MANTISSA) + low) << 2 * at for at, (_, high, low) in rows), count * unit**2)
+    mean = Fraction(sum(plain << exponent for exponent, (plain, _, _) in rows), count * unit)
+    square = Fraction(
+        sum(((high << MANTISSA) + low) << 2 * exponent for exponent, (_, high, low) in rows), count * unit**2
+    )
     return float(mean), math.sqrt(max(square - mean**2, Fraction(0)))

@@ -1,9 +1,8 @@
-"""Tell from the histograms whether the residuals still depend on the columns.
-
-If not, `Trees(version=2)` split only for large gains.
+"""Measure from the histograms whether the residuals still depend on the columns, to keep trees from fitting noise.
 
 Divide pure noise anywhere: the squared difference of both sides' means, in units of its variance, is 1 on average.
-Whatever a round's mean has above 1 is added to the evidence, which fades slowly. So no rows have to be held out.
+Whatever a round's mean has above 1 is added to the *evidence*, which fades slowly. So no rows have to be held out.
+Little evidence means much *doubt*, and `Trees(version=2)` then split only for large gains (`growing.py`).
 """
 
 from typing import Final
@@ -23,11 +22,13 @@ MAX_EXCESS: Final = 1000.0
 
 
 def measure_excess(side: Int64, whole: Int64, squares: Int64, histogram: Array) -> float:
-    """Return by how much some divisions of leaves separate the gradients better than chance,
-    as a mean over their histograms.
+    """Return by how much some divisions of leaves separate the gradients better than chance.
 
-    Each division has the sums of one `side` and of the `whole` leaf, like a bin's,
-    and the leaf's `squares` of these gradients.
+    Args:
+        side: for each division, the sums of one side, laid out like a bin's.
+        whole: the same sums for its whole leaf.
+        squares: the leaf's sums of these gradients' squares.
+        histogram: the histogram that each division comes from. All histograms have the same weight in the mean.
     """
     if not len(histogram):
         return 0.0

@@ -1,4 +1,9 @@
-"""Write a forest as a `model.tflite` of built-in operators, which walks all trees at once, level by level."""
+"""Write a forest as a `model.tflite` of built-in operators, so that every host of a network can run it.
+
+The file has no loops or branches. It keeps the current node of every tree in one vector, and each level is a few
+gathers and comparisons that move all trees on at once. A leaf leads to itself, so shallow trees simply wait.
+PublishModel writes the file directly, because no function has TensorFlow.
+"""
 
 from collections.abc import Sequence
 
@@ -14,6 +19,8 @@ from edgetrain.federated.learners.trees.objective import Objective
 
 
 class _Graph(ModelWriter):
+    """A `ModelWriter` with shorthands for the operators that a forest needs."""
+
     def gather(self, table: Tensor, rows: Tensor) -> Tensor:
         shape = *rows.shape, *table.shape[1:]
         return self.apply(Operator.GATHER, [table, rows], shape, schema.GatherOptionsT(), table.dtype)
@@ -49,6 +56,7 @@ def export_forest(forest: Forest, features: Sequence[Feature], inputs: int, obje
         is_above = graph.apply(Operator.GREATER, compared, nodes.shape, dtype="bool")
         turn = graph.gather(turns, graph.add(graph.gather(first_turn, nodes), graph.gather(cases, asked)))
         nodes = graph.add(graph.gather(left, nodes), graph.select(is_above, right, turn))
+    # Two classes have one score. A column of zeros before it makes the two logits that a network would have.
     first_class = (0, 0), (int(objective.is_binary), 0)
     leaves, bias = (graph.stored(np.pad(one, first_class)) for one in (forest.value, forest.bias[None]))
     addends = graph.gather(leaves, nodes)
@@ -92,27 +100,25 @@ def _read_features(graph: _Graph, features: Sequence[Feature]) -> tuple[Tensor, 
     The cases are 0 for a number or an unknown word, then the categories from the last to the first, and then a gap.
     So the highest one whose input is set is the one that `encode_features` chooses.
     """
-    places, ranks = np.zeros((2, len(features), max(one.categories for one in features) + 1), np.int32)
-    for row, one in enumerate(features):
-        own = [*reversed(range(one.input, one.input + one.categories))]
-        if one.mark >= 0:
-            own.append(one.mark)
-        places[row, : len(own)] = own
-        ranks[row, : len(own)] = range(1, len(own) + 1)
+    places, ranks = np.zeros((2, len(features), max(feature.categories for feature in features) + 1), np.int32)
+    for row, feature in enumerate(features):
+        inputs = [*reversed(range(feature.input, feature.input + feature.categories))]
+        if feature.mark >= 0:
+            inputs.append(feature.mark)
+        places[row, : len(inputs)] = inputs
+        ranks[row, : len(inputs)] = range(1, len(inputs) + 1)
     flat = graph.input.shape[1:]
     x = graph.apply(Operator.RESHAPE, [graph.input, graph.integers(flat)], flat)
     is_set = graph.is_set(graph.gather(x, graph.integers(places)))
-    found = graph.select(is_set, graph.integers(ranks), graph.integers(0 * ranks)), graph.integers([1])
-    cases = graph.apply(Operator.REDUCE_MAX, found, [len(features)], schema.ReducerOptionsT(), "int32")
+    arguments = graph.select(is_set, graph.integers(ranks), graph.integers(0 * ranks)), graph.integers([1])
+    cases = graph.apply(Operator.REDUCE_MAX, arguments, [len(features)], schema.ReducerOptionsT(), "int32")
     lowest = graph.stored(np.full(len(features), -MAX_FLOAT, np.float32))
-    numbers = graph.gather(x, graph.integers([one.input for one in features]))
+    numbers = graph.gather(x, graph.integers([feature.input for feature in features]))
     return graph.select(graph.is_set(cases), lowest, numbers), cases
 
 
 def _tabulate_splits(forest: Forest, features: Sequence[Feature]) -> tuple[Array, Array, Array]:
-    """Return a table that is 1 for the cases that go right, where each node's cases begin in it,
-    and each node's threshold.
-    """
+    """Return a table that is 1 for the cases that go right, each node's start in it, and each node's threshold."""
     categories = np.array([one.categories for one in features])[forest.feature]
     # The first entries serve numbers whose gaps go right, and the zeros after them the other numbers and the leaves.
     turns = [0, 1, *[0] * forest.subsets.shape[1]]

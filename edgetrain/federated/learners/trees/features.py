@@ -1,4 +1,9 @@
-"""The features that trees split: a number with its gaps, or all inputs of a category as one code."""
+"""Convert a network's inputs into the features that trees split.
+
+A table is encoded for networks: a category is one-hot, and a column with gaps has a further input that marks them.
+Trees take the same inputs, so that hosts need no second encoding. Here the inputs of a category become one code, and a
+number and its mark become one value, which is NaN for a gap.
+"""
 
 from collections.abc import Sequence
 from typing import NamedTuple
@@ -35,8 +40,8 @@ def list_features(spec: TaskSpec) -> tuple[Feature, ...]:
     """
     table = spec.preprocessing.get(TABLE_COLUMNS)
     if table is None:
-        names = spec.preprocessing.get(INPUT_NAMES) or [f"input {at + 1}" for at in range(spec.x.size)]
-        return tuple(Feature(name, at) for at, name in enumerate(names))
+        names = spec.preprocessing.get(INPUT_NAMES) or [f"input {index + 1}" for index in range(spec.x.size)]
+        return tuple(Feature(name, index) for index, name in enumerate(names))
     features = list[Feature]()
     begin = 0
     for column in table["columns"]:
@@ -44,7 +49,11 @@ def list_features(spec: TaskSpec) -> tuple[Feature, ...]:
         scales = [scale]
         categories = len(column.get("values", ()))
         if column["kind"] == "date":
-            scales = [one for part in column["parts"] for one in ([scale] if part == "year" else [(0.0, 1.0)] * 2)]
+            scales = [
+                part_scale
+                for part in column["parts"]
+                for part_scale in ([scale] if part == "year" else [(0.0, 1.0)] * 2)
+            ]
         elif column["kind"] == "category" and not categories:
             scales = []
         elif column["kind"] == "text":
@@ -53,8 +62,8 @@ def list_features(spec: TaskSpec) -> tuple[Feature, ...]:
         mark = end if column.get("gaps") else -1
         is_word = column["kind"] == "text"  # a gap is a text without words
         features += [
-            Feature(column["name"], begin + at, categories, -1 if is_word else mark, *one, is_word)
-            for at, one in enumerate(scales)
+            Feature(column["name"], begin + index, categories, -1 if is_word else mark, *part_scale, is_word)
+            for index, part_scale in enumerate(scales)
         ]
         begin = end + (mark >= 0)
     if begin != spec.x.size:
@@ -68,14 +77,14 @@ def list_features(spec: TaskSpec) -> tuple[Feature, ...]:
 def encode_features(features: Sequence[Feature], x: Float32) -> Float32:
     """Return [examples, features] in C order, with NaN for a missing number."""
     x = np.ascontiguousarray(x, np.float32).reshape(len(x), int(np.prod(x.shape[1:])))
-    special = [(at, one) for at, one in enumerate(features) if one.categories or one.mark >= 0]
+    special = [(index, feature) for index, feature in enumerate(features) if feature.categories or feature.mark >= 0]
     if not special and len(features) == x.shape[1]:
         return x
-    values = x.take([one.input for one in features], axis=1)
-    for at, one in special:
-        if one.categories:
-            is_set = x[:, one.input : one.input + one.categories] != 0
-            values[:, at] = is_set.argmax(1) + is_set.any(1)
-        if one.mark >= 0:
-            values[x[:, one.mark] != 0, at] = one.categories + 1 if one.categories else np.nan
+    values = x.take([feature.input for feature in features], axis=1)
+    for index, feature in special:
+        if feature.categories:
+            is_set = x[:, feature.input : feature.input + feature.categories] != 0
+            values[:, index] = is_set.argmax(1) + is_set.any(1)
+        if feature.mark >= 0:
+            values[x[:, feature.mark] != 0, index] = feature.categories + 1 if feature.categories else np.nan
     return values

@@ -1,4 +1,9 @@
-"""The tensors of a forest."""
+"""A forest of boosted trees, stored as the tensors of a global model.
+
+The nodes of all trees are in flat arrays, so a forest travels in a safetensors file like any weights. Clients get it
+from the server, and walk it in C, so `Forest.read` checks every index first. A *score* is one output of the model: a
+logit, or a predicted number.
+"""
 
 import hashlib
 from collections.abc import Mapping, Sequence
@@ -36,14 +41,14 @@ BY_NODE: Final = tuple(name for name, (_, axes) in LAYOUT.items() if axes[0] == 
 @dataclass(frozen=True)
 class Forest:
     """Trees whose leaves have a `value` for each score.
-    A tree's nodes follow its root, and children follow their parent.
 
-    An example goes from a node to `left`, or to `left + 1` if its `feature` is above the `threshold`,
-    is missing and `missing_right` is set, or has a code that is set in the row `subset` of `subsets`.
-    Row 0 is for nodes without a subset. A leaf leads to itself.
-    `gain` is a split's reduction of the loss, with labels in units of `deviation`:
-    the largest that residuals have had, at first 0.
-    With `Trees(version=2)`, the scores of a `linear` part are added to those of the trees.
+    A tree's nodes follow its root, and children follow their parent. An example goes from a node to `left`, or to `left
+    + 1` if its `feature` is above the `threshold`, is missing and `missing_right` is set, or has a code that is set in
+    the row `subset` of `subsets`. Row 0 is for nodes without a subset. A leaf leads to itself.
+
+    `gain` is a split's reduction of the loss, with labels in units of `deviation`. That is the largest deviation that
+    the residuals have had, and 0 at first. With `Trees(version=2)`, the scores of a `linear` part are added to those of
+    the trees.
     """
 
     bias: Float32
@@ -79,6 +84,7 @@ class Forest:
         forest = cls(**tensors, linear=read_linear_part(model, linear_part.LINEAR, len(features), outputs))
         nodes = np.arange(len(forest.left))
         left = forest.left
+        # Every walk ends if a leaf sends no example to the right, and every other node leads to later ones.
         stays = (forest.threshold == MAX_FLOAT) & (forest.missing_right == 0) & (forest.subset == 0)
         require_valid(
             roots=len(forest.roots) > 0 and is_within(forest.roots, len(nodes)),
@@ -191,15 +197,15 @@ def read_tensors(
     known = dict(sizes)
     tensors = dict[str, Array]()
     for name, (kind, axes) in layout.items():
-        one = model.get(prefix + name)
+        tensor = model.get(prefix + name)
         if (
-            one is None
-            or (one.dtype, one.ndim) != (np.dtype(kind), len(axes))
-            or tuple(map(known.setdefault, axes, one.shape)) != one.shape
-            or (kind == "float32" and np.count_nonzero(np.isfinite(one)) < one.size)
+            tensor is None
+            or (tensor.dtype, tensor.ndim) != (np.dtype(kind), len(axes))
+            or tuple(map(known.setdefault, axes, tensor.shape)) != tensor.shape
+            or (kind == "float32" and np.count_nonzero(np.isfinite(tensor)) < tensor.size)
         ):
             raise _make_tensor_error(name)
-        tensors[name] = one if one.flags.c_contiguous and one.flags.aligned else one.copy()
+        tensors[name] = tensor if tensor.flags.c_contiguous and tensor.flags.aligned else tensor.copy()
     return tensors
 
 
@@ -222,4 +228,5 @@ def is_within(indices: Array, size: int) -> bool:
 
 
 def _count_codes(features: Sequence[Feature]) -> int:
+    """Return the most codes of any category: its values, one for an unknown word, and one for a gap."""
     return max(one.categories for one in features) + 2

@@ -1,4 +1,13 @@
-"""Turn a round's histograms into splits, and move the leaves of all growing trees by a share of Newton's step."""
+"""The server's side of a round of boosted trees: turn the summed histograms into splits and leaf values.
+
+As in XGBoost, a leaf's best value is Newton's step -G / (H + l2), from the sums G and H of its examples' gradients and
+Hessians, and a split's *gain* is the loss that separate steps for its two sides remove. Here several trees grow at
+once, one level in each round, so they share that step (docs/adr/0076). A split's *merit* is its gain, less what chance
+alone would give.
+
+The sums have the layout of `plan.py`. A leaf's row is its count, and then the gradient, Hessian and squared gradient of
+each score: `[1::3]`, `[2::3]` and `[3::3]`. A bin's row has no squares: `[1::2]` and `[2::2]`.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -68,8 +77,9 @@ class Newton:
 
 
 class Splits(NamedTuple):
-    """Splits of the plan's leaves at the positions `leaf`.
-    `sides` has the sums of both children, and `codes` their subsets.
+    """The chosen splits, of the plan's leaves at the positions `leaf`.
+
+    `sides` has the sums of both children, and `codes` marks the categories that go right.
     """
 
     leaf: Array
@@ -164,8 +174,10 @@ class Grower:
     def _find_splits(
         self, plan: Plan, by_leaf: Int64, by_bin: Int64, newton: Newton, noise: float, min_examples: float, codes: int
     ) -> tuple[Splits, float | None]:
-        """Return the best split of each leaf that has one whose gain stands out from the `noise`,
-        and the new evidence.
+        """Return the best split of each leaf that has one whose gain stands out from the `noise`, and the new evidence.
+
+        All histograms are searched at once, in flat arrays with one entry for each bin. A candidate split is a cut
+        after a bin, and `left` and `right` are the sums on its two sides.
         """
         histogram, within = enumerate_repeats(plan.bins)
         leaf = enumerate_repeats(plan.histograms)[0][histogram]
@@ -179,6 +191,7 @@ class Grower:
         totals = np.add.reduceat(by_bin, begins) if len(begins) else by_bin
         whole = totals.take(histogram, 0)
         order = self._order_bins(by_bin, whole, histogram, np.flatnonzero(is_category))
+        # One running sum over all bins, less the totals of the histograms before each bin's own.
         left = by_bin.take(order, 0).cumsum(0) - (totals.cumsum(0) - totals).take(histogram, 0)
         # Missing numbers are in the last bin, and so on the right. They are also tried on the left.
         has_missing = has_gaps & (by_bin[:, 0].take(last) > 0)
@@ -204,31 +217,33 @@ class Grower:
         merit *= 1 - RANDOMNESS * draw_uniform(self.step, "splits", len(plan.bins))[histogram[place]]
         best = allowed[_find_largest(merit[allowed], leaf[place[allowed]], len(by_leaf))]
 
-        at = place[best]
+        # Gaps and categories that a leaf has not seen go with the majority.
+        cut = place[best]
         right_is_larger = right[best, 0] > left[best, 0]
-        bins = np.minimum(first[at, None] + np.arange(codes), last[at, None])
-        goes_right = np.where(by_bin[bins, 0] > 0, np.argsort(order)[bins] > at[:, None], right_is_larger[:, None])
+        bins = np.minimum(first[cut, None] + np.arange(codes), last[cut, None])
+        goes_right = np.where(by_bin[bins, 0] > 0, np.argsort(order)[bins] > cut[:, None], right_is_larger[:, None])
         splits = Splits(
-            leaf[at],
-            feature[at],
-            plan.edges[at],
-            np.where(has_missing[at], best < len(within), right_is_larger) & ~is_category[at],
-            goes_right & is_category[at, None],
+            leaf[cut],
+            feature[cut],
+            plan.edges[cut],
+            np.where(has_missing[cut], best < len(within), right_is_larger) & ~is_category[cut],
+            goes_right & is_category[cut, None],
             np.maximum(gain[best], 0),
             np.stack([left[best], right[best]], axis=1),
         )
         return splits, evidence
 
     def _order_bins(self, by_bin: Int64, whole: Int64, histogram: Array, categories: Array) -> Array:
-        """Return the bins' order.
+        """Return the order in which the bins are cut into two sides.
 
-        Those of `categories` go by their mean gradient of the first score, drawn towards that of the leaf.
+        Numbers keep their order. The bins at the positions `categories` are sorted by their mean gradient of the first
+        score, smoothed towards that of the leaf, so that a cut divides them into two sets.
         """
-        own = by_bin[categories]
+        category_sums = by_bin[categories]
         whole = whole[categories]
         smoothing = CATEGORY_SMOOTHING if self.evidence is None else CATEGORY_SMOOTHING_2
         prior = smoothing * whole[:, 1:3] / np.maximum(whole[:, :1], 1)
-        means = (own[:, 1] + prior[:, 0]) / np.maximum(own[:, 2] + prior[:, 1], 1)
+        means = (category_sums[:, 1] + prior[:, 0]) / np.maximum(category_sums[:, 2] + prior[:, 1], 1)
         order = np.arange(len(by_bin))
         order[categories] = categories[np.lexsort((means, histogram[categories]))]
         return order
@@ -236,8 +251,9 @@ class Grower:
     def _compute_merits(
         self, by_leaf: Int64, noise: float, doubt: float, leaf: Array, gain: Float64, freedom: Array
     ) -> Float64:
-        """Return by how much version 2 prefers each split to none, given its `leaf`, its `gain`,
-        and its categories beyond two.
+        """Return by how much version 2 prefers each split to none.
+
+        Each split has its `leaf`, its `gain`, and in `freedom` its number of categories beyond two.
         """
         chance = np.maximum(measure_noise(by_leaf), noise)[leaf] * (DOUBT_COST * doubt + CATEGORY_COST_2 * freedom)
         merit = gain - noise * self.unexplained * self.settings.min_gain - chance
@@ -263,8 +279,10 @@ def _find_largest(merit: Float64, leaf: Array, leaves: int) -> Array:
 def _estimate_potential(
     plan: Plan, by_leaf: Int64, parent: Array, sides: Int64, min_examples: float
 ) -> tuple[Array, Array]:
-    """Estimate the squared gradients of the plan's leaves and of their children, by score;
-    0 if they are too small to split.
+    """Estimate the loss that a split might remove, by score, for the plan's leaves and for their new children.
+
+    The estimate is their sum of squared gradients, or 0 if they are too small to split. The next plan spends its
+    histograms by it.
     """
     squares = np.maximum(by_leaf[:, 3::3], 1.0)
     shares = np.repeat(sides[:, :1] / np.maximum(by_leaf[parent, :1], 1), squares.shape[1], axis=1)

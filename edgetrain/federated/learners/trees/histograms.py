@@ -1,5 +1,7 @@
-"""Turn the counts on the trees' grid into histograms of the training rows,
-which a version's reference can take (ADR 84).
+"""Turn the counts on the trees' grid into histograms of the training rows (ADR 84).
+
+To find thresholds, clients count each column's values in the cells of a grid (`quantiles.py`). Converted to the bins
+that devices use for drift, these counts can be a version's reference, although the cloud never sees the rows.
 """
 
 from collections import Counter
@@ -25,8 +27,9 @@ MAX_CELL_COUNT: Final = 2**32
 
 
 def convert_cells(feature: Feature, edges: Float32, counts: Int64, min_group: int) -> Histogram | None:
-    """Return a column's histogram without small groups; None if its values are too few,
-    or the grid does not show their range.
+    """Return a column's histogram without small groups, from its `counts` in the cells up to these `edges`.
+
+    Returns None if its values are too few, or the grid does not show their range.
     """
     counts = counts.clip(0, MAX_CELL_COUNT)
     if counts.sum() < min_group:

@@ -9,8 +9,10 @@ from edgetrain.federated.learners.trees.quantiles import enumerate_repeats
 
 
 class Kernels:
-    """Works on a forest and plans that their `read` has checked.
-    All arrays are in C order, and `values` are `encode_features`'s.
+    """Walks examples through a forest, and adds them to a plan's histograms.
+
+    It relies on the checks of `Forest.read` and `Plan.read`. All arrays are in C order, and `values` are the result of
+    `encode_features`.
     """
 
     def __init__(self, forest: Forest, is_category: Array) -> None:
@@ -53,6 +55,7 @@ class Kernels:
             value = values[rows, feature]
             last = first + plan.bins[histogram] - 1
             place = first.copy()
+            # A binary search for all examples at once. NaN fails every comparison, and so ends in the last bin.
             for step in (MAX_BINS >> level for level in range(1, MAX_BINS.bit_length())):
                 place += step * ~(value <= plan.edges[np.minimum(place + step - 1, last)])
             coded = self.is_category[feature]

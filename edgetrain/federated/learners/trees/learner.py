@@ -1,6 +1,14 @@
-"""The learner of boosted trees.
+"""The learner of gradient-boosted trees, which joins the other modules of this package (docs/adr/0076).
 
-A round's sums are those of the labels, the counts on the grid if it has any, and then the plan's.
+In a round, the global model has the forest so far and a *plan* of the histograms that the server wants. Each client
+walks its examples through the forest, and adds their gradients to those histograms (`compute_sums`). From the total,
+the server splits leaves (`growing.py`) and makes the next plan (`planning.py`).
+
+The server keeps nothing between rounds. The plan, the scales and the grid for finding thresholds travel in the model,
+as its `WORK` tensors.
+
+A round's sums are one vector in three parts: the counts of the labels, the counts on the grid if the round has any, and
+the *rest*. The rest holds the plan's histograms, the first round's moments, or the linear part's products.
 """
 
 from collections import defaultdict
@@ -52,10 +60,10 @@ LAYOUT: Final = {
 
 
 class TreesLearner(StandaloneLearner):
-    """A run's first round finds scales and thresholds.
-    Each further one starts a tree, and adds a level to all unfinished ones.
+    """Boosted trees, of which several grow at once.
 
-    In version 2, the `LINEAR_ROUNDS` learn the linear part instead, unless the run has begun with splits.
+    A run's first round finds scales and thresholds. Each further one starts a tree, and adds a level to all unfinished
+    ones. In version 2, the `LINEAR_ROUNDS` learn the linear part instead, unless the run has begun with splits.
     """
 
     max_term = MAX_TERM
@@ -75,6 +83,7 @@ class TreesLearner(StandaloneLearner):
         self._inputs = spec.x.size
         self._last_read: tuple[Model, Forest | None] = {}, None
         self._is_category = np.array([one.categories > 0 for one in self.features])
+        #: The positions of the features that are numbers, whose values are counted on the grid.
         self._counted = [at for at, one in enumerate(self.features) if not (one.categories or one.is_word)]
         columns = spec.preprocessing.get(TABLE_COLUMNS, {}).get("columns", ())
         self._number_columns = {one["name"] for one in columns if one["kind"] == "number"}
@@ -97,6 +106,7 @@ class TreesLearner(StandaloneLearner):
         channels = count_channels(objective.outputs)
         bins = [one.categories + 2 if one.categories else MAX_BINS for one in self.features]
         fixed = objective.label_sums + max(leaves * count_terms(objective.outputs), objective.first_sums)
+        # `least` has room for one histogram in each growing tree, and `ample` for all that a plan could want.
         least = fixed + counted * quantiles.MIN_CELLS + self.settings.depth * max(bins) * channels
         ample = fixed + counted * quantiles.MAX_CELLS + int(split * sum(bins) * channels * self.settings.column_share)
         if self._start is not None:
@@ -108,10 +118,10 @@ class TreesLearner(StandaloneLearner):
                 f"classes or labels need at least {least:,} sums from each client, and may have {sums:,}: "
                 f"set Trees(sums={2 * least}), lower its depth, leave columns out, or train a network"
             )
-        most = quantiles.MAX_CELLS
+        max_cells = quantiles.MAX_CELLS
         if any(one.is_word for one in self.features):  # each has a row of candidates in the model, too
-            most = most // 4 if counted else quantiles.MIN_CELLS
-        return sums, min(quantiles.MIN_CELLS + (sums - least) // (3 * max(counted, 1)), most)
+            max_cells = max_cells // 4 if counted else quantiles.MIN_CELLS
+        return sums, min(quantiles.MIN_CELLS + (sums - least) // (3 * max(counted, 1)), max_cells)
 
     def make_initial_model(self) -> dict[str, Array]:
         """See `StandaloneLearner`."""
@@ -156,9 +166,7 @@ class TreesLearner(StandaloneLearner):
         return export_forest(self.read_forest(model), self.features, self._inputs, self.objective)
 
     def imitate_export(self, model: Model) -> Callable[[Float32], Float32]:
-        """Return a function like `infer` that rounds as `model.tflite` does: it adds the leaves in float32,
-        and the bias last.
-        """
+        """Return a function like `infer` that rounds as `model.tflite` does: in float32, and with the bias last."""
         forest = self.read_forest(model)
         kernels = self.kernels(forest, self._is_category)
 
@@ -180,8 +188,8 @@ class TreesLearner(StandaloneLearner):
         objective = self.objective
         sums = np.zeros(self.sums, np.int64)
         labels, counts, rest = self._divide_sums(sums, step.round)
-        wanted = self._read_terms(model, step, rest)
-        plan = None if step.round == 1 or wanted else Plan.read(model, forest, len(self.features), len(rest))
+        linear_terms = self._read_terms(model, step, rest)
+        plan = None if step.round == 1 or linear_terms else Plan.read(model, forest, len(self.features), len(rest))
         finished = len(forest.roots) - (0 if plan is None else len(plan.rounds_left))
         kernels = self.kernels(forest, self._is_category)
         values = encode_features(self.features, batch.x)
@@ -212,9 +220,9 @@ class TreesLearner(StandaloneLearner):
                 rest[: objective.first_sums] += objective.sum_first_moments(current, y[rows], weights[rows])
             if plan is None and (start := self._start) is not None:
                 start.add_counts(values[rows], rest)
-                if wanted is not None:
+                if linear_terms is not None:
                     targets, hessian = start.compute_targets(forest, values[rows], current, y[rows])
-                    start.add_products(wanted, values[rows], targets, hessian * scaled, rest)
+                    start.add_products(linear_terms, values[rows], targets, hessian * scaled, rest)
             if plan is not None:
                 kernels.add_terms(plan, reached, values[rows], terms, rest)
         walker.update_cache()
@@ -226,25 +234,25 @@ class TreesLearner(StandaloneLearner):
         labels, counts, rest = self._divide_sums(total, step.round)
         scales, grid, candidates = self._read_work(model, step)
         # The plan and the terms stay in the model during each other's rounds.
-        tensors = {name: one for name, one in model.items() if name.startswith(WORK) and step.round > 1}
-        wanted = self._read_terms(model, step, rest)
+        tensors = {name: tensor for name, tensor in model.items() if name.startswith(WORK) and step.round > 1}
+        linear_terms = self._read_terms(model, step, rest)
         is_new = step.round == 1 and len(forest.left) == len(forest.roots)
         if step.round == 1:
             forest, scales = self.objective.start(forest, labels, rest)
-        if self._start is not None and (is_new or wanted is not None):
+        if self._start is not None and (is_new or linear_terms is not None):
             counted = self._count_groups(labels, grid, counts, step)
-            if wanted is not None and counted.examples >= step.min_group:
-                forest = replace(forest, linear=self._start.solve(forest, wanted, rest, counted))
+            if linear_terms is not None and counted.examples >= step.min_group:
+                forest = replace(forest, linear=self._start.solve(forest, linear_terms, rest, counted))
             tensors |= self._start.choose_terms(rest, counted).to_tensors(WORK + LINEAR)
         grid = grid.copy()
         candidates = candidates.copy()
-        for row, at in enumerate(self._counted[: len(counts)]):
-            grid[row], candidates[at] = quantiles.refine(grid[row], candidates[at], counts[row], step)
+        for row, feature in enumerate(self._counted[: len(counts)]):
+            grid[row], candidates[feature] = quantiles.refine(grid[row], candidates[feature], counts[row], step)
 
         has_plan = WORK + "leaves" in tensors
         is_linear_next = WORK + LINEAR + "code" in tensors and step.round + 1 in LINEAR_ROUNDS
         growth = None
-        if step.round > 1 and wanted is None:
+        if step.round > 1 and linear_terms is None:
             growth, scales = self._grow(model, forest, scales, total, step)
         elif not (has_plan or is_linear_next):
             evidence = FIRST_EVIDENCE if self.settings.version > 1 else None
@@ -257,7 +265,7 @@ class TreesLearner(StandaloneLearner):
             if growth.evidence is not None:
                 tensors[WORK + "evidence"] = np.array([growth.evidence], np.float32)
         work = {**scales._asdict(), "grid": grid, "candidates": candidates}
-        return forest.to_tensors() | tensors | {WORK + name: one for name, one in work.items()}
+        return forest.to_tensors() | tensors | {WORK + name: tensor for name, tensor in work.items()}
 
     def has_finished(self, model: Model, step: Step) -> bool:
         """See `Learner`. Trees of version 2 have finished if none of those that grow has found a split."""
@@ -294,13 +302,15 @@ class TreesLearner(StandaloneLearner):
         cells = zip(
             self._counted, self._read_work(model, step)[1], self._divide_sums(total, step.round)[1], strict=True
         )
-        found = (
-            convert_cells(self.features[at], edges, counts, max(step.min_group, limits.MIN_GROUP))
-            for at, edges, counts in cells
-            if self.features[at].column in self._number_columns
+        converted = (
+            convert_cells(self.features[feature], edges, counts, max(step.min_group, limits.MIN_GROUP))
+            for feature, edges, counts in cells
+            if self.features[feature].column in self._number_columns
         )
-        histograms = tuple(filter(None, found))[: limits.MAX_HISTOGRAMS]
-        return trim_counts(Counts(answers=max((one.total for one in histograms), default=1), histograms=histograms))
+        histograms = tuple(filter(None, converted))[: limits.MAX_HISTOGRAMS]
+        return trim_counts(
+            Counts(answers=max((histogram.total for histogram in histograms), default=1), histograms=histograms)
+        )
 
     def _is_counting(self, round_number: int) -> bool:
         """Return whether a round counts values on the grid. Later counts are only for clients that were missing."""
@@ -308,7 +318,7 @@ class TreesLearner(StandaloneLearner):
         return quantiles.is_counting(round_number) and not is_repeated
 
     def _divide_sums(self, sums: Int64, round_number: int) -> tuple[Int64, Int64, Int64]:
-        """Return views of a round's three parts."""
+        """Return views of a round's three parts: the labels' counts, the grid's [features, cells], and the rest."""
         begin = self.objective.label_sums
         end = begin + len(self._counted) * self._cells * self._is_counting(round_number)
         return sums[:begin], sums[begin:end].reshape(-1, self._cells), sums[end:]

@@ -1,4 +1,8 @@
-"""The linear model that a forest starts from: its tensors, and its scores."""
+"""The linear model that a forest starts from: its tensors, and its scores.
+
+Trees alone do badly on tables with weak columns or many categories, so `Trees(version=2)` adds their scores to those of
+a ridge regression (docs/adr/0076). `linear_start.py` learns it.
+"""
 
 from dataclasses import dataclass, replace
 from typing import Final, Self

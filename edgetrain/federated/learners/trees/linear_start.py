@@ -1,5 +1,7 @@
-"""Learn the linear part in a run's first rounds: choose its terms, add their products, and solve a ridge regression.
+"""Learn the linear part of a forest in a run's first rounds (docs/adr/0076).
 
+The server chooses the *terms* of the regression from the previous round's counts: numbers, and frequent categories and
+gaps. Clients sum the products of all pairs of terms and targets. From the total, the server solves a ridge regression.
 For classes, each round is one step of iteratively reweighted least squares.
 """
 
@@ -50,8 +52,12 @@ CLASS_NOISE: Final = 0.8
 
 
 class Counted(NamedTuple):
-    """A round's examples, the fewest on which a weight may rest,
-    and `find_range`'s result for each number that has one.
+    """What a round's counts show.
+
+    Attributes:
+        examples: the number of the round's examples.
+        min_group: the fewest on which a weight may rest.
+        ranges: by feature, the result of `find_range` for each number that has one.
     """
 
     examples: int
@@ -76,13 +82,13 @@ class LinearStart:
     def add_counts(self, values: Float32, sums: Int64) -> None:
         """Count the examples with each category and gap, as far as the `sums` have room."""
         counts = [np.zeros(0, np.int64)]
-        for at, one in enumerate(self.features):
-            if one.categories:
-                counts.append(np.bincount(values[:, at].astype(np.intp), minlength=one.categories + 2)[1:])
-            elif one.mark >= 0:
-                counts.append(np.isnan(values[:, at]).sum(keepdims=True))
-        own, _ = self._divide_sums(sums)
-        own += np.concatenate(counts)[: len(own)]
+        for index, feature in enumerate(self.features):
+            if feature.categories:
+                counts.append(np.bincount(values[:, index].astype(np.intp), minlength=feature.categories + 2)[1:])
+            elif feature.mark >= 0:
+                counts.append(np.isnan(values[:, index]).sum(keepdims=True))
+        count_sums, _ = self._divide_sums(sums)
+        count_sums += np.concatenate(counts)[: len(count_sums)]
 
     def add_products(self, terms: LinearPart, values: Float32, targets: Float64, weights: Float64, sums: Int64) -> None:
         """Add the weighted products of all pairs among the terms and the `targets`."""
@@ -93,9 +99,7 @@ class LinearStart:
         self._divide_sums(sums)[1][: len(products)] += products.astype(np.int64)
 
     def compute_targets(self, forest: Forest, values: Float32, scores: Float64, y: Float32) -> tuple[Float64, Float64]:
-        """Return the linear part's scores after Newton's step, in units of the labels' deviation,
-        and each example's Hessian.
-        """
+        """Return the linear part's scores after Newton's step, in units of the labels' deviation, and the Hessians."""
         gradient, hessian, _ = self.objective.differentiate(scores, y)
         if not self.objective.has_numbers:
             hessian = np.maximum(hessian, MIN_CURVATURE * np.abs(gradient))
@@ -107,24 +111,23 @@ class LinearStart:
 
     def count_room(self, sums: Int64) -> int:
         """Return the most terms whose products fit into these sums."""
+        # n factors have n (n + 1) / 2 products. This solves that for n.
         size = (isqrt(8 * len(self._divide_sums(sums)[1]) + 1) - 1) // 2
         return min(size - self.objective.outputs, MAX_TERMS)
 
     def choose_terms(self, total: Int64, counted: Counted) -> LinearPart:
-        """Return the next round's terms: the numbers that have a range,
-        and then the most frequent categories and gaps.
-        """
+        """Return the next round's terms: the numbers that have a range, then the most frequent categories and gaps."""
         rows = [(0, CONSTANT, 0.0, 0.0, 1.0)]
         margin = min(MARGIN_GROUPS * counted.min_group / max(counted.examples, 1), MAX_MARGIN)
-        for at, (inner_low, inner_high) in counted.ranges.items():
+        for index, (inner_low, inner_high) in counted.ranges.items():
             low = inner_low - margin * (inner_high - inner_low)
             high = inner_high + margin * (inner_high - inner_low)
             if max(abs(low), abs(high)) <= MAX_BOUND / 2 and high - low >= 2 * MIN_WIDTH:
-                rows.append((at, NUMBER, low, min(max(self.features[at].mean, low), high), high))
+                rows.append((index, NUMBER, low, min(max(self.features[index].mean, low), high), high))
         codes = self._codes
         counts, _ = self._divide_sums(total)
         frequent = np.argsort(-counts.astype(np.float64), kind="stable")[: (counts >= counted.min_group).sum()]
-        rows += [(*codes[at], 0.0, 0.0, 1.0) for at in frequent]
+        rows += [(*codes[index], 0.0, 0.0, 1.0) for index in frequent]
         return LinearPart.from_rows(rows[: self.count_room(total)], self.objective.outputs)
 
     def solve(self, forest: Forest, terms: LinearPart, total: Int64, counted: Counted) -> LinearPart:
@@ -155,9 +158,7 @@ class LinearStart:
         return replace(terms, weight=to_float32(weight), gain=to_float32(gain)).select(np.append(0, kept))
 
     def _read_products(self, total: Int64, terms: int) -> tuple[Float64, Float64, float]:
-        """Return the means of the terms and targets, the sums of products around these means,
-        and the sum of the weights.
-        """
+        """Return the means of the terms and targets, the sums of products around them, and the sum of the weights."""
         size = terms + self.objective.outputs
         products = np.zeros((size, size))
         upper = np.triu_indices(size)
@@ -177,30 +178,30 @@ class LinearStart:
         is_large = counts >= counted.min_group
         # The examples without a term share the constant one. If they are few, the largest category joins them.
         for feature in np.unique(terms.feature[is_large]):
-            own = np.flatnonzero(is_large & (terms.feature == feature))
-            if 0 < counted.examples - counts[own].cumsum()[-1] < counted.min_group:
-                is_large[own[counts[own].argmax()]] = False
-        for at in np.flatnonzero(terms.code == NUMBER):
-            low, high = counted.ranges.get(int(terms.feature[at]), (np.inf, -np.inf))
-            is_large[at] = max(low, terms.low[at]) < min(high, terms.high[at])
+            feature_terms = np.flatnonzero(is_large & (terms.feature == feature))
+            if 0 < counted.examples - counts[feature_terms].cumsum()[-1] < counted.min_group:
+                is_large[feature_terms[counts[feature_terms].argmax()]] = False
+        for term in np.flatnonzero(terms.code == NUMBER):
+            low, high = counted.ranges.get(int(terms.feature[term]), (np.inf, -np.inf))
+            is_large[term] = max(low, terms.low[term]) < min(high, terms.high[term])
         return is_large
 
     @cached_property
     def _codes(self) -> list[tuple[int, int]]:
         """Return the feature and the code of each count."""
         codes: list[tuple[int, int]] = []
-        for at, one in enumerate(self.features):
-            if one.categories:
-                codes += [(at, code) for code in range(1, one.categories + 2)]
-            elif one.mark >= 0:
-                codes.append((at, GAP))
+        for index, feature in enumerate(self.features):
+            if feature.categories:
+                codes += [(index, code) for code in range(1, feature.categories + 2)]
+            elif feature.mark >= 0:
+                codes.append((index, GAP))
         return codes
 
     def _divide_sums(self, sums: Int64) -> tuple[Int64, Int64]:
         """Return views of the counts, which get at most half of the sums, and of the products."""
-        own = sums[self.objective.first_sums :]
-        end = min(len(self._codes), len(own) // 2)
-        return own[:end], own[end:]
+        linear_sums = sums[self.objective.first_sums :]
+        end = min(len(self._codes), len(linear_sums) // 2)
+        return linear_sums[:end], linear_sums[end:]
 
 
 def _fit_ridge(

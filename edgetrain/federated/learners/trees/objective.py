@@ -1,4 +1,10 @@
-"""The loss: its gradients as integers, and the scales of labels and weights that keep them in range."""
+"""The loss of boosted trees: its gradients as integers, and the scales that keep them in range.
+
+Clients sum integers, so each example's gradient and Hessian, its *terms*, are rounded to steps of 1 / `UNIT`. That
+works only if they are about 1, and the labels' scale is not known in advance. So a run's first round sums labels and
+weights exactly (`start`), and each later round divides them by the `Scales` that the round before it has measured
+(`adjust`).
+"""
 
 from dataclasses import replace
 from typing import Final, NamedTuple
@@ -31,8 +37,12 @@ MIN_SCALE_CHANGE: Final = 1 / 16
 
 
 class Scales(NamedTuple):
-    """What the examples' residuals [scores] and weights [1] are divided by,
-    and the weights also by their class's entry [labels].
+    """The divisors that bring a round's terms near to 1.
+
+    Attributes:
+        residual_scale: [scores], for the examples' residuals.
+        weight_scale: [1], for their weights.
+        class_scale: [labels], also for the weights, by the example's class, if classes are balanced.
     """
 
     residual_scale: Float32
@@ -128,8 +138,8 @@ class Objective:
             hessian = np.maximum(hessian, MIN_CURVATURE * np.abs(gradient))
         gradient *= weights[:, None] / scales.residual_scale
         terms = np.ones((len(y), count_terms(self.outputs)), np.int64)
-        for at, term in enumerate((gradient, hessian * weights[:, None], gradient * gradient), 1):
-            terms[:, at::3] = _round_terms(term)
+        for offset, term in enumerate((gradient, hessian * weights[:, None], gradient * gradient), 1):
+            terms[:, offset::3] = _round_terms(term)
         return terms, loss
 
     def differentiate(self, scores: Float64, y: Float32) -> tuple[Float64, Float64, float]:
@@ -139,12 +149,12 @@ class Objective:
             return gradient, np.ones_like(scores), float(np.square(gradient).sum()) / self.outputs
         if self.has_classes and not self.is_binary:
             powers = compute_exp(scores - scores.max(1, keepdims=True))
-            wanted = y == np.arange(self.labels)
-            chance = powers / sum_in_order(powers)[:, None]
-            return chance - wanted, chance * (1 - chance), -float(np.log(chance[wanted]).sum())
-        chance = 1 / (1 + compute_exp(-scores))
-        gradient = chance - y
-        return gradient, chance * (1 - chance), -float(np.log(1 - np.abs(gradient)).sum()) / self.outputs
+            is_label = y == np.arange(self.labels)
+            probability = powers / sum_in_order(powers)[:, None]
+            return probability - is_label, probability * (1 - probability), -float(np.log(probability[is_label]).sum())
+        probability = 1 / (1 + compute_exp(-scores))
+        gradient = probability - y
+        return gradient, probability * (1 - probability), -float(np.log(1 - np.abs(gradient)).sum()) / self.outputs
 
     def _measure_classes(self, labels: Int64) -> Float64:
         """Return each class's examples relative to the mean, if classes are balanced."""

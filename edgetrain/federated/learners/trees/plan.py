@@ -1,4 +1,9 @@
-"""The plan of a round: which histograms the clients fill. It travels in the model's `WORK` tensors."""
+"""The plan of a round of boosted trees: which histograms the clients fill.
+
+Histograms of every feature in every leaf would make updates too large, so the server chooses some (`planning.py`). The
+plan travels in the model's `WORK` tensors, and also fixes the layout of the sums: first a row for each leaf
+(`count_terms`), and then a row for each bin (`count_channels`).
+"""
 
 from dataclasses import dataclass
 from typing import Final, Self
@@ -75,9 +80,7 @@ class Plan:
 
 
 def count_terms(outputs: int) -> int:
-    """Return the length of a leaf's sums: its examples, then the gradient,
-    Hessian and squared gradient of each score.
-    """
+    """Return the length of a leaf's sums: its examples, then each score's gradient, Hessian and squared gradient."""
     return 1 + 3 * outputs
 
 

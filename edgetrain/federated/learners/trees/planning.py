@@ -1,4 +1,12 @@
-"""Spend a round's sums: choose the leaves, scores, features and thresholds that get histograms."""
+"""Plan the next round of boosted trees: choose the leaves, scores, features and thresholds that get histograms.
+
+An update has a fixed number of sums, the *room*, which is usually too small for all of them. So it is spent on the
+leaves with the most *promise*, the loss that a split might remove, and with a preference for features and thresholds
+that have gained before. All draws follow from the run's seed and the round, so the plan can be recomputed.
+
+A feature's *candidates* are the thresholds that `quantiles.py` has found for it. The *flat* candidates are those of all
+features in one array.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -52,6 +60,7 @@ class Planner:
         scores = self._draw_order("scores", potential * potential)[:, :MAX_SCORES]
         promise = sum_in_order(potential)
         trees = forest.find_trees(leaves)
+        # Each leaf's rank by promise within its own tree.
         ranks = np.argsort(np.lexsort((-promise, trees))) - trees.searchsorted(trees)
         chosen = np.flatnonzero((ranks < MAX_SPLITS) & (promise > 0))
         max_bins = (room - len(leaves) * count_terms(outputs)) // count_channels(outputs)
@@ -91,7 +100,10 @@ class Planner:
         return owner[kept], feature[kept], bins[kept], edges
 
     def _find_ranges(self, forest: Forest, leaves: Array) -> tuple[Array, Array]:
-        """Return [leaves, features] twice: the range of the flat candidates that a leaf's ancestors have left to it."""
+        """Return the range of flat candidates at which each leaf can still be split, as its low and its high ends.
+
+        Both are [leaves, features]. The thresholds of a leaf's ancestors have ruled out the others.
+        """
         begins = np.arange(0, self.candidates.size, self.candidates.shape[1])
         low, high = (np.tile(one, (len(leaves), 1)) for one in (begins, begins + self._candidate_counts))
         inner = np.flatnonzero(forest.left != np.arange(len(forest.left)))
@@ -124,14 +136,17 @@ class Planner:
 
     @cached_property
     def _flat_candidates(self) -> Array:
-        """Return the candidates as one sorted array: complex numbers are ordered by their real part,
-        here the feature, first.
+        """Return the candidates of all features as one sorted array.
+
+        Each is the complex number feature + threshold i, because NumPy orders these by their real part first. One
+        `searchsorted` then serves all features.
         """
         return np.asarray(np.arange(len(self.candidates))[:, None] + 1j * self.candidates).ravel()
 
     def _draw_thresholds(self, forest: Forest, low: Array, high: Array, cuts: Array) -> Float32:
-        """Return `cuts` rising candidates of each range: evenly spaced from a random start,
-        and denser around recent splits.
+        """Return `cuts` rising candidates of each range.
+
+        They are evenly spaced from a random start, but denser around recent splits.
         """
         recent = np.flatnonzero(forest.threshold < MAX_FLOAT)[-RECENT_SPLITS:]
         gains: Array = np.bincount(self._locate(forest, recent), forest.gain[recent], self.candidates.size).reshape(
@@ -152,6 +167,7 @@ class Planner:
 
     def _draw_order(self, purpose: str, weights: Array) -> Array:
         """Return each row's positions as drawn without replacement, with chances in proportion to the weights."""
+        # Efraimidis and Spirakis (2006): sorting by weight / log(uniform) is such a draw.
         return np.argsort(
             weights / (compute_log(draw_uniform(self.step, purpose, *weights.shape)) - 1e-9), axis=1, kind="stable"
         )

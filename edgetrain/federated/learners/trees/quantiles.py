@@ -1,7 +1,11 @@
-"""Find each feature's candidate thresholds from counts on a grid, which is refined wherever many examples were counted.
+"""Find the thresholds at which trees may split each feature, without seeing any value.
 
-A row of a grid or of candidates is sorted, and ends with at least one `MAX_FLOAT`.
-Cell i has the values above edge i - 1, up to edge i.
+Clients can only send sums, so the server cannot sort their values. Instead, they count their values in the cells of a
+*grid*. The first grid covers all of float32, and the server divides its crowded cells in each counting round. The
+*candidates* for thresholds lie between occupied cells, and so approach the feature's quantiles.
+
+A row of a grid or of candidates is sorted, and ends with at least one `MAX_FLOAT`. Cell i has the values above edge i -
+1, up to edge i.
 """
 
 from collections.abc import Sequence
@@ -62,14 +66,14 @@ def refine(edges: Float32, candidates: Float32, counts: Int64, step: Step) -> tu
     low, high, below = _merge_sparse_cells(edges, running, step.min_group)
     old = candidates[candidates < MAX_FLOAT]
     new = _find_candidates(low, high, below, running[edges.searchsorted(old)], step.min_group)
-    found = _sort_distinct(np.concatenate([old, new]))
-    if len(found) >= len(candidates):
+    thresholds = _sort_distinct(np.concatenate([old, new]))
+    if len(thresholds) >= len(candidates):
         memory = 0.5 if step.round <= FIRST_COUNTS else 0.8
-        ranks = (1 - memory) * np.append(0, below / below[-1])[high.searchsorted(found, "right")]
-        ranks += memory * old.searchsorted(found, "right") / max(len(old), 1)
-        found = found[_select_evenly(ranks, len(candidates) - 1)]
-    finer = _divide_cells(low, high, below, len(edges) - len(found) - 1, step.min_group)
-    return _make_row(np.append(found, finer), len(edges)), _make_row(found, len(candidates))
+        ranks = (1 - memory) * np.append(0, below / below[-1])[high.searchsorted(thresholds, "right")]
+        ranks += memory * old.searchsorted(thresholds, "right") / max(len(old), 1)
+        thresholds = thresholds[_select_evenly(ranks, len(candidates) - 1)]
+    finer = _divide_cells(low, high, below, len(edges) - len(thresholds) - 1, step.min_group)
+    return _make_row(np.append(thresholds, finer), len(edges)), _make_row(thresholds, len(candidates))
 
 
 def find_range(edges: Float32, counts: Int64, min_group: int) -> tuple[float, float] | None:
@@ -84,10 +88,10 @@ def find_range(edges: Float32, counts: Int64, min_group: int) -> tuple[float, fl
 
 
 def _merge_sparse_cells(edges: Float32, running: Float64, min_group: int) -> tuple[Float32, Float32, Float64]:
-    """Return the bounds of the occupied cells and their running counts,
-    in a grid that is too coarse to locate an example.
+    """Coarsen the grid until it cannot locate a single example, and return its occupied cells.
 
-    The whole grid is halved again and again, but no part with fewer than `min_group` examples.
+    The whole grid is halved again and again, but no part with fewer than `min_group` examples. The result has the
+    cells' lower bounds, their upper bounds, and their running counts.
     """
     below = np.append(0, running)
     middles = np.arange(1, len(edges))
@@ -101,10 +105,10 @@ def _merge_sparse_cells(edges: Float32, running: Float64, min_group: int) -> tup
 
 
 def _find_candidates(low: Float32, high: Float32, below: Float64, below_old: Float64, min_group: int) -> Float32:
-    """Return new candidates between occupied cells,
-    given the running counts of these cells and of the earlier candidates.
+    """Return new candidates between occupied cells.
 
-    Sparse places come first, so that no candidate close to a gap between two clusters rules out the one in that gap.
+    `below` and `below_old` are the running counts at these cells and at the earlier candidates. Sparse places come
+    first, so that no candidate close to a gap between two clusters rules out the one in that gap.
     """
     order = np.argsort(low[:-1].astype(np.float64) - high[1:], kind="stable")
     # After the first rounds, most cells are too close to an earlier candidate. Leaving them out here is much faster.
@@ -117,9 +121,7 @@ def _find_candidates(low: Float32, high: Float32, below: Float64, below_old: Flo
 
 
 def _divide_cells(low: Float32, high: Float32, below: Float64, room: int, min_group: int) -> Float32:
-    """Return at most `room` edges for the cells with more than their share of the examples,
-    evenly in the order of float32.
-    """
+    """Return at most `room` edges that divide the crowded cells, evenly in the order of float32."""
     counts = subtract_previous(below)
     parts = counts / below[-1] * room
     if min_group > 1:
@@ -132,7 +134,10 @@ def _divide_cells(low: Float32, high: Float32, below: Float64, room: int, min_gr
 
 
 def enumerate_repeats(counts: Array) -> tuple[Array, Array]:
-    """Return each position as often as its count says, and the numbers of its repeats from 0."""
+    """Return each position as often as its count says, and the numbers of its repeats from 0.
+
+    For the counts [2, 0, 3], these are [0, 0, 2, 2, 2] and [0, 1, 0, 1, 2].
+    """
     owners = np.arange(len(counts)).repeat(counts)
     return owners, np.arange(len(owners)) - (counts.cumsum() - counts)[owners]
 
@@ -167,10 +172,12 @@ def _sort_distinct(x: Array) -> Array:
 
 
 def _to_ranks(x: Float32) -> Int64:
+    """Return each number's position among all float32 numbers, from 0 at zero. Their bits are in that order."""
     size = np.abs(x).view(np.int32).astype(np.int64)
     return np.where(x < 0, -size, size)
 
 
 def _from_ranks(ranks: Int64) -> Float32:
+    """Return the float32 numbers at these positions. This is the inverse of `_to_ranks`."""
     size = np.abs(ranks).astype(np.int32).view(np.float32)
     return np.where(ranks < 0, -size, size)

@@ -71,14 +71,14 @@ def _choose_splits(
     threshold = (values[pairs, feature] / 2).sum(0)
     is_right = values.take(row[:, None] * values.shape[1] + feature.repeat(sizes, 0)) > threshold.repeat(sizes, 0)
     right = np.add.reduceat(is_right, starts, dtype=np.intp)
-    own = targets[row]
-    centred = own - (np.add.reduceat(own, starts) / sizes[:, None]).repeat(sizes, 0)
+    row_targets = targets[row]
+    centred = row_targets - (np.add.reduceat(row_targets, starts) / sizes[:, None]).repeat(sizes, 0)
     squares = sum(np.square(np.add.reduceat(is_right * column[:, None], starts)) for column in centred.T)
     balance = right * (sizes[:, None] - right)
     gain = np.where(balance > 0, squares / np.maximum(balance, 1), 0)
-    found = np.flatnonzero(gain.max(1) > 1e-12 * np.square(targets).mean())
-    best = gain[found].argmax(1)
-    return _Splits(found, feature[found, best], threshold[found, best])
+    split_leaves = np.flatnonzero(gain.max(1) > 1e-12 * np.square(targets).mean())
+    best = gain[split_leaves].argmax(1)
+    return _Splits(split_leaves, feature[split_leaves, best], threshold[split_leaves, best])
 
 
 def _append_heaps(forest: Forest, feature: Array, threshold: Float32) -> Forest:

@@ -1,5 +1,8 @@
-"""Walk examples through a forest, and continue in each growing tree from the leaf that they reached in an
-earlier round.
+"""Walk a client's examples through a forest, and remember where they ended for the next round.
+
+A growing tree gains one level in each round. With a cache, an example continues from the leaf that it reached last
+time, and so takes one step in that tree, and not all from the root. The cache is used only if a digest shows that the
+earlier splits are still the same.
 """
 
 import numpy as np
@@ -9,10 +12,9 @@ from edgetrain.federated.learners.trees.kernels import Kernels
 
 
 class Walker:
-    """Walks one batch's `values`.
-    A tree gains one level in a round, so with a `cache` an example takes one step in it, not all.
+    """Walks one batch's `values` through the forest, of which the trees from `first_growing` on still grow.
 
-    The cache keeps positions relative to the roots, because a tree's new nodes move all later trees.
+    The `cache` keeps positions relative to the roots, because a tree's new nodes move all later trees.
     """
 
     def __init__(
