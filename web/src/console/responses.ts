@@ -16,6 +16,7 @@ export const PrivacyCondition = record({
   name: oneOf("task", "metrics", "base", "counts", "noise"),
   state: oneOf("holds", "unknown", "broken"),
   why: anyText,
+  is_surprising: orElse(flag, false),
 });
 export type PrivacyCondition = Read<typeof PrivacyCondition>;
 
@@ -396,6 +397,7 @@ export const RunPromotion = record({
   is_promoted: flag,
   why: anyText,
   audience: optional(anyText),
+  anonymous_audience: optional(anyText),
   warning: optional(anyText),
   interface_change: optional(InterfaceChange),
   obstacle: optional(oneOf("needs_person", "failed")),
@@ -1001,6 +1003,7 @@ export const DriftPoint = record({
   sources: number,
   changed: number,
   devices: listOf(anyText),
+  only_device: optional(anyText),
   is_alarming: flag,
   summary: anyText,
 });
