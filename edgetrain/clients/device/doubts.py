@@ -58,8 +58,9 @@ class Doubts:
 
 
 def find_doubtful_class(answers: Answers) -> tuple[Detection, ...]:
-    """Return a classifier's answer for the first image as a detection of the whole image, if it is doubtful;
-    otherwise nothing.
+    """Return a classifier's answer for the first image if it is doubtful, and otherwise nothing.
+
+    The answer is a detection that covers the whole image, so that the keeper can treat it like a detector's.
     """
     probabilities = answers.values[0]
     if _is_clear(probabilities, answers.interface.thresholds):

@@ -444,7 +444,7 @@ class Trainer:
         if output.update is None:
             self._api.send_evaluation(ticket, output.result.tally)
             return
-        # The duration depends on the data and has no noise, so it is not sent in a private run.
+        # No noise covers the duration, so it is sent neither in a private run nor under a policy's file.
         is_timed = self.terms.home is None and not ticket.privacy and not ticket.settings.example_privacy
         done.loss = output.update.loss
         offer = UpdateOffer(

@@ -1,3 +1,4 @@
-"""A site: a client in its owner's own account or on its own server,
-which trains on data that never leave it (docs/sites.md).
+"""A site: a client that trains in its owner's AWS account or on its owner's server (docs/sites.md).
+
+Its data never leave it. `courier.py` talks to the operator, and `worker.py` reads the data.
 """

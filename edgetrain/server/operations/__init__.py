@@ -1,3 +1,4 @@
-"""What a deployment does each minute without an operator: it watches the fleet, advances roll-outs,
-and runs schedules.
+"""What a deployment does each minute without an operator.
+
+`watch_fleet.py` watches the devices and advances roll-outs, and `run_schedules.py` carries out the schedules.
 """

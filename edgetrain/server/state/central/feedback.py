@@ -37,8 +37,9 @@ class ImageBucket(ObjectStore, Protocol):
 
 @dataclass(frozen=True)
 class Page:
-    """Some rows, by id. The next page begins at `after`; None: this is the last page.
-    A page may have fewer rows than requested.
+    """Some rows, by id. There may be fewer than were requested.
+
+    The next page begins after the id `after`, which is None on the last page.
     """
 
     rows: tuple[Feedback, ...]

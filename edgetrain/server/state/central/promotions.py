@@ -106,8 +106,9 @@ class Promotions:
                 return
 
     def point(self, manifest: Manifest, models: ObjectStore, before: str | None) -> None:
-        """Point to the manifest's version if the pointer is still `before`,
-        and wait until the containers' copies have expired.
+        """Make the manifest's version the live one, on condition that the pointer's content is still `before`.
+
+        It then waits until the containers' cached copies of the pointer have expired.
 
         Raises:
             PromotionFailed: another promotion is in progress.
