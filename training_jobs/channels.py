@@ -39,11 +39,14 @@ DECODED_AT_ONCE = 64
 
 @dataclass(frozen=True)
 class Channel:
-    """All examples of a channel, `x` [n, ...] and `y` [n, ...] in the task's format;
-    `labels` are set if the data define them.
+    """All examples of a channel, in the task's format.
 
-    `corrected` are the numbers of the examples that come from feedback.
-    `sample_weight` is set if the examples have weights.
+    Attributes:
+        x: the inputs, [n, ...].
+        y: their labels, [n, ...].
+        labels: the names of the classes, if the data define them.
+        corrected: the positions of the examples that come from feedback.
+        sample_weight: each example's weight, if they have any.
     """
 
     x: Array

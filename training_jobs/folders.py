@@ -65,9 +65,7 @@ class JobFolders:
 
     @property
     def is_in_container(self) -> bool:
-        """Return False for `train --local` and the embedded cloud,
-        which run a job as a process of the user's machine.
-        """
+        """Whether the job runs in a container. `train --local` and the embedded cloud run it as a local process."""
         return self.base == Path(DEFAULT_BASE)
 
     @property

@@ -1,4 +1,8 @@
-"""The HTTP server, which runs until SIGTERM."""
+"""The HTTP server, which runs until SIGTERM.
+
+It serves the WSGI application of `app.py` with a pool of threads. SageMaker stops a container with SIGTERM, after which
+the requests in progress are finished.
+"""
 
 import logging
 import signal

@@ -1,6 +1,6 @@
 """Run one step of a site's work in a SageMaker job, in place of the site's Lambda function for training.
 
-SageMaker copies a job's output to its log and its failure reason.
+SageMaker copies a job's output to its log and its failure reason, and any message might quote the site's data.
 So once the job has checked its GPUs, it prints nothing, and a failure names only the error's class.
 """
 

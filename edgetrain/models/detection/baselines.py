@@ -83,6 +83,7 @@ def worse_than_constant(metrics: dict[str, float]) -> str | None:
 
 
 def _medians(objects: Objects) -> tuple[Detection, ...]:
+    """Return one detection for each class in these images: its median box, with the score 1. Crowds are left out."""
     rows = objects[(objects[..., 0] >= 0) & (objects[..., 5] == 0)]
     return tuple(
         Detection(int(label), 1.0, *np.median(rows[rows[:, 0] == label, 1:5], axis=0).tolist())

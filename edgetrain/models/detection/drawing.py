@@ -1,4 +1,4 @@
-"""Draws boxes with labels on an image."""
+"""Draw a detector's boxes, with their labels, on an image."""
 
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final, Protocol

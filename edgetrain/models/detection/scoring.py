@@ -134,6 +134,7 @@ def _evaluated(detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.
 
 
 def _annotation(image: int, label: int, box: Sequence[float]) -> dict[str, Any]:
+    """Return a box as a COCO annotation, which has its corner, width and height in pixels."""
     xmin, ymin, xmax, ymax = (SIDE * edge for edge in box)
     width = xmax - xmin
     height = ymax - ymin

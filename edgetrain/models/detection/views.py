@@ -121,6 +121,7 @@ class Views:
         return view
 
     def _mosaic(self, row: int, rng: np.random.Generator) -> list["_Piece"]:
+        """Return the four pieces of a mosaic: this row and three random partners, around a random middle."""
         height, width = self.images.shape[1:3]
         x, y = (round(side * rng.uniform(*MOSAIC_MIDDLE)) for side in (width, height))
         rows = rng.permutation([row, *(self.partners[at] for at in rng.integers(len(self.partners), size=3))])

@@ -195,6 +195,7 @@ def _judge_results(
 
 
 def _describe_interval(found: AnswerResults, metric: str) -> str:
+    """Return a metric's confidence interval in brackets, after a space; "" if it has none."""
     interval = found.intervals.get(metric) or found.intervals.get(found.metric if not found.scores else "")
     if interval is None:
         return ""

@@ -1,4 +1,8 @@
-"""Combine the verdicts on the heads of a model with several outputs."""
+"""Combine the verdicts on the heads of a model with several outputs.
+
+A *head* is one named output, such as a class and a number that one network predicts together. Each head is judged like
+a separate model (`assessments.py`), so that a good total cannot hide a head that has learned nothing.
+"""
 
 from collections.abc import Mapping
 

@@ -59,6 +59,7 @@ def keep_thresholds(base: Manifest, own: TaskSpec, spec: TaskSpec) -> KeptThresh
 
 
 def _drop_thresholds(base: Manifest, changed: str) -> KeptThresholds:
+    """Return the result that keeps no thresholds, with a note that names what has `changed` in the task."""
     note = (
         f"The task's {changed} have changed, so the new version gets the task's thresholds, "
         f"and not those of version {base.version}. "

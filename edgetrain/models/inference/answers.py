@@ -115,6 +115,7 @@ class Answers:
         return documents
 
     def _format_answers(self) -> list[dict[str, Any]]:
+        """Return each instance's answer in the JSON form of its kind of task, without heads or times."""
         labels = self.labels
         kind = self.interface.kind
         if self.detections is not None:

@@ -198,6 +198,7 @@ class Predictor:
         return replace(answers, counts=monitor.count(values, monitor.meter.remove_level(counted_answers, examples.x)))
 
     def _run_model(self, examples: EncodedInputs, min_score: float | None, max_detections: int | None) -> Answers:
+        """Return the answers for a batch, without the monitor's notes and counts."""
         if self.detector is None:
             answers = replace(self._compute_answers(examples), notes=examples.notes, lines=examples.lines)
             return replace(answers, spans=examples.spans, instances=examples.instances)

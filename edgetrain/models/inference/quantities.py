@@ -91,6 +91,7 @@ class InputMeter:
         return Answers(interface, measure_relative_step(continued)[:, None])
 
     def _measure_piece(self, x: Array) -> Array:
+        """Return the values of a few examples. An unknown category is -1, and a text's value is its length."""
         if self._columns is None:
             return np.array([*self._summarize(self._settings, x).values()], float).T
         x = x.reshape(len(x), -1)

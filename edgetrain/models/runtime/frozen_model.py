@@ -149,6 +149,7 @@ class FrozenModel:
         return self._decode(self.interpreter.get_tensor(self.outputs[output])[0], output, lowest)
 
     def _decode(self, answer: Array, output: str, lowest: float | None) -> Array:
+        """Convert a quantised output to floats, as `read` describes. Any other output is returned unchanged."""
         scale, zero = self._levels[output]
         if not scale:
             return answer

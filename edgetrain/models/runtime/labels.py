@@ -1,4 +1,9 @@
-"""Check labels by the kind of task."""
+"""Check labels by the kind of task.
+
+Labels reach a training program as float32, and it cannot refuse a wrong one. So callers check them first, with the
+function that `CHECKS` has for the task's kind. Each takes a name for the message, the labels, and how many classes or
+outputs the task has.
+"""
 
 from collections.abc import Callable, Mapping
 from typing import Final

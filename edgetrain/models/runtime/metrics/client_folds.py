@@ -115,6 +115,7 @@ def _hash_features(x: Array) -> list[bytes]:
 
 
 def _add_sums(head: TrainingProgram, model: Model, clients: Sequence[FoldClient]) -> Int64:
+    """Return the learner's sums over the training examples of these clients."""
     x = np.concatenate([one.x for one in clients])
     y = {name: np.concatenate([one.y[name] for one in clients]) for name in clients[0].y}
     found = sum_examples(head, model, x, y, STEP)

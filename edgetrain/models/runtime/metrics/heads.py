@@ -67,6 +67,7 @@ def measure_heads(spec: TaskSpec, labels: Array, answers: Array, *, only_defined
 
 
 def _convert_to_logits(head: Head, probabilities: Array) -> Array:
+    """Undo a head's softmax if it has a column for each class, and otherwise its sigmoids."""
     logits = np.log(np.maximum(probabilities, MIN_PROBABILITY))
     if not head.is_one_hot:
         logits -= np.log(np.maximum(1 - probabilities, MIN_PROBABILITY))

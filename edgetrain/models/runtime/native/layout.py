@@ -129,6 +129,10 @@ def _check_weights(spec: TaskSpec) -> None:
 
 
 def _check_loss(spec: TaskSpec, answer: Image, computed: Image) -> None:
+    """Check that C has the task's loss, and that the model's `answer` has the shape that this loss takes.
+
+    `computed` is the result of the last step that C computes, before any reshaping.
+    """
     if spec.loss not in LOSSES or len(spec.y) != 1:
         raise ProgramInvalid(f"the plan in task.json has no last step for the loss {spec.loss} of {len(spec.y)} labels")
     labels = spec.y[0].size

@@ -56,13 +56,12 @@ PRECISION: Final = 160
 
 
 class SecretNoise:
-    """Whole numbers x with probability proportional to exp(-x^2 / (2 sigma^2)).
-    One thread at a time may use an instance.
-    """
+    """Draws whole numbers x with probability proportional to exp(-x^2 / (2 sigma^2)). Not thread-safe."""
 
     def __init__(self, sigma: float) -> None:
-        """Prepare the noise. NumPy draws it if this machine has no library, or if `sigma` is below 128,
-        or 2^50 or more.
+        """Prepare the noise.
+
+        NumPy draws it in place of C if this machine has no library, or if `sigma` is below 128, or 2^50 or more.
 
         Raises:
             ValueError: `sigma` is not above 0 and at most 2^52.

@@ -108,6 +108,7 @@ def _moved(source: Image, window: Window, padding: str) -> tuple[Image, Window]:
 
 
 def _convolution(step: PlanStep, sources: Sequence[Image], weights: Sequence[Dimensions]) -> Shapes:
+    """Lay out a convolution or a depthwise one, with the pooling that may be fused into it (`step.size`)."""
     (source,) = sources
     kernel = weights[0]
     if len(kernel) not in (RANK_OF_IMAGE, RANK_OF_KERNEL):
@@ -219,6 +220,7 @@ def _normalization(step: PlanStep, sources: Sequence[Image], weights: Sequence[D
 
 
 def _attention(step: PlanStep, sources: Sequence[Image], _: Sequence[Dimensions]) -> Shapes:
+    """Lay out attention. Its sources are queries, keys, values and optionally two masks; `groups` are its heads."""
     queries, keys, values, *masks = sources
     if masks and [mask.size for mask in masks] != [queries.width, keys.width]:
         raise Misfit(
@@ -237,6 +239,7 @@ def _embedding(_: PlanStep, sources: Sequence[Image], weights: Sequence[Dimensio
 
 
 def _recurrent(step: PlanStep, sources: Sequence[Image], weights: Sequence[Dimensions]) -> Shapes:
+    """Lay out a recurrent layer. Its sources are the series, its mask, and factors for the inputs and the state."""
     series, mask, *factors = sources
     cell = step.cell
     if cell is None:

@@ -1,4 +1,8 @@
-"""Add updates to the exact sums of a round in C: one pass over the numbers instead of six."""
+"""Add updates to the exact sums of a round in C: one pass over the numbers instead of six.
+
+A round's updates are summed as integers, so that the result does not depend on their order (ADR 3). Each number of an
+update is scaled, rounded and added to the total. `add_scaled` defines this in NumPy.
+"""
 
 import numpy as np
 

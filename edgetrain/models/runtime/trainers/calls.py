@@ -23,6 +23,7 @@ ONLY_NAMED: Final = "clients get only those files beside the code that the train
 
 class Misused(Exception):
     """A user's function returns, or passes on, something that cannot be used.
+
     `function` is the one at fault, if it is known.
     """
 

@@ -149,6 +149,7 @@ class Code:
         return OwnFolder(self.delivery.folder)
 
     def _content(self, name: str) -> Iterable[bytes]:
+        """Return a file's bytes in pieces. Those of a delivered file are checked against its hash as they are read."""
         if name in self.files:
             return [self.files[name]]
         file = self.named[name]

@@ -107,6 +107,7 @@ def _check_names(variable: str, names: list[Any]) -> None:
 
 
 def _read_values(name: str, values: Any) -> Tunable:
+    """Return what a tunable setting may be: a list gives its choices, and a tuple its lower and upper bound."""
     error = Misused(
         f"{TUNABLE} has {values!r} for {name}: expected bounds as a tuple, such as (0.0, 0.5), or a list of numbers, "
         "texts or bools"

@@ -138,6 +138,7 @@ class Correct:
                     self._add_to(name, parameter)
 
     def _add_to(self, name: str, parameter: Any) -> None:
+        """Add the correction to a PyTorch parameter's `grad`. Its constant and anchor move to its device only once."""
         if name not in self._moved:
             constant = parameter.new_tensor(self._constant[name]) if name in self._constant else 0.0
             anchor = parameter.new_tensor(self._anchor[name]) if self._mu else None

@@ -66,6 +66,7 @@ def _given(name: str) -> int:
 
 
 def _lower_loaded(stack: ExitStack, most: int) -> None:
+    """Lower the threads of the loaded libraries to `most`, until `stack` is closed."""
     from threadpoolctl import ThreadpoolController
 
     if (torch := sys.modules.get(TORCH)) is not None and (threads := torch.get_num_threads()) > most:
@@ -78,6 +79,7 @@ def _lower_loaded(stack: ExitStack, most: int) -> None:
 
 
 def _lower_variables(stack: ExitStack, most: int) -> None:
+    """Set the `VARIABLES` for libraries that load later, until `stack` is closed."""
     for name, value in thread_variables(most).items():
         if name in os.environ:
             stack.callback(os.environ.__setitem__, name, os.environ[name])
