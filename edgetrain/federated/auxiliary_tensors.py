@@ -1,4 +1,9 @@
-"""The auxiliary tensors that a strategy adds to the global model and to updates (`TaskSpec.exchanged`)."""
+"""Add and remove the auxiliary tensors of a strategy.
+
+*Auxiliary tensors* travel in the global model and in updates like weights, but are not part of the model. SCAFFOLD's
+control variates are an example. `TaskSpec.exchanged` lists them after the weights. They start as zeros, and are dropped
+before a model is evaluated or published.
+"""
 
 from collections.abc import Mapping
 
@@ -17,9 +22,7 @@ def drop_auxiliary_tensors(model: Tensors) -> dict[str, npt.NDArray[np.float32]]
 
 
 def make_first_global_model(body: bytes, exchanged: TaskSpec) -> bytes:
-    """Return a run's first global model: the safetensors file `body`,
-    plus zeros for the auxiliary tensors in `exchanged`.
-    """
+    """Return a run's first global model: the weights file `body`, plus zeros for `exchanged`'s auxiliary tensors."""
     zeros = {
         tensor.name: np.zeros(tensor.shape, np.float32) for tensor in exchanged.weights if AUXILIARY in tensor.name
     }

@@ -1,5 +1,6 @@
-"""The Gaussian mechanism for means over clients: a metric on their test sets,
-or the means and deviations of their tables' columns.
+"""The Gaussian mechanism for means over clients.
+
+A private run uses it for a metric on the clients' test sets, and for the means and deviations of their tables' columns.
 
 - Neighbouring relation: one client has data, or has none.
 - Sensitivity: sqrt(groups (numbers + 1)) in L2, because a client adds a number from -1 to 1 to each sum and to each

@@ -1,5 +1,6 @@
-"""FedMuon: the optimiser Muon on the server, in the scheme of Reddi et al.:
-"Adaptive Federated Optimization" (ICLR 2021), algorithm 1.
+"""FedMuon: the optimiser Muon on the server.
+
+It follows the scheme of Reddi et al.: "Adaptive Federated Optimization" (ICLR 2021), algorithm 1.
 
 With m_t as in FedAdam, and O from `edgetrain.federated.orthogonal`, a weight matrix or kernel becomes
 

@@ -278,7 +278,7 @@ def _build_lineage(
     """
     base = run.input.base_version
     privacy = last.closed.privacy
-    lineage = {
+    lineage: dict[str, Any] = {
         "architecture": "federated",
         "run_id": run.run_id,
         "round": last.closed.round,
@@ -286,14 +286,20 @@ def _build_lineage(
         "program_id": run.program_id,
         "execution_arn": run.execution_arn,
         "code_version": run.code_version,
-        **({} if base is None else {"base_version": base}),
-        **({"sites": ",".join(run.input.sites)} if run.input.sites else {}),
-        **({} if run.learner is None else {"learner": run.method}),
-        **extra_fields,
-        **({} if run.trainer is None else {CLIENT_MEANS: list(run.means_among(metrics))}),
-        **({TEST_PART: "half"} if run.divides_test_set else {}),
-        **(quality.to_lineage() if quality else {}),
     }
+    if base is not None:
+        lineage["base_version"] = base
+    if run.input.sites:
+        lineage["sites"] = ",".join(run.input.sites)
+    if run.learner is not None:
+        lineage["learner"] = run.method
+    lineage.update(extra_fields)
+    if run.trainer is not None:
+        lineage[CLIENT_MEANS] = list(run.means_among(metrics))
+    if run.divides_test_set:
+        lineage[TEST_PART] = "half"
+    if quality:
+        lineage.update(quality.to_lineage())
     if privacy is None:
         return lineage
     if run.origins is None or privacy.model is None:  # an earlier version began the run

@@ -79,6 +79,7 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
     if total is None:
         return make_record(metrics={}, examples=0, why=_explain_missing_metrics(run, reports, summed, left_out))
 
+    # Sites with a privacy budget add noise to their counts, from which only the accuracy can be estimated.
     is_noisy = not from_devices and has_noise(spec, total)
     deviation = None
     findings = None
@@ -91,6 +92,8 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
     else:
         metrics = {}
     min_score, doubt_score = thresholds_in(spec, total, constant_box=from_devices) or (None, None)
+
+    # Only the last evaluation, of the model that is published, also gets findings or an assessment.
     is_final = reports.terms.work == "evaluate"
     omissions = None if is_noisy else _read_omissions(stores, run, spec, summed, number)
     if is_final and spec.kind == "detection":
@@ -101,6 +104,7 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
         findings = findings_at(spec, total, published, constant_box=from_devices)
     elif is_final and metrics and not is_noisy:
         assessment = assess_tally(spec, total)
+
     wrong = count_wrong(spec, omissions)
     if omissions is not None and wrong:
         factors = find_factors(spec, assessment or assess_tally(spec, total), omissions)

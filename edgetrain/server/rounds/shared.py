@@ -151,9 +151,7 @@ def read_spec(stores: RoundStores, task: str, program_id: str) -> TaskSpec:
 
 
 def read_exchanged_spec(stores: RoundStores, run: RunRecord) -> TaskSpec:
-    """Return the task's spec with the tensors that the run's global models and updates have,
-    including the strategy's auxiliary ones.
-    """
+    """Return the task's spec with all tensors of the run's global models and updates, also the auxiliary ones."""
     return read_spec(stores, run.task, run.program_id).exchanged(run.client)
 
 

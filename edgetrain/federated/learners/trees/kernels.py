@@ -20,8 +20,7 @@ class Kernels:
         self.is_category = is_category
 
     def walk(self, starts: Array, values: Float32, scores: Float64) -> Array:
-        """Add some trees to the `scores` in order, and return the leaves that the examples reach:
-        int32 [trees, examples].
+        """Add some trees to the `scores` in order, and return the leaves that are reached, [trees, examples].
 
         `starts` has the trees' roots, or [trees, examples] the node at which each example continues.
         """

@@ -57,8 +57,9 @@ class RunVerdict:
 
     @property
     def verified(self) -> bool:
-        """Return True if there are no findings and every round was recomputed,
-        except for noise whose secret was not read.
+        """Return True if there are no findings and every round was recomputed.
+
+        A private round whose secret was not read counts if its sums were recomputed.
         """
         return not self.findings and all(verdict.recomputed or verdict.is_summed for verdict in self.rounds)
 
