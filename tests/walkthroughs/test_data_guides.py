@@ -1,29 +1,35 @@
 """Execute the examples of the guides on data, and compare what they print with the output that the pages show."""
 
 import re
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from edgetrain.deployment import process
 from tests.helpers.cloud.copies import copy_deployment
+from tests.helpers.cloud.shell import Shell
 from tests.helpers.walkthroughs.page_reader import PATIENCE_SECONDS, Reader
 from tools.examples import BLOCK
 
 #: A number with decimals. Its last digits depend on the processor, whereas words and counts do not.
 DECIMAL = r"\d+\.\d+(?:e-\d+)?"
-#: No page shows the baselines, and a free port lets other tests run at the same time.
-REPLACEMENTS = {"edgetrain simulate ": "edgetrain simulate --no-baselines ", "edgetrain up ": "edgetrain up --port 0 "}
+#: No page shows the baselines, so the test saves their time.
+REPLACEMENTS = {"edgetrain simulate ": "edgetrain simulate --no-baselines "}
 #: Tests download no data sets.
 DOWNLOAD = "edgetrain simulate --task clothes --dataset "
 
 
 @pytest.fixture(scope="module")
-def data_dir(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Return one data directory for all pages, so that the application is deployed only once."""
+def data_dir(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
+    """Start one cloud for all pages, in place of their own `up` and `down`, and yield its data directory."""
     folder = tmp_path_factory.mktemp("guides") / "cloud"
     copy_deployment(folder)
-    return folder
+    try:
+        Shell(folder).run("up", "--detach", "--no-web", "--port", "0")
+        yield folder
+    finally:
+        process.stop(folder)
 
 
 def find_shown_output(page: str) -> list[tuple[str, str]]:
@@ -52,10 +58,7 @@ def is_printed(piece: str, output: str) -> bool:
 )
 def test_the_examples_print_what_the_page_shows(page: str, tmp_path: Path, data_dir: Path) -> None:
     reader = Reader.of(page, tmp_path, data_dir)
-    try:
-        printed = reader.follow(left_out=(DOWNLOAD,), instead=REPLACEMENTS)
-    finally:
-        process.stop(data_dir)
+    printed = reader.follow(left_out=("edgetrain up ", "edgetrain down ", DOWNLOAD), instead=REPLACEMENTS)
     shown = [(command, piece) for command, piece in find_shown_output(reader.text) if not command.startswith(DOWNLOAD)]
     assert shown
     for command, piece in shown:
