@@ -90,7 +90,9 @@ def is_in_its_module(dotted_name: str) -> bool:
 
 
 def find_missing(page: str, text: str) -> Iterator[str]:
-    for span in set(re.findall(r"`([^`\n]+)`", text)):
+    # A script that the page gives to its reader exists on that page, and need not be in the repository.
+    scripts = set(re.findall(r"^Save as `([\w.]+)`:$", text, re.MULTILINE))
+    for span in set(re.findall(r"`([^`\n]+)`", text)) - scripts:
         paths = [word.rstrip("/") for word in re.split(" |::", span) if is_path_of_code(page, word)]
         yield from (path for path in paths if path not in index_paths())
         if (name := re.fullmatch(r"([\w.]+)(\(.*\))?", span)) and not PLACEHOLDER.search(span) and "XXXX" not in span:
@@ -116,6 +118,7 @@ def test_the_paths_and_names_of_all_pages_exist() -> None:
         ("`runtime/program.py` and `models/runtime/updates.py`", "runtime/program.py"),
         ("`pytest tests/unitt/ -k x`", "tests/unitt"),
         ("`limitz.py`", "limitz.py"),
+        ("Save as `makez.py`:\n\nRun `makez.py` and `mkaez.py`.", "mkaez.py"),
         ("`open_foldr`", "open_foldr"),
         ("`RunInputt.rounds`", "RunInputt"),
         ("`deployment.prunee(task)`", "prunee"),
