@@ -143,9 +143,9 @@ def main(
     ] = False,
 ) -> None:
     """Train one model across many devices or data owners.
-
     Commands other than `deploy` use the embedded cloud, or that of --cloud.
     """
+    # The docstring is one paragraph, because the help has no line to spare on its two screens.
     print_help_without_command(context)
 
 
